@@ -1,7 +1,9 @@
 //! Names: which are accepted, and which keys belong to them.
 
+use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
+use std::hash::{BuildHasher as _, BuildHasherDefault, Hash, Hasher, RandomState};
+use std::sync::{Arc, LazyLock};
 
 /// The longest key, in bytes, prefix included. Redis takes 512 MiB; a name that long is a mistake,
 /// and it travels in every push.
@@ -54,12 +56,40 @@ impl Kind {
 
 /// The keys of one lock, all in one cluster slot. Cheap to clone; every hold has one, so that only the
 /// name is kept.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Keys {
     name: Arc<str>,
     kind: Kind,
     /// The name has a hash tag.
     tagged: bool,
+    /// Of the name, made once: a wait looks its lock up a dozen times.
+    digest: u32,
+}
+
+/// A secret of the process: names may be chosen by strangers.
+static DIGESTS: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+/// A map that finds keys by their digest, and hashes no name.
+pub(crate) type ByKeys<T> = HashMap<Keys, T, BuildHasherDefault<Digest>>;
+
+#[derive(Default)]
+pub(crate) struct Digest(u32);
+
+impl Hasher for Digest {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 = bytes.iter().fold(self.0, |digest, byte| digest.rotate_left(8) ^ u32::from(*byte));
+    }
+
+    /// Twice: a map reads both ends.
+    fn finish(&self) -> u64 {
+        u64::from(self.0) << 32 | u64::from(self.0)
+    }
+}
+
+impl Hash for Keys {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u32(self.digest);
+    }
 }
 
 /// A side key, in parts: every request has three, and writes them where its other words are.
@@ -101,7 +131,8 @@ impl Keys {
             None if key.contains(['{', '}']) => return Err(BadName::Braces),
             None => {}
         }
-        Ok(Self { tagged: tag.is_some(), name: key.into(), kind: Kind::Lock })
+        let digest = (DIGESTS.hash_one(&key) >> 32) as u32;
+        Ok(Self { tagged: tag.is_some(), name: key.into(), kind: Kind::Lock, digest })
     }
 
     /// The same name, used for another kind.
@@ -111,6 +142,11 @@ impl Keys {
 
     pub(crate) fn kind(&self) -> Kind {
         self.kind
+    }
+
+    /// Equal for equal names, within this process.
+    pub(crate) fn digest(&self) -> u32 {
+        self.digest
     }
 
     /// The bare key: the holder's hash (`N` in docs/protocol.md).

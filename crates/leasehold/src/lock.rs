@@ -186,8 +186,17 @@ impl Lock {
     ///
     /// A dropped future leaves neither lock nor queue entry once the server has answered; what a
     /// request still on the wire can do is bounded by one lease and never renewed.
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn try_acquire(&self) -> Result<Attempt, Error> {
+        // By hand: the attribute copies the whole future, also where nobody listens.
+        let span = tracing::debug_span!("try_acquire", lock = self.name());
+        if span.is_disabled() {
+            self.enter_or_try().await
+        } else {
+            Box::pin(self.enter_or_try()).instrument(span).await
+        }
+    }
+
+    async fn enter_or_try(&self) -> Result<Attempt, Error> {
         if let Some(entered) = scope::enter(&self.core, &self.spec) {
             return entered.map(Attempt::Acquired);
         }

@@ -46,6 +46,7 @@ pub(crate) async fn within<F: Future>(holds: &[Held], work: F) -> F::Output {
 }
 
 /// One more guard, if the task is in a scope of this client's hold of what is asked for.
+#[inline]
 pub(crate) fn enter(core: &Arc<Core>, spec: &Spec) -> Option<Result<Guard, Error>> {
     let held = HELD.try_with(|held| held.iter().rev().find(|held| held.is_of(core, &spec.keys)).cloned());
     held.ok().flatten().map(|held| {

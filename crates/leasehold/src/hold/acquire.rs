@@ -23,9 +23,18 @@ pub(crate) enum Tried {
 /// Takes the lock or says who has it. Never waits for a turn.
 pub(crate) async fn attempt(shared: &Arc<Shared>, spec: &Arc<Spec>) -> Result<Tried, Error> {
     let mut seat = Seat::enter(shared, spec, false)?;
+    seat.take().await;
+    if let Some(record) = seat.hold_if_won()? {
+        return Ok(Tried::Held(record));
+    }
+    Box::pin(go_on(seat)).await
+}
+
+/// Behind a first answer that was no hold. Apart, so that the daily try keeps no room for it.
+async fn go_on(mut seat: Seat) -> Result<Tried, Error> {
+    let (shared, spec) = (seat.shared.clone(), seat.spec.clone());
     let mut retry = 0;
     loop {
-        seat.take().await;
         match seat.stage() {
             Stage::Waiting => {
                 return match seat.seen() {
@@ -52,5 +61,6 @@ pub(crate) async fn attempt(shared: &Arc<Shared>, spec: &Arc<Spec>) -> Result<Tr
             Stage::Void | Stage::Granted(_) | Stage::QueueFull => seat.start_over_later(retry).await?,
         }
         retry += 1;
+        seat.take().await;
     }
 }

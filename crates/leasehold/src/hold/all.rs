@@ -39,7 +39,7 @@ pub(crate) async fn attempt_all(shared: &Arc<Shared>, specs: &[Arc<Spec>]) -> Re
         }
         earlier = Trace::Known;
         loop {
-            if let Err(fault) = shared.back().await {
+            if let Some(Err(fault)) = shared.back().await {
                 if !fault.is_temporary() || retry + 1 == TRIES {
                     return Err(seats[0].error(fault));
                 }

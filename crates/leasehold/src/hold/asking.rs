@@ -111,10 +111,10 @@ pub(crate) enum Trace {
 }
 
 impl Asking {
-    pub(crate) fn new(spec: Arc<Spec>, waits: bool, ticket: Option<Ticket>) -> Self {
+    pub(crate) fn new(spec: Arc<Spec>, ticket: Option<Ticket>) -> Self {
         Self {
             spec,
-            waits,
+            waits: false,
             stage: Stage::Waiting,
             ticket,
             in_flight: 0,
@@ -135,6 +135,7 @@ impl Asking {
     }
 
     /// A `take` or an `adopt` goes out; when it was first sent, if it is one that goes out again.
+    #[inline]
     pub(crate) fn ask(&mut self) -> Moment {
         // Twice the same question without an answer in between: either may be the one that won.
         self.trace = match self.trace {
@@ -147,6 +148,7 @@ impl Asking {
     }
 
     /// It was answered, or failed.
+    #[inline]
     pub(crate) fn answered(&mut self, fault: Option<&Fault>) {
         self.in_flight -= 1;
         if fault.is_some_and(|fault| fault.may_have_run) {

@@ -7,7 +7,7 @@ use tracing::warn;
 use super::record::Record;
 use super::release::Job;
 use super::shared::Shared;
-use crate::clock;
+use crate::clock::{self, Moment};
 use crate::error::Error;
 use crate::metrics;
 use crate::outcome::{HoldState, LostReason};
@@ -17,6 +17,7 @@ impl Shared {
     /// renewal could otherwise keep a record of nobody for a whole lease.
     ///
     /// Needs no runtime: a look at a hold past its deadline ends here too, on any thread.
+    #[cold]
     pub(crate) fn lose(&self, record: &Arc<Record>, reason: LostReason) {
         if !record.latch(reason) {
             return;
@@ -37,7 +38,11 @@ impl Shared {
     /// How the hold stands now. A hold past its deadline is lost from the first look on, whether or
     /// not any timer has fired.
     pub(crate) fn stand(&self, record: &Arc<Record>) -> HoldState {
-        let now = clock::now();
+        self.stand_at(record, clock::now())
+    }
+
+    #[inline]
+    pub(super) fn stand_at(&self, record: &Arc<Record>, now: Moment) -> HoldState {
         if record.is_open() && now >= record.limit() {
             self.lose(record, LostReason::MaxHold);
         } else if record.is_open() && now >= record.deadline() {

@@ -59,6 +59,7 @@ impl Pace {
 }
 
 impl Shared {
+    #[inline]
     pub(crate) fn pace(&self, table: &Table, keys: &Keys) -> Pace {
         match table.waited.shortest_claim(keys) {
             Some(claim) if self.server.polls() => Pace::Polls(claim),

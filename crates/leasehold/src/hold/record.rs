@@ -87,6 +87,7 @@ impl Default for Rare {
 }
 
 impl Record {
+    #[inline]
     pub(crate) fn new(
         keys: Keys,
         owner: OwnerId,
@@ -113,6 +114,7 @@ impl Record {
         })
     }
 
+    #[inline]
     pub(crate) fn with_terms(self, min_hold: Duration, limit: Moment, share: u64) -> Self {
         let plain = min_hold.is_zero() && limit == Moment::NEVER && share == Share::LOCK.count;
         let terms = || Box::new(Rare { min_hold, limit, share: Mutex::new((share, 0)), ..Rare::default() });

@@ -91,6 +91,7 @@ impl Janitor {
         self.open.fetch_add(jobs, Ordering::AcqRel);
     }
 
+    #[inline]
     pub(crate) fn done(&self) {
         // None is left to count down where they were abandoned.
         let before = self.open.fetch_update(Ordering::AcqRel, Ordering::Acquire, |open| open.checked_sub(1));
@@ -130,7 +131,17 @@ pub(super) async fn pass(
     let request = Pass { keys, target: Target::Own(owner), tombstone, min_hold };
     let sent = clock::now();
     let reply: Reply<Passed> = shared.server.pass(request, shared.settings.command_timeout).await?;
-    shared.table().waited.note_pass(keys, clock::now());
+    shared.table().waited.note_pass(keys, clock::now);
+    let plain = matches!(&reply.body, Passed::Released { broken: None, rest } if rest.is_zero());
+    if !plain || reply.more || !reply.grants.is_empty() {
+        follow_up(shared, keys, owner, sent, &reply);
+    }
+    Ok(reply.body)
+}
+
+/// What the reply to a pass means for this client's other owners.
+#[inline(never)]
+fn follow_up(shared: &Shared, keys: &Keys, owner: OwnerId, sent: Moment, reply: &Reply<Passed>) {
     match &reply.body {
         Passed::Released { broken: Some(broken), .. } => {
             warn!(lock = keys.name(), %owner, broken, "released, but waiters could not be told");
@@ -144,7 +155,6 @@ pub(super) async fn pass(
     if reply.more {
         shared.serve_on(keys);
     }
-    Ok(reply.body)
 }
 
 /// Releases a hold whose last guard is leaving.
@@ -152,42 +162,42 @@ pub(super) async fn pass(
 /// Dropping the future leaves the rest to the janitor.
 pub(crate) async fn release(shared: &Arc<Shared>, record: &Arc<Record>) -> Result<Outcome, Error> {
     let began = clock::now();
-    if let HoldState::Lost(reason) = shared.stand(record) {
+    if let HoldState::Lost(reason) = shared.stand_at(record, began) {
         return Ok(Outcome::Lost(reason));
     }
     let Some(parting) = Parting::begin(shared, record) else {
         return Ok(record.lost_reason().map_or(Outcome::Unknown, Outcome::Lost));
     };
-    for attempt in 0..TRIES {
-        match pass(shared, &record.keys, record.owner, record.unsure, record.min_hold()).await {
-            Ok(passed) => {
-                parting.finish();
-                let outcome = outcome(&passed, attempt > 0);
-                if let Outcome::Lost(reason) = outcome {
-                    found_lost(&record.class, &record.keys, record.owner, reason);
-                }
-                let held_for = clock::now().since(record.since);
-                debug!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?held_for, ?outcome, "released");
-                return Ok(outcome);
-            }
-            Err(fault) => {
-                debug!(lock = record.keys.name(), owner = %record.owner, %fault, attempt, "release failed");
-                if !fault.is_temporary() {
-                    let elapsed = clock::now().since(began);
-                    let error = Error::from(fault).with_lock(record.keys.name());
-                    return Err(error.at(Phase::Release, shared.server.address(), elapsed));
-                }
-                if attempt + 1 == TRIES {
-                    break;
-                }
-                tokio::time::sleep(shared.settings.backoff.delay(attempt, &shared.chance)).await;
-            }
+    match parting.send().await {
+        Ok(passed) => Ok(parting.finish(outcome(&passed, false))),
+        Err(fault) => Box::pin(release_again(parting, fault, began)).await,
+    }
+}
+
+/// The tries behind one that failed.
+async fn release_again(parting: Parting<'_>, mut fault: Fault, began: Moment) -> Result<Outcome, Error> {
+    let Parting { shared, record } = parting;
+    for attempt in 0.. {
+        debug!(lock = record.keys.name(), owner = %record.owner, %fault, attempt, "release failed");
+        if !fault.is_temporary() {
+            let elapsed = clock::now().since(began);
+            let error = Error::from(fault).with_lock(record.keys.name());
+            return Err(error.at(Phase::Release, shared.server.address(), elapsed));
+        }
+        if attempt + 1 == TRIES {
+            break;
+        }
+        tokio::time::sleep(shared.settings.backoff.delay(attempt, &shared.chance)).await;
+        match parting.send().await {
+            Ok(passed) => return Ok(parting.finish(outcome(&passed, true))),
+            Err(next) => fault = next,
         }
     }
     Ok(Outcome::Unknown)
 }
 
 /// A loss that nobody had noticed before the release.
+#[cold]
 fn found_lost(class: &Class, keys: &Keys, owner: OwnerId, reason: LostReason) {
     metrics::lost(class, reason);
     warn!(lock = keys.name(), %owner, %reason, "lock lost; its release found that out");
@@ -212,6 +222,7 @@ struct Parting<'a> {
 }
 
 impl<'a> Parting<'a> {
+    #[inline]
     fn begin(shared: &'a Shared, record: &'a Arc<Record>) -> Option<Self> {
         if !record.end() {
             return None;
@@ -230,10 +241,23 @@ impl<'a> Parting<'a> {
         std::mem::forget(self);
     }
 
-    fn finish(self) {
-        self.shared.table().end_pass(self.record.owner.count);
-        self.shared.janitor.done();
+    fn send(&self) -> impl Future<Output = Result<Passed, Fault>> + use<'a> {
+        let Self { shared, record } = *self;
+        pass(shared, &record.keys, record.owner, record.unsure, record.min_hold())
+    }
+
+    #[inline]
+    fn finish(self, outcome: Outcome) -> Outcome {
+        let Self { shared, record } = self;
+        shared.table().end_pass(record.owner.count);
+        shared.janitor.done();
         std::mem::forget(self);
+        if let Outcome::Lost(reason) = outcome {
+            found_lost(&record.class, &record.keys, record.owner, reason);
+        }
+        let held_for = || clock::now().since(record.since);
+        debug!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), held_for = ?held_for(), ?outcome, "released");
+        outcome
     }
 }
 

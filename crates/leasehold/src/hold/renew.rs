@@ -278,6 +278,7 @@ impl Lateness {
         window.now = window.now.max(now.since(due));
     }
 
+    #[inline]
     pub(crate) fn greatest(&self, now: Moment) -> Duration {
         let mut window = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         window.turn(now);

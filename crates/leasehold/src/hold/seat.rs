@@ -47,6 +47,7 @@ pub(crate) struct Seat {
 }
 
 impl Seat {
+    #[inline]
     pub(crate) fn enter(shared: &Arc<Shared>, spec: &Arc<Spec>, waits: bool) -> Result<Self, Error> {
         let mut seat = Self {
             shared: shared.clone(),
@@ -63,6 +64,7 @@ impl Seat {
         Ok(seat)
     }
 
+    #[inline]
     fn sit(&mut self, ticket: Option<Ticket>) -> Result<(), Error> {
         let mut table = self.shared.table();
         if table.closing {
@@ -78,6 +80,13 @@ impl Seat {
         Ok(())
     }
 
+    /// It has tried so far, and is a waiter from now on: before any `take` that may enter the queue.
+    pub(crate) fn begin_wait(&mut self) {
+        if !std::mem::replace(&mut self.waits, true) {
+            self.shared.table().begin_wait(self.owner.count);
+        }
+    }
+
     /// Whoever waits here will not ask what it waits for.
     pub(crate) fn unasked(&mut self) -> Result<(), Error> {
         self.unasked = true;
@@ -85,21 +94,21 @@ impl Seat {
     }
 
     /// Sends one `take` and takes its answer in.
-    pub(crate) async fn take(&mut self) {
-        self.take_as(self.waits).await;
+    pub(crate) fn take(&mut self) -> impl Future<Output = ()> {
+        self.take_as(self.waits)
     }
 
     /// The same as a try, from a seat that will wait: no queue entry, no push channel needed.
-    pub(crate) async fn take_without_waiting(&mut self) {
-        self.take_as(false).await;
+    pub(crate) fn take_without_waiting(&mut self) -> impl Future<Output = ()> {
+        self.take_as(false)
     }
 
     async fn take_as(&mut self, waits: bool) {
         let back = self.shared.back().await;
         if let Some(call) = self.shared.begin_take(self.owner, waits, false) {
             let answer = match back {
-                Ok(()) => self.shared.send_take(&call).await,
-                Err(fault) => Err(fault),
+                None | Some(Ok(())) => self.shared.send_take(&call).await,
+                Some(Err(fault)) => Err(fault),
             };
             self.shared.took(&call, answer);
         }
@@ -129,6 +138,17 @@ impl Seat {
 
     pub(crate) fn fault(&self) -> Option<Fault> {
         self.shared.table().asking(self.owner.count).and_then(|asking| asking.fault.clone())
+    }
+
+    /// The hold, if the last answer gave one that counts as it is. Else nothing has changed.
+    #[inline]
+    pub(crate) fn hold_if_won(&mut self) -> Result<Option<Arc<Record>>, Error> {
+        let Some(&mut Asking { stage: Stage::Won { sent, token, remaining, unclaimed: false }, .. }) =
+            self.shared.table().asking(self.owner.count)
+        else {
+            return Ok(None);
+        };
+        Ok(if let Won::Held(record) = self.hold(sent, token, remaining)? { Some(record) } else { None })
     }
 
     /// A hold that a reply spoke of becomes ours, or is given back.
@@ -184,9 +204,8 @@ impl Seat {
         let mut record = Record::new(self.spec.keys.clone(), self.owner, token, now, deadline)
             .map_err(|_| self.error(Fault::garbled("take")))?
             .with_terms(self.spec.min_hold, limit, self.spec.share.count);
-        let waited = now.since(self.entered);
         // Before it is in the table: a subscriber may panic, and what has no guard yet would be renewed for ever.
-        debug!(lock = self.spec.keys.name(), owner = %self.owner, token, ?waited, lease = ?self.spec.lease, "acquired");
+        debug!(lock = self.spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.entered), lease = ?self.spec.lease, "acquired");
         let mut table = self.shared.table();
         if table.closing {
             return Err(self.closed());
@@ -247,6 +266,7 @@ impl Seat {
 
     // Errors, each with what a reader needs.
 
+    #[cold]
     pub(crate) fn error(&self, fault: Fault) -> Error {
         // Whatever is known of the last request, an earlier one may have run.
         let unsure =
@@ -257,6 +277,7 @@ impl Seat {
         }))
     }
 
+    #[cold]
     pub(crate) fn closed(&self) -> Error {
         // Its owner is gone from the table, and what was sent for it with it.
         let closed = if self.seated || self.earlier != Trace::None {

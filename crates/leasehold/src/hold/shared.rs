@@ -54,6 +54,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    #[inline]
     pub(crate) fn table(&self) -> MutexGuard<'_, Table> {
         // A panic between two changes of the table can at worst leave one owner unfinished; refusing
         // every other hold for it would be worse.
@@ -62,14 +63,16 @@ impl Shared {
 
     /// Whether a wait can begin with its first command.
     pub(crate) fn listens(&self) -> bool {
-        self.server.listens() && self.listening.load(Ordering::Acquire)
+        self.listening.load(Ordering::Acquire) && self.server.listens()
     }
 
+    #[inline]
     pub(crate) fn fresh_owner(&self) -> OwnerId {
         let step = u64::from(!seeded::has(Bug::OneIdForAll));
         OwnerId { client: self.client, count: self.owners.fetch_add(step, Ordering::Relaxed) }
     }
 
+    #[inline]
     pub(crate) fn margin(&self, now: Moment) -> Margin {
         Margin { safety: self.settings.margin.max(self.lateness.greatest(now)) }
     }

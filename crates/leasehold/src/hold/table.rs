@@ -3,7 +3,9 @@
 //! Nothing here sends or sleeps: it is read and changed under one mutex, in short steps.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::hint::black_box;
+use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Waker;
@@ -66,6 +68,7 @@ impl Table {
         self.owners.get(&owner)
     }
 
+    #[inline]
     pub(crate) fn asking(&mut self, owner: u64) -> Option<&mut Asking> {
         match self.owners.get_mut(&owner) {
             Some(State::Asking(asking)) => Some(asking),
@@ -73,15 +76,28 @@ impl Table {
         }
     }
 
+    #[inline]
     pub(crate) fn enter(&mut self, owner: u64, spec: Arc<Spec>, waits: bool, ticket: Option<Ticket>) {
+        self.owners.insert(owner, State::Asking(Box::new(Asking::new(spec, ticket))));
         if waits {
-            metrics::waiter_came(&spec.class);
-            self.waited.enter(&spec.keys, ticket, owner, lease::claim_time(spec.lease));
+            self.begin_wait(owner);
         }
-        self.owners.insert(owner, State::Asking(Box::new(Asking::new(spec, waits, ticket))));
+    }
+
+    /// An asking owner is one of its lock's waiters from now on.
+    pub(crate) fn begin_wait(&mut self, owner: u64) {
+        let Some(State::Asking(asking)) = self.owners.get_mut(&owner) else { return };
+        asking.waits = true;
+        let Asking { spec, ticket, stage, .. } = &**asking;
+        metrics::waiter_came(&spec.class);
+        self.waited.enter(&spec.keys, *ticket, owner, lease::claim_time(spec.lease));
+        if !matches!(stage, Stage::Waiting) {
+            self.waited.set_waiting(&spec.keys, *ticket, owner, false);
+        }
     }
 
     /// Changes an asking owner's stage, and hands back whom to wake.
+    #[inline]
     pub(crate) fn turn(&mut self, owner: u64, stage: Stage) -> Option<Waker> {
         let Some(State::Asking(asking)) = self.owners.get_mut(&owner) else { return None };
         if asking.waits {
@@ -101,7 +117,13 @@ impl Table {
     /// Takes an owner out, whatever its state.
     pub(crate) fn remove(&mut self, owner: u64) -> Option<State> {
         let state = self.owners.remove(&owner)?;
-        match &state {
+        self.left(owner, &state);
+        Some(state)
+    }
+
+    /// An owner is in this state no more.
+    fn left(&mut self, owner: u64, state: &State) {
+        match state {
             State::Asking(asking) if asking.waits => {
                 let claim = lease::claim_time(asking.spec.lease);
                 self.waited.leave(&asking.spec.keys, asking.ticket, owner, claim);
@@ -119,7 +141,6 @@ impl Table {
             State::HandedOff(record) => self.renewals.remove(record.deadline(), record),
             _ => {}
         }
-        Some(state)
     }
 
     // Checks.
@@ -168,6 +189,7 @@ impl Table {
     // Holds and their renewals.
 
     /// Turns an asking owner into a holder. True if its renewal is due before the watchdog wakes.
+    #[inline]
     pub(crate) fn hold(
         &mut self,
         owner: u64,
@@ -175,12 +197,13 @@ impl Table {
         schedule: Schedule,
         unclaimed: Option<Arc<Spec>>,
     ) -> bool {
-        self.remove(owner);
+        if let Some(before) = self.owners.insert(owner, State::Held(record.clone())) {
+            self.left(owner, &before);
+        }
         metrics::hold_began(&record.class);
         let place = Place { schedule, unclaimed };
         let due = place.wake(&record);
         *record.place() = Some(place);
-        self.owners.insert(owner, State::Held(record.clone()));
         self.renewals.insert(due, record);
         let sooner = due < self.alarm;
         self.alarm = self.alarm.min(due);
@@ -218,10 +241,16 @@ impl Table {
     }
 
     /// A hold that is to be passed now: news about it means nothing from here on.
+    #[inline]
     pub(crate) fn begin_pass(&mut self, owner: u64) -> bool {
-        let held = matches!(self.remove(owner), Some(State::Held(_) | State::HandedOff(_)));
-        if held {
-            self.owners.insert(owner, State::Passing);
+        let Some(before) = self.owners.get_mut(&owner).map(|state| mem::replace(state, State::Passing))
+        else {
+            return false;
+        };
+        self.left(owner, &before);
+        let held = matches!(before, State::Held(_) | State::HandedOff(_));
+        if !held {
+            self.owners.remove(&owner);
         }
         held
     }
@@ -231,9 +260,12 @@ impl Table {
         self.owners.entry(owner).or_insert(State::Passing);
     }
 
+    #[inline]
     pub(crate) fn end_pass(&mut self, owner: u64) {
-        if matches!(self.owners.get(&owner), Some(State::Passing)) {
-            self.owners.remove(&owner);
+        if let Entry::Occupied(state) = self.owners.entry(owner)
+            && matches!(state.get(), State::Passing)
+        {
+            state.remove();
         }
     }
 

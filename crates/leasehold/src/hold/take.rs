@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::task::Waker;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use tracing::{debug, trace};
 
 use super::asking::{Seen, Spec, Stage};
@@ -16,7 +17,7 @@ use crate::busy::Busy;
 use crate::clock::{self, Moment};
 use crate::lease::{self, Anchor, Process};
 use crate::owner::OwnerId;
-use crate::server::{Contention, Fault, Holder, Mode, Remaining, Reply, Subscribers, Take, Taken};
+use crate::server::{Call, Contention, Fault, Holder, Mode, Remaining, Reply, Subscribers, Take, Taken};
 
 /// One `take` on its way.
 pub(crate) struct TakeCall {
@@ -49,6 +50,7 @@ impl Shared {
     /// Notes that a `take` of this owner goes out. `None` when the owner is gone, when there is news
     /// for it, or when one is under way already, whose answer is as good: of two, the later answer
     /// would find an owner that holds. `checks`: it is the task `waits` that sends it.
+    #[inline]
     pub(crate) fn begin_take(&self, owner: OwnerId, waits: bool, checks: bool) -> Option<TakeCall> {
         let mut table = self.table();
         let asking = table.asking(owner.count)?;
@@ -66,14 +68,13 @@ impl Shared {
 
     /// In an outage, waits until requests can be sent again. Before anything is noted of one: whoever leaves here has
     /// nothing to undo.
-    pub(crate) async fn back(&self) -> Result<(), Fault> {
-        match self.server.back(self.settings.command_timeout) {
-            Some(back) => back.await,
-            None => Ok(()),
-        }
+    #[inline]
+    pub(crate) fn back(&self) -> OptionFuture<Call<'_, ()>> {
+        self.server.back(self.settings.command_timeout).into()
     }
 
-    pub(crate) async fn send_take(&self, call: &TakeCall) -> Result<Reply<Taken>, Fault> {
+    #[inline]
+    pub(crate) fn send_take<'a>(&'a self, call: &'a TakeCall) -> Call<'a, Reply<Taken>> {
         let spec = &*call.spec;
         let take = Take {
             keys: &spec.keys,
@@ -86,11 +87,38 @@ impl Shared {
             max_waiters: spec.max_waiters,
             who: &spec.who,
         };
-        self.server.take(take, self.settings.command_timeout).await
+        self.server.take(take, self.settings.command_timeout)
     }
 
     /// Takes in the answer to a `take`, whoever sent it.
+    #[inline]
     pub(crate) fn took(&self, call: &TakeCall, answer: Result<Reply<Taken>, Fault>) {
+        if !self.took_free(call, &answer) {
+            self.took_any(call, answer);
+        }
+    }
+
+    /// The daily answer: held without a wait, which is news for this owner alone. False: it is another, and nothing was
+    /// done.
+    fn took_free(&self, call: &TakeCall, answer: &Result<Reply<Taken>, Fault>) -> bool {
+        let Ok(Reply { grants, more: false, body, .. }) = answer else { return false };
+        let &Taken::Held { token, remaining, unclaimed } = body else { return false };
+        if call.was_queued || !grants.is_empty() {
+            return false;
+        }
+        let mut table = self.table();
+        let Some(asking) = table.asking(call.owner.count) else { return false };
+        asking.answered(None);
+        let waker = table.turn(call.owner.count, Stage::Won { sent: call.sent, token, remaining, unclaimed });
+        drop(table);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+        true
+    }
+
+    #[inline(never)]
+    fn took_any(&self, call: &TakeCall, answer: Result<Reply<Taken>, Fault>) {
         let keys = &call.spec.keys;
         let count = call.owner.count;
         let now = clock::now();
@@ -232,8 +260,8 @@ mod tests {
     use crate::key::Keys;
     use crate::outcome::HoldState;
     use crate::server::{
-        Adopt, AllTaken, Call, Change, Changed, Claim, Looked, Mine, Pass, Passed, Pushes, Raise, Renew,
-        Server, ServerTime, Shares, TakeAll, Vote, Voted,
+        Adopt, AllTaken, Change, Changed, Claim, Looked, Mine, Pass, Passed, Pushes, Raise, Renew, Server,
+        ServerTime, Shares, TakeAll, Vote, Voted,
     };
 
     /// Hears everything and says nothing.

@@ -12,7 +12,11 @@ use super::record::Record;
 use crate::clock::Moment;
 
 #[derive(Default)]
-pub(super) struct Timetable(BTreeMap<u64, Page>);
+pub(super) struct Timetable {
+    pages: BTreeMap<u64, Page>,
+    /// The last one to come, until another does. Most holds end before that, and no page is made for them.
+    newest: Option<(Moment, Arc<Record>)>,
+}
 
 struct Page {
     /// Nothing on it is due earlier. The hold that was due then may have left.
@@ -34,14 +38,26 @@ impl Timetable {
     }
 
     pub(super) fn insert(&mut self, due: Moment, record: Arc<Record>) {
-        let page = self.0.entry(Self::page(due)).or_insert(Page { first: due, lines: Vec::new() });
+        if let Some((due, record)) = self.newest.replace((due, record)) {
+            self.write(due, record);
+        }
+    }
+
+    fn write(&mut self, due: Moment, record: Arc<Record>) {
+        let page = self.pages.entry(Self::page(due)).or_insert(Page { first: due, lines: Vec::new() });
         page.first = page.first.min(due);
         record.line.store(page.lines.len(), Ordering::Relaxed);
         page.lines.push(record);
     }
 
     pub(super) fn remove(&mut self, due: Moment, record: &Arc<Record>) {
-        let Entry::Occupied(mut page) = self.0.entry(Self::page(due)) else { return };
+        if self.newest.take_if(|(_, newest)| Arc::ptr_eq(newest, record)).is_none() {
+            self.erase(due, record);
+        }
+    }
+
+    fn erase(&mut self, due: Moment, record: &Arc<Record>) {
+        let Entry::Occupied(mut page) = self.pages.entry(Self::page(due)) else { return };
         let (lines, line) = (&mut page.get_mut().lines, record.line.load(Ordering::Relaxed));
         if lines.get(line).is_some_and(|there| Arc::ptr_eq(there, record)) {
             lines.swap_remove(line);
@@ -58,22 +74,28 @@ impl Timetable {
     }
 
     pub(super) fn replan(&mut self, before: Moment, due: Moment, record: &Arc<Record>) {
-        if Self::page(before) != Self::page(due) {
-            self.remove(before, record);
-            self.insert(due, record.clone());
-        } else if let Some(page) = self.0.get_mut(&Self::page(due)) {
+        if let Some((at, _)) = self.newest.as_mut().filter(|(_, newest)| Arc::ptr_eq(newest, record)) {
+            *at = due;
+        } else if Self::page(before) != Self::page(due) {
+            self.erase(before, record);
+            self.write(due, record.clone());
+        } else if let Some(page) = self.pages.get_mut(&Self::page(due)) {
             page.first = page.first.min(due);
         }
     }
 
     pub(super) fn next(&self) -> Option<Moment> {
-        self.0.first_key_value().map(|(_, page)| page.first)
+        let first = self.pages.first_key_value().map(|(_, page)| page.first);
+        first.into_iter().chain(self.newest.as_ref().map(|(due, _)| *due)).min()
     }
 
     /// Takes out whoever is due by then, by whole pages.
     pub(super) fn take(&mut self, by: Moment) -> Vec<Arc<Record>> {
+        if let Some((due, record)) = self.newest.take() {
+            self.write(due, record);
+        }
         let mut records = Vec::new();
-        while let Some(page) = self.0.first_entry().filter(|page| page.get().first <= by) {
+        while let Some(page) = self.pages.first_entry().filter(|page| page.get().first <= by) {
             let lines = page.remove().lines;
             if records.is_empty() { records = lines } else { records.extend(lines) }
         }

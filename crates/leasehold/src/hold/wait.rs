@@ -36,7 +36,8 @@ pub(crate) async fn wait(
     within: Option<Duration>,
     tell: Option<&Tell>,
 ) -> Result<Waited, Error> {
-    let mut seat = Seat::enter(shared, spec, true)?;
+    // No waiter yet: without a push channel it begins with a try, and most locks are free.
+    let mut seat = Seat::enter(shared, spec, false)?;
     // By value: what is borrowed before a sleep is kept through it.
     if let (None, None) = (within, tell) {
         seat.unasked()?;
@@ -128,6 +129,10 @@ async fn turns(seat: &mut Seat, mut told: Option<&mut Told<'_>>) -> Result<Arc<R
     let mut retry = 0;
     loop {
         Box::pin(ask(seat)).await?;
+        if let Some(record) = seat.hold_if_won()? {
+            return Ok(record);
+        }
+        seat.begin_wait();
         let news = changed(seat, told.as_deref_mut()).await;
         if let Some(record) = Box::pin(heed(seat, news, &mut retry)).await? {
             return Ok(record);
@@ -162,6 +167,7 @@ async fn ask(seat: &mut Seat) -> Result<(), Error> {
     let mut retry = 0;
     seat.at = At::Acquire;
     if seeded::has(Bug::ListensLate) {
+        seat.begin_wait();
         seat.take().await;
         return listen(seat, &mut retry).await;
     }
@@ -175,12 +181,14 @@ async fn ask(seat: &mut Seat) -> Result<(), Error> {
         if !matches!(seat.stage(), Stage::Waiting) {
             return Ok(());
         }
+        seat.begin_wait();
         if many {
             // A majority has said so, and the others are told to refuse this owner: its hold would have no spare.
             seat.start_over()?;
         }
         listen(seat, &mut retry).await?;
     }
+    seat.begin_wait();
     seat.take().await;
     Ok(())
 }

@@ -1,10 +1,10 @@
 //! The locks that this client waits for: their waiters in order, and one timer each.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::clock::Moment;
-use crate::key::{Keys, Kind};
+use crate::key::{ByKeys, Keys, Kind};
 use crate::lease::Anchors;
 use crate::seeded::{self, Bug};
 use crate::server::Ticket;
@@ -41,7 +41,7 @@ fn place(ticket: Option<Ticket>, owner: u64) -> Place {
 /// sets it.
 #[derive(Default)]
 pub(crate) struct WaitedLocks {
-    locks: HashMap<Keys, Waited>,
+    locks: ByKeys<Waited>,
     timers: BTreeSet<(Moment, Keys)>,
     /// When the task `waits` wakes by itself.
     alarm: Moment,
@@ -204,9 +204,9 @@ impl WaitedLocks {
 
     // What makes an answer out of date.
 
-    pub(crate) fn note_pass(&mut self, keys: &Keys, now: Moment) {
+    pub(crate) fn note_pass(&mut self, keys: &Keys, now: impl FnOnce() -> Moment) {
         if let Some(waited) = self.locks.get_mut(keys) {
-            waited.passed = now;
+            waited.passed = now();
         }
     }
 

@@ -25,6 +25,7 @@ pub(crate) enum Kind {
 
 /// How long a hold that was handed over lives until it is claimed: a sixth of the lease, raised to
 /// 1 s or cut to 5 s, never longer than the lease.
+#[inline]
 pub(crate) fn claim_time(lease: Duration) -> Duration {
     (lease / 6).clamp(Duration::from_secs(1), Duration::from_secs(5)).min(lease)
 }

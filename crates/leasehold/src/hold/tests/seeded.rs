@@ -68,7 +68,7 @@ async fn a_waiter_looks_again_when_the_holders_time_is_over() {
 
 #[test]
 fn who_leaves_with_a_request_under_way_leaves_a_tombstone() {
-    let mut asking = Asking::new(spec("a", LEASE), true, None);
+    let mut asking = Asking::new(spec("a", LEASE), None);
     asking.ask();
     assert!(asking.needs_tombstone());
     asking.answered(None);

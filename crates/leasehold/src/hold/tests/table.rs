@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::*;
 use crate::clock::Moment;
-use crate::hold::asking::{Asking, Trace};
+use crate::hold::asking::{Asking, Stage, Trace};
 use crate::hold::table::{Due, Table};
 use crate::hold::waited::WaitedLocks;
 use crate::lease::{Kind as Lives, Schedule};
@@ -140,7 +140,7 @@ fn only_a_check_under_way_can_be_forgotten() {
 #[test]
 fn a_request_that_has_not_run_leaves_nothing_but_what_was_there() {
     let unsent = Fault { may_have_run: false, ..fault(Why::Unavailable) };
-    let mut asking = Asking::new(spec("a", LEASE), false, None);
+    let mut asking = Asking::new(spec("a", LEASE), None);
     asking.ask();
     asking.answered(Some(&unsent));
     assert_eq!(asking.trace, Trace::None);
@@ -154,7 +154,7 @@ fn a_request_that_has_not_run_leaves_nothing_but_what_was_there() {
 #[test]
 fn who_asked_once_in_vain_has_left_nothing() {
     let left = |ticket, fault: Option<Fault>| {
-        let mut asking = Asking::new(spec("a", LEASE), false, ticket);
+        let mut asking = Asking::new(spec("a", LEASE), ticket);
         asking.ask();
         asking.answered(fault.as_ref());
         asking.left_nothing();
@@ -249,4 +249,32 @@ fn whoever_finds_no_room_is_watched_when_another_hold_has_ended() {
     assert!(table.due_renewals(at(2_000), at(2_010)).asks[0].renew.watch);
     table.remove(1);
     assert!(table.watched.has_room(), "its place is free again");
+}
+
+#[test]
+fn the_newest_hold_is_due_like_any_other() {
+    let mut table = Table::default();
+    hold(&mut table, 1);
+    hold(&mut table, 2);
+    table.reschedule(2, |held| held.schedule.ask_by(at(500)));
+    assert_eq!(table.next_renewal(at(0)), at(500));
+    table.remove(1);
+    assert_eq!(table.due_renewals(at(500), at(510)).asks.len(), 1);
+    table.remove(2);
+    assert_eq!(table.next_renewal(at(510)), Moment::NEVER);
+}
+
+#[test]
+fn who_tried_first_is_checked_for_once_it_waits_and_has_no_news() {
+    let mut table = Table::default();
+    for owner in 1..=3 {
+        table.enter(owner, spec("a", LEASE), false, None);
+    }
+    table.turn(2, Stage::Void);
+    table.begin_wait(1);
+    table.begin_wait(2);
+    assert_eq!(table.waited.waiters(&keys("a")).collect::<Vec<_>>(), [1]);
+    table.remove(1);
+    table.remove(2);
+    assert!(table.waited.keys().is_empty());
 }
