@@ -8,7 +8,6 @@
 //! Order: what a dropped caller had brought here is either in the client library's queue by the end of the drop, or
 //! is never sent. So whatever its owner sends later comes behind it, as if it had been sent by itself.
 
-use std::hash::{BuildHasher as _, RandomState};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
@@ -28,9 +27,11 @@ use crate::server::{Fault, Mode, Pass, ServerTime, Take, Target, Why};
 /// So many operations under way are sent each by itself.
 pub(super) const FEW: usize = 8;
 
-/// So many go into one call at the most: the server works on one while the client writes the next, and serves nobody
-/// else meanwhile.
-const MOST: usize = 32;
+/// How many go into one call at the most. A part of those under way, so that the server works on one call while the client
+/// writes the next; and never many, because it serves nobody else meanwhile.
+fn most(under_way: usize) -> usize {
+    (under_way / 8).clamp(32, 128)
+}
 
 #[derive(Default)]
 pub(super) struct Gather {
@@ -169,18 +170,17 @@ impl Drop for Waiting<'_> {
 /// Two locks may share one, and are sent by themselves then.
 struct Crowded {
     bits: [AtomicU64; 64],
-    hasher: RandomState,
 }
 
 impl Default for Crowded {
     fn default() -> Self {
-        Self { bits: [const { AtomicU64::new(0) }; 64], hasher: RandomState::new() }
+        Self { bits: [const { AtomicU64::new(0) }; 64] }
     }
 }
 
 impl Crowded {
     fn place(&self, keys: &Keys) -> (&AtomicU64, u64) {
-        let [word, bit, ..] = self.hasher.hash_one(keys.name()).to_le_bytes();
+        let [word, bit, ..] = keys.digest().to_le_bytes();
         (&self.bits[usize::from(word) % self.bits.len()], 1 << (bit % 64))
     }
 
@@ -211,8 +211,9 @@ pub(super) async fn run(shared: Arc<Shared>) {
                 // Whoever is ready to run brings its part first.
                 tokio::task::yield_now().await;
                 let mut parts = std::mem::take(&mut *shared.gather.parts());
+                let most = most(shared.gather.under_way.load(Ordering::Relaxed));
                 while !parts.is_empty() {
-                    let rest = parts.split_off(parts.len().min(MOST));
+                    let rest = parts.split_off(parts.len().min(most));
                     calls.push(send(&shared, std::mem::replace(&mut parts, rest)));
                 }
             }
