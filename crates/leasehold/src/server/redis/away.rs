@@ -19,6 +19,7 @@ pub(super) struct Away {
 
 impl Away {
     /// Whether there was none for so long. Found by the calls that want one.
+    #[cold]
     pub(super) fn is_long(&self, now: Instant, at_least: Duration) -> bool {
         let mut since = self.since.lock().unwrap_or_else(PoisonError::into_inner);
         now.duration_since(*since.get_or_insert(now)) >= at_least

@@ -29,14 +29,14 @@ impl Server for RedisServer {
             let gathers = shared.sender.fence_ttl != 0 && under_way.gathers_take(&take);
             if gathers && shared.is_connected() {
                 let ask = Some((take.lease, take.who.to_owned()));
-                let done = under_way.join(shared, take.keys, take.owner, ask, within).await?;
+                let done = Box::pin(under_way.join(shared, take.keys, take.owner, ask, within)).await?;
                 if let Done::At(at) = done {
                     return Ok(reply::held(at.0, at, take.lease));
                 }
                 // What follows is a way to the server of its own, with as much time.
             }
             let script = &SCRIPTS.of(take.keys.kind()).take;
-            let value = shared.call(script, within, || shared.sender.take(&take, shared.reach())).await?;
+            let value = shared.call(script, within, || shared.sender.take(&take, shared.polls())).await?;
             reply::taken(value, &take)
         })
     }
@@ -99,7 +99,7 @@ impl Server for RedisServer {
         Box::pin(async move {
             let under_way = shared.gather.begin();
             if let Some(owner) = under_way.gathers_pass(&pass).filter(|_| shared.is_connected())
-                && under_way.join(shared, pass.keys, owner, None, within).await? != Done::Nothing
+                && Box::pin(under_way.join(shared, pass.keys, owner, None, within)).await? != Done::Nothing
             {
                 return Ok(reply::released());
             }

@@ -1,6 +1,5 @@
 //! The channel on which a client is told.
 
-use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use uuid::Uuid;
@@ -15,7 +14,7 @@ use crate::lease::Process;
 pub(super) struct Channel {
     /// What comes before the client.
     prefix: String,
-    /// All but the process: each request names the channel.
+    /// All but the process.
     stem: String,
     /// 0: the server does not say.
     process: AtomicU64,
@@ -31,20 +30,17 @@ impl Channel {
         self.process.store(process.map_or(0, |process| process.0), Ordering::Release);
     }
 
-    /// That of another client, at the same server.
-    pub(super) fn of(&self, client: Uuid, process: Option<Process>) -> Self {
-        let other = Self::new(&self.prefix, client);
-        other.lead_to(process);
-        other
+    pub(super) fn process(&self) -> Option<Process> {
+        Some(self.process.load(Ordering::Acquire)).filter(|id| *id != 0).map(Process)
     }
-}
 
-impl fmt::Display for Channel {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.stem)?;
-        match self.process.load(Ordering::Acquire) {
-            0 => Ok(()),
-            process => write!(f, ":{process:016x}"),
-        }
+    /// That of another client.
+    pub(super) fn of(&self, client: Uuid) -> Self {
+        Self::new(&self.prefix, client)
+    }
+
+    /// What it is called at this process.
+    pub(super) fn name(&self, process: Option<Process>) -> String {
+        process.map_or_else(|| self.stem.clone(), |Process(id)| format!("{}:{id:016x}", self.stem))
     }
 }

@@ -3,13 +3,15 @@
 
 use std::time::Duration;
 
+use fred::bytes::Bytes;
+use fred::bytes_utils::Str;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface};
 use fred::types::config::{
     Config, ConnectionConfig, Options, PerformanceConfig, ReconnectPolicy, Server, TcpConfig,
 };
-use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, RespVersion, Value};
+use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, Resp3Frame, RespVersion, Value};
 use tokio::sync::broadcast::Receiver;
 
 use super::endpoint::Endpoint;
@@ -206,6 +208,27 @@ pub(super) async fn send(
 ) -> Result<Value, Error> {
     // fred's future is 5 KB. In a box of its own it is copied once, and only where something is sent by itself.
     Box::pin(client.with_options(&once(within)).custom(custom(command), words)).await
+}
+
+/// The same with the time-out and the one attempt that [`client`] has set: options of its own make a call a hundredth slower.
+pub(super) fn send_as_configured<'a>(
+    client: &'a Client,
+    command: &'static str,
+    words: Vec<Bytes>,
+) -> impl Future<Output = Result<Resp3Frame, Error>> + Send + 'a {
+    // The box first, so that the future is made in it: `Box::pin` would copy its 5 KB, nearly all of them unused.
+    Box::into_pin(Box::write(Box::new_uninit(), client.custom_raw(custom(command), words)))
+}
+
+/// A reply as fred's other calls give it. The daily ones are a text.
+#[inline]
+pub(super) fn value(reply: Resp3Frame) -> Result<Value, Error> {
+    match reply {
+        Resp3Frame::BlobString { data, .. } => {
+            Ok(Str::from_inner(data).map_or_else(|odd| Value::Bytes(odd.into_inner()), Value::String))
+        }
+        reply => reply.try_into(),
+    }
 }
 
 /// Several, with nothing of anybody else's in between. The first error, or all answers.

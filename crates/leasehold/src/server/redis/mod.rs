@@ -52,7 +52,6 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use self::away::Away;
-use self::channel::Channel;
 use self::connection::{Connection, Identity};
 use self::endpoint::Endpoint;
 use self::gather::Gather;
@@ -81,7 +80,7 @@ pub(crate) async fn connect(
     let (renewed, names) = mpsc::channel(tracking::BATCHES);
     let shared = Arc::new(Shared {
         client: commands,
-        sender: Sender { client, channel: Channel::new(prefix, client), fence_ttl: millis(tuning.fence_ttl) },
+        sender: Sender::new(client, prefix, millis(tuning.fence_ttl)),
         prefix: prefix.to_owned(),
         name: connection_name(&tuning, client),
         endpoint,

@@ -22,10 +22,9 @@ use crate::server::{
 pub(super) fn taken(value: Value, take: &Take<'_>) -> Result<Reply<Taken>, Fault> {
     let (keys, owner) = (take.keys, take.owner);
     if !matches!(value, Value::Array(_)) {
-        // The daily answer: the facts of a lock that was free.
-        let told = text(value)?;
-        let since = Facts::word(&told, b's').unwrap_or_default();
-        return Ok(held(Facts::token(&told), ServerTime(since), take.lease));
+        // The daily answer: the facts of a lock that was free. Its token is the server's time.
+        let token = Facts::token(&text(value)?);
+        return Ok(held(token, ServerTime(token), take.lease));
     }
     let mut fields = Fields::of(value)?;
     let tag = fields.text()?;

@@ -1,7 +1,9 @@
 //! Calls as the arguments of their scripts, in the order that the head of each `.lua` file gives.
 
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use fred::bytes::Bytes;
 use fred::types::Value;
 use uuid::Uuid;
 
@@ -21,34 +23,86 @@ pub(super) struct Sender {
     pub(super) channel: Channel,
     /// Milliseconds.
     pub(super) fence_ttl: u64,
+    /// What its owners begin with.
+    stem: String,
+    /// Nearly all takes of a client ask for the same, whatever their lock. Kept with each lock instead, these words would
+    /// take more memory than its hold.
+    last: Mutex<Option<Written>>,
+}
+
+/// The words of a `take` behind its owner, and what they were written for.
+struct Written {
+    terms: Terms,
+    who: String,
+    words: Vec<Bytes>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Terms {
+    lease: Duration,
+    claim: Duration,
+    mode: Mode,
+    check_max: Duration,
+    max_waiters: u32,
+    /// This client cannot be told anything.
+    polls: bool,
+    /// In the name of its channel.
+    process: Option<Process>,
 }
 
 impl Sender {
-    pub(super) fn take(&self, take: &Take<'_>, reach: &'static str) -> Vec<Value> {
-        let (mode, ticket) = match take.mode {
-            Mode::Try => ("try", 0),
-            Mode::Wait(ticket) => ("wait", ticket.map_or(0, |ticket| ticket.0)),
-        };
-        let mut words = Words::with_capacity(14, 5 * take.keys.name().len() + 400);
-        words.keys(take.keys);
-        words.owner(take.owner);
-        words.span(take.lease);
-        words.number(self.fence_ttl);
-        words.text(take.who);
-        // What only the long way reads. As one word: each costs the server as much as a line of its script.
-        words.add_number(millis(take.claim)).add(" ").add(mode).add(" ").add_number(ticket).add(" ");
-        words.add_number(millis(take.check_max)).add(" ").add_number(take.max_waiters.into()).add(" ");
-        words.add_uuid(self.client).add(" ").add(reach).add(" ").add_shown(&self.channel).end();
-        if take.keys.kind() != Kind::Lock {
-            words.fixed(take.keys.kind().letter());
-            words.number(take.share.count);
-            words.number(take.share.of);
+    pub(super) fn new(client: Uuid, prefix: &str, fence_ttl: u64) -> Self {
+        let (channel, stem) = (Channel::new(prefix, client), format!("{client}:"));
+        Self { client, channel, fence_ttl, stem, last: Mutex::default() }
+    }
+
+    fn owner(&self, words: &mut Words, owner: OwnerId) {
+        if owner.client == self.client {
+            words.add(&self.stem).number(owner.count);
+        } else {
+            words.owner(owner);
+        }
+    }
+
+    pub(super) fn take(&self, take: &Take<'_>, polls: bool) -> Vec<Bytes> {
+        let &Take { keys, share, owner, lease, claim, mode, check_max, max_waiters, who } = take;
+        let terms =
+            Terms { lease, claim, mode, check_max, max_waiters, polls, process: self.channel.process() };
+        let mut words = Words::with_capacity(14, 5 * keys.name().len() + 160);
+        words.keys(keys);
+        self.owner(&mut words, owner);
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|last| last.terms != terms || last.who != who);
+        words.all.extend_from_slice(&last.get_or_insert_with(|| self.write(terms, who)).words);
+        drop(last);
+        if keys.kind() != Kind::Lock {
+            words.text(keys.kind().letter());
+            words.number(share.count);
+            words.number(share.of);
         }
         words.all
     }
 
+    #[cold]
+    fn write(&self, terms: Terms, who: &str) -> Written {
+        let (mode, ticket) = match terms.mode {
+            Mode::Try => ("try", 0),
+            Mode::Wait(ticket) => ("wait", ticket.map_or(0, |ticket| ticket.0)),
+        };
+        let mut words = Words::with_capacity(4, 320);
+        words.span(terms.lease);
+        words.number(self.fence_ttl);
+        words.text(who);
+        // What only the long way reads. As one word: each costs the server as much as a line of its script.
+        words.add_number(millis(terms.claim)).add(" ").add(mode).add(" ").add_number(ticket).add(" ");
+        words.add_number(millis(terms.check_max)).add(" ").add_number(terms.max_waiters.into()).add(" ");
+        words.add_uuid(self.client).add(if terms.polls { " p " } else { " c " });
+        words.text(&self.channel.name(terms.process));
+        Written { terms, who: who.to_owned(), words: words.all }
+    }
+
     /// Takes come first among the parts.
-    pub(super) fn gather(&self, parts: &[Part]) -> Vec<Value> {
+    pub(super) fn gather(&self, parts: &[Part]) -> Vec<Bytes> {
         let takes = parts.partition_point(|part| part.take.is_some());
         let (taken, released) = parts.split_at(takes);
         let names: usize = parts.iter().map(|part| part.keys.name().len()).sum();
@@ -73,7 +127,7 @@ impl Sender {
         words.number(self.fence_ttl);
         words.number(takes as u64);
         for part in parts {
-            words.owner(part.owner);
+            self.owner(&mut words, part.owner);
         }
         // Nearly always all takes are alike.
         let mut asks: Vec<_> = taken.iter().filter_map(|part| part.take.as_ref()).collect();
@@ -87,7 +141,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn take_all(&self, all: &TakeAll<'_>) -> Vec<Value> {
+    pub(super) fn take_all(&self, all: &TakeAll<'_>) -> Vec<Bytes> {
         let names: usize = all.locks.iter().map(|(keys, _)| keys.name().len()).sum();
         let locks = all.locks.len();
         let mut words = Words::with_capacity(4 + 5 * locks, 4 * names + (64 + OWNER) * locks + 96);
@@ -104,7 +158,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn vote(&self, vote: &Vote) -> Vec<Value> {
+    pub(super) fn vote(&self, vote: &Vote) -> Vec<Bytes> {
         let mut words = Words::with_capacity(10, 3 * vote.keys.name().len() + vote.born.len() + 192);
         words.number(4);
         words.text(vote.keys.name());
@@ -119,11 +173,11 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn pass(&self, pass: &Pass<'_>, process: Option<Process>) -> Vec<Value> {
+    pub(super) fn pass(&self, pass: &Pass<'_>, process: Option<Process>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(15, 5 * pass.keys.name().len() + 224);
         words.keys(pass.keys);
         match pass.target {
-            Target::Own(owner) => words.owner(owner),
+            Target::Own(owner) => self.owner(&mut words, owner),
             Target::Seen { owner, .. } => words.text(owner),
             Target::Foreign { kind, .. } => words.text(kind),
         }
@@ -136,29 +190,29 @@ impl Sender {
         words.span(pass.tombstone.map_or(Duration::ZERO, |life| life.max(Duration::from_millis(1))));
         match pass.target {
             Target::Own(_) => {
-                words.fixed("own");
-                words.fixed("");
-                words.fixed("");
+                words.text("own");
+                words.text("");
+                words.text("");
             }
             Target::Seen { owner, token } => {
-                words.fixed("seen");
+                words.text("seen");
                 words.number(token);
                 words.text(&self.notice(owner, process));
             }
             Target::Foreign { print, .. } => {
-                words.fixed("foreign");
+                words.text("foreign");
                 words.text(print);
-                words.fixed("");
+                words.text("");
             }
         }
         words.span(pass.min_hold);
         if pass.keys.kind() != Kind::Lock {
-            words.fixed(pass.keys.kind().letter());
+            words.text(pass.keys.kind().letter());
         }
         words.all
     }
 
-    pub(super) fn adopt(&self, adopt: &Adopt<'_>) -> Vec<Value> {
+    pub(super) fn adopt(&self, adopt: &Adopt<'_>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(12, 4 * adopt.keys.name().len() + 256);
         words.keys(adopt.keys);
         words.owner(adopt.giver);
@@ -171,7 +225,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn raise(&self, raise: &Raise<'_>) -> Vec<Value> {
+    pub(super) fn raise(&self, raise: &Raise<'_>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(6, 2 * raise.keys.name().len() + 96);
         words.number(2);
         words.text(raise.keys.name());
@@ -182,7 +236,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn change(&self, change: &Change<'_>) -> Vec<Value> {
+    pub(super) fn change(&self, change: &Change<'_>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(15, 5 * change.keys.name().len() + 192);
         words.keys(change.keys);
         words.client(self.client);
@@ -194,14 +248,14 @@ impl Sender {
             What::Close(count, life) => ("set", Some(count), 0, life),
             What::Down(count) => ("down", Some(count), 0, None),
         };
-        words.fixed(what);
+        words.text(what);
         match amount {
             Some(amount) => words.number(amount),
-            None => words.fixed(""),
+            None => words.text(""),
         }
         words.number(of);
         words.span(life.unwrap_or_default());
-        words.fixed(change.keys.kind().letter());
+        words.text(change.keys.kind().letter());
         if let What::Share(_, nth) = change.what {
             words.number(nth);
         }
@@ -211,11 +265,11 @@ impl Sender {
     /// The channel of an owner's client. Empty if the owner is none of this library's.
     fn notice(&self, owner: &str, process: Option<Process>) -> String {
         let client = owner.split_once(':').and_then(|(client, _)| Uuid::try_parse(client).ok());
-        client.map_or_else(String::new, |client| self.channel.of(client, process).to_string())
+        client.map_or_else(String::new, |client| self.channel.of(client).name(process))
     }
 }
 
-pub(super) fn unvote(keys: &Keys, owner: OwnerId) -> Vec<Value> {
+pub(super) fn unvote(keys: &Keys, owner: OwnerId) -> Vec<Bytes> {
     let mut words = Words::with_capacity(4, 2 * keys.name().len() + OWNER + 16);
     words.number(2);
     words.text(keys.name());
@@ -224,7 +278,7 @@ pub(super) fn unvote(keys: &Keys, owner: OwnerId) -> Vec<Value> {
     words.all
 }
 
-pub(super) fn claim(claim: &Claim<'_>) -> Vec<Value> {
+pub(super) fn claim(claim: &Claim<'_>) -> Vec<Bytes> {
     let mut words = Words::with_capacity(7, 2 * claim.keys.name().len() + 160);
     if claim.keys.kind() == Kind::Lock {
         words.number(2);
@@ -236,13 +290,13 @@ pub(super) fn claim(claim: &Claim<'_>) -> Vec<Value> {
     }
     words.owner(claim.owner);
     words.span(claim.lease);
-    words.fixed(if claim.fixed { "fixed" } else { "renewed" });
+    words.text(if claim.fixed { "fixed" } else { "renewed" });
     words.text(claim.who);
     words.all
 }
 
 /// What all have in common is said once: the client, and nearly always the lease.
-pub(super) fn renew(batch: &[Renew]) -> Vec<Value> {
+pub(super) fn renew(batch: &[Renew]) -> Vec<Bytes> {
     let Some(first) = batch.first() else { return Vec::new() };
     let names: usize = batch.iter().map(|one| one.keys.name().len()).sum();
     let mut words = Words::with_capacity(4 + batch.len(), names + 64 + NUMBER * batch.len());
@@ -269,10 +323,10 @@ pub(super) fn names(all: &[&Keys]) -> Vec<Value> {
     for keys in all {
         words.text(keys.name());
     }
-    words.all
+    words.all.into_iter().map(Value::Bytes).collect()
 }
 
-pub(super) fn look(keys: &Keys) -> Vec<Value> {
+pub(super) fn look(keys: &Keys) -> Vec<Bytes> {
     let mut words = Words::with_capacity(3, 2 * keys.name().len() + 16);
     words.number(2);
     words.text(keys.name());
@@ -280,12 +334,53 @@ pub(super) fn look(keys: &Keys) -> Vec<Value> {
     words.all
 }
 
-pub(super) fn look_at_shares(keys: &Keys) -> Vec<Value> {
+pub(super) fn look_at_shares(keys: &Keys) -> Vec<Bytes> {
     let mut words = Words::with_capacity(5, 3 * keys.name().len() + 48);
     words.number(3);
     words.text(keys.name());
     words.side(keys.queue());
     words.side(keys.size());
-    words.fixed(keys.kind().letter());
+    words.text(keys.kind().letter());
     words.all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::{Share, Ticket};
+
+    #[test]
+    fn a_take_says_nothing_of_the_one_before() {
+        let (keys, client, second) = (Keys::new("", "a").unwrap(), Uuid::nil(), Duration::from_secs(1));
+        let usual = || Take {
+            keys: &keys,
+            share: Share::LOCK,
+            owner: OwnerId { client, count: 1 },
+            lease: second,
+            claim: second,
+            mode: Mode::Wait(None),
+            check_max: second,
+            max_waiters: 0,
+            who: "p1@a/",
+        };
+        let sender = Sender::new(client, "", 1);
+        let first = sender.take(&usual(), false);
+        for (other, polls, process) in [
+            (Take { owner: OwnerId { client: Uuid::max(), count: 1 }, ..usual() }, false, None),
+            (Take { lease: second * 2, ..usual() }, false, None),
+            (Take { claim: second * 2, ..usual() }, false, None),
+            (Take { mode: Mode::Try, ..usual() }, false, None),
+            (Take { mode: Mode::Wait(Some(Ticket(5))), ..usual() }, false, None),
+            (Take { check_max: second * 2, ..usual() }, false, None),
+            (Take { max_waiters: 1, ..usual() }, false, None),
+            (Take { who: "p1@a/b", ..usual() }, false, None),
+            (usual(), true, None),
+            (usual(), false, Some(Process(1))),
+        ] {
+            sender.channel.lead_to(process);
+            assert_ne!(sender.take(&other, polls), first);
+            sender.channel.lead_to(None);
+            assert_eq!(sender.take(&usual(), false), first);
+        }
+    }
 }

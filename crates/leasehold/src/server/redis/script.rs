@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use fred::bytes::{Bytes, BytesMut};
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
 use crate::key::Kind;
@@ -9,7 +10,7 @@ use crate::key::Kind;
 pub(super) struct Script {
     pub(super) name: &'static str,
     pub(super) text: String,
-    pub(super) sha: String,
+    pub(super) sha: Bytes,
 }
 
 /// What happens to every hold: a lock has short texts of its own.
@@ -88,6 +89,8 @@ impl Script {
     fn new(name: &'static str, source: &str) -> Self {
         let text = splice(source);
         let sha = sha1_smol::Sha1::from(&text).digest().to_string();
+        // Made as all other words are: fred copies and drops them in a loop, by a function that each kind has of its own.
+        let sha = BytesMut::from(sha.as_str()).split().freeze();
         Self { name, text, sha }
     }
 }

@@ -3,10 +3,12 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use fred::bytes::Bytes;
 use fred::clients::Client;
-use fred::error::ErrorKind;
+use fred::error::{Error, ErrorKind};
 use fred::interfaces::ClientLike as _;
 use fred::types::{ClientState, Value};
+use futures_util::future::BoxFuture;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -62,21 +64,19 @@ impl Shared {
         }
     }
 
+    #[inline]
     pub(super) fn is_connected(&self) -> bool {
         !self.away.is_gone() && self.client.state() == ClientState::Connected
     }
 
     /// Where nobody may subscribe, this client has to look.
+    #[inline]
     pub(super) fn polls(&self) -> bool {
         matches!(*self.standing.borrow(), Standing::Refused)
     }
 
-    /// How this client can be told: by a subscriber that is counted (`c`), or not at all (`p`).
-    pub(super) fn reach(&self) -> &'static str {
-        if self.polls() { "p" } else { "c" }
-    }
-
     /// Whether fred may be given a call: it has a connection, or has had none for a short time only.
+    #[inline]
     pub(super) fn may_send(&self) -> bool {
         self.is_connected() || !self.away.is_long(Instant::now(), self.tuning.command_timeout)
     }
@@ -96,34 +96,48 @@ impl Shared {
         &self,
         script: &'static Script,
         within: Duration,
-        mut words: impl FnMut() -> Vec<Value>,
+        mut words: impl FnMut() -> Vec<Bytes>,
     ) -> Result<Value, Fault> {
         if self.closed.is_cancelled() {
             return Err(Fault::closed());
         }
         let started = Instant::now();
-        self.back(within).await?;
-        let left = || within.saturating_sub(started.elapsed());
-        let mut answer = self.send("EVALSHA", &script.sha, left(), words()).await;
-        if answer.as_ref().is_err_and(fault::is_noscript) {
-            tracing::debug!(server = self.address(), script = script.name, "sent with its text");
-            answer = self.send("EVAL", &script.text, left(), words()).await;
+        let mut answer = if within == self.tuning.command_timeout && self.is_connected() {
+            let sent =
+                connection::send_as_configured(&self.client, "EVALSHA", led_by(script.sha.clone(), words()));
+            sent.await.and_then(connection::value)
+        } else {
+            Box::pin(self.back(within)).await?;
+            self.send("EVALSHA", led_by(script.sha.clone(), words()), started, within).await
+        };
+        if answer.as_ref().is_err_and(|error| self.lacks(script, error)) {
+            answer = self.send("EVAL", led_by(script.text.as_str().into(), words()), started, within).await;
         }
         metrics::script_call(script.name, answer.is_ok());
-        match &answer {
-            Err(error) if *error.kind() == ErrorKind::Timeout => {
-                if self.silence.note(started, Instant::now(), self.tuning.command_timeout) {
-                    self.stuck.notify_one();
-                }
-            }
-            _ => self.silence.end(),
-        }
         tracing::trace!(script = script.name, took = ?started.elapsed(), ok = answer.is_ok(), "script");
-        answer.map_err(|error| {
-            let fault = fault::fault(&error, &self.prefix);
-            self.heed(&fault);
-            if self.closed.is_cancelled() { Fault { why: Why::Closed, ..fault } } else { fault }
-        })
+        answer.inspect(|_| self.silence.end()).map_err(|error| self.failed(&error, started))
+    }
+
+    #[cold]
+    fn lacks(&self, script: &Script, error: &Error) -> bool {
+        let lacks = fault::is_noscript(error);
+        if lacks {
+            tracing::debug!(server = self.address(), script = script.name, "sent with its text");
+        }
+        lacks
+    }
+
+    /// What the error of a call means for the connection, and for its caller.
+    #[cold]
+    fn failed(&self, error: &Error, started: Instant) -> Fault {
+        if *error.kind() != ErrorKind::Timeout {
+            self.silence.end();
+        } else if self.silence.note(started, Instant::now(), self.tuning.command_timeout) {
+            self.stuck.notify_one();
+        }
+        let fault = fault::fault(error, &self.prefix);
+        self.heed(&fault);
+        if self.closed.is_cancelled() { Fault { why: Why::Closed, ..fault } } else { fault }
     }
 
     /// A primary that was demoted keeps its connections, and refuses for ever.
@@ -133,14 +147,22 @@ impl Shared {
         }
     }
 
-    async fn send(
+    /// With what is left of a call's time.
+    #[cold]
+    fn send(
         &self,
         command: &'static str,
-        script: &'static str,
+        words: Vec<Bytes>,
+        started: Instant,
         within: Duration,
-        mut words: Vec<Value>,
-    ) -> Result<Value, fred::error::Error> {
-        words.insert(0, Value::from_static_str(script));
-        connection::send(&self.client, command, words, within).await
+    ) -> BoxFuture<'_, Result<Value, Error>> {
+        let words = words.into_iter().map(Value::Bytes).collect();
+        Box::pin(connection::send(&self.client, command, words, within.saturating_sub(started.elapsed())))
     }
+}
+
+/// A script's digest or text, and its words behind it.
+fn led_by(script: Bytes, mut words: Vec<Bytes>) -> Vec<Bytes> {
+    words.insert(0, script);
+    words
 }

@@ -33,6 +33,7 @@ impl Silence {
     }
 
     /// Something came back, or the connection is a new one.
+    #[inline]
     pub(super) fn end(&self) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }

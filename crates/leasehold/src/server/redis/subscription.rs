@@ -66,7 +66,7 @@ fn is_unknown(fault: &Fault) -> bool {
 /// written, so a PING behind it is the barrier. A denial of SUBSCRIBE comes as the PING's reply, and
 /// leaves one reply too many on the connection: an error here ends the connection.
 pub(super) async fn confirm(shared: &Shared, client: &Client) -> Result<(), Fault> {
-    let subscribed = client.subscribe(shared.sender.channel.to_string()).await;
+    let subscribed = client.subscribe(shared.sender.channel.name(shared.sender.channel.process())).await;
     subscribed.map_err(|error| fault(&error, &shared.prefix))?;
     let pong = connection::send(client, "PING", Vec::new(), shared.tuning.command_timeout).await;
     pong.map(drop).map_err(|error| fault(&error, &shared.prefix))

@@ -55,6 +55,7 @@ impl Ear {
 
 impl Shared {
     /// As far as is known: nobody has refused it.
+    #[inline]
     pub(super) fn can_watch(&self) -> bool {
         self.tuning.watch && !self.polls() && !self.ear.refused.load(Ordering::Relaxed)
     }

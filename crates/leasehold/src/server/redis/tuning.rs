@@ -53,5 +53,6 @@ impl Default for Tuning {
 
 /// Whole milliseconds, rounded up: a time that is rounded down is shorter than what was asked.
 pub(super) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
+    let part = duration.subsec_nanos().div_ceil(1_000_000);
+    duration.as_secs().saturating_mul(1_000).saturating_add(part.into())
 }

@@ -1,10 +1,8 @@
 //! The words of one command, written out by hand: with `write!` an acquire and its release take 1,400 instructions more.
 
-use std::fmt::{Display, Write as _};
 use std::time::Duration;
 
-use fred::bytes::BytesMut;
-use fred::types::Value;
+use fred::bytes::{Bytes, BytesMut};
 use uuid::Uuid;
 
 use super::tuning::millis;
@@ -19,19 +17,20 @@ pub(super) const NUMBER: usize = 1 + 11;
 
 /// Their texts lie in one allocation: with one for each, a batch of renewals would spend most of its time on them.
 pub(super) struct Words {
-    pub(super) all: Vec<Value>,
+    pub(super) all: Vec<Bytes>,
     room: BytesMut,
 }
 
 impl Words {
     /// Room for so many words, and the script in front of them, with so many bytes of text.
+    #[inline]
     pub(super) fn with_capacity(words: usize, bytes: usize) -> Self {
         Self { all: Vec::with_capacity(1 + words), room: BytesMut::with_capacity(bytes) }
     }
 
     /// What was added since the last word is one.
     pub(super) fn end(&mut self) {
-        self.all.push(Value::Bytes(self.room.split().freeze()));
+        self.all.push(self.room.split().freeze());
     }
 
     pub(super) fn add(&mut self, text: &str) -> &mut Self {
@@ -56,11 +55,6 @@ impl Words {
 
     pub(super) fn add_uuid(&mut self, uuid: Uuid) -> &mut Self {
         self.add(uuid.hyphenated().encode_lower(&mut Uuid::encode_buffer()))
-    }
-
-    pub(super) fn add_shown(&mut self, value: impl Display) -> &mut Self {
-        let _always = write!(self.room, "{value}");
-        self
     }
 
     pub(super) fn text(&mut self, text: &str) {
@@ -101,7 +95,7 @@ impl Words {
     /// All keys of a lock, with their number in front.
     pub(super) fn keys(&mut self, keys: &Keys) {
         let sized = keys.kind() != Kind::Lock;
-        self.fixed(if sized { "5" } else { "4" });
+        self.text(if sized { "5" } else { "4" });
         self.four(keys);
         if sized {
             self.side(keys.size());
@@ -113,10 +107,6 @@ impl Words {
         self.side(keys.fence());
         self.side(keys.queue());
         self.side(keys.waiters());
-    }
-
-    pub(super) fn fixed(&mut self, word: &'static str) {
-        self.all.push(Value::from_static_str(word));
     }
 }
 
@@ -134,7 +124,7 @@ mod tests {
             words.owner(OwnerId { client, count });
             words.client(client);
             words.numbers([count, 7].into_iter());
-            let told: Vec<_> = words.all.iter().filter_map(Value::as_string).collect();
+            let told: Vec<_> = words.all.iter().map(|word| String::from_utf8_lossy(word)).collect();
             let owner = OwnerId { client, count };
             assert_eq!(
                 told,

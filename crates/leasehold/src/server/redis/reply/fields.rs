@@ -89,6 +89,7 @@ impl Fields {
         self.0.next().ok_or_else(|| Fault::protocol("the reply is too short"))
     }
 
+    #[inline]
     pub(super) fn text(&mut self) -> Result<Str, Fault> {
         text(self.next()?)
     }
