@@ -1,6 +1,7 @@
 //! One lock on a real server: who gets it, for how long, who may end it, and what others see of it.
 
 #[cfg(test)]
+mod anonymous;
 mod conformance;
 #[cfg(test)]
 mod conformance_many;

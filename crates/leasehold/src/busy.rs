@@ -157,7 +157,8 @@ impl fmt::Display for Holder {
 }
 
 /// Facts that a client of this library writes beside its hold. Any of them can be absent: a hold
-/// that was handed over has no label, host or process until it is claimed.
+/// that was handed over has no label, host or process until it is claimed, and an
+/// [anonymous](crate::Lock::anonymous) one never.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientHolder {
     owner: String,

@@ -142,6 +142,13 @@ impl Lock {
         Ok(self.with(|spec| spec.who = who::text(label)))
     }
 
+    /// Its holds do not tell their process, host and label, which saves the server a field each. Owner, token, age and lease
+    /// are still to be seen. A later [`label`](Self::label) undoes it.
+    #[must_use]
+    pub fn anonymous(self) -> Self {
+        self.with(|spec| spec.who.clear())
+    }
+
     /// Calls `tell` when an acquisition of this handle has to wait, and again when the lock has another
     /// holder or the waiter another place: for a line on a screen. The server is asked no more often for
     /// it, so that it can be 30 s late, and behind other waiters of this client until it is the first of them. Default:

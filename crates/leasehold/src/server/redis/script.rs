@@ -67,10 +67,11 @@ pub(super) static SCRIPTS: LazyLock<Scripts> = LazyLock::new(|| Scripts {
 });
 
 /// What a line `--@splice <name>` stands for.
-const FRAGMENTS: [(&str, &str); 15] = [
+const FRAGMENTS: [(&str, &str); 16] = [
     ("issue", ISSUE),
     ("raise_counter", RAISE),
     ("clocked", include_str!("../scripts/clocked.lua")),
+    ("occupy", include_str!("../scripts/occupy.lua")),
     ("mine", include_str!("../scripts/mine.lua")),
     ("common", include_str!("../scripts/common.lua")),
     ("enter", include_str!("../scripts/enter.lua")),

@@ -24,7 +24,9 @@ if redis.call('PEXPIRE', name, ttl, 'GT') == 0 then
     remaining = ttl
   end
 end
-redis.call('HSET', name, 'who', ARGV[4])
+if ARGV[4] ~= '' then
+  redis.call('HSET', name, 'who', ARGV[4])
+end
 -- Last, and by pcall: W is not this script's to judge. Whatever g names, it is not unclaimed now.
 redis.pcall('HDEL', waiters, 'g')
 return {'yes', now, mine[2] or '', remaining}

@@ -28,8 +28,7 @@ for i = 1, takes do
         lease, who = ARGV[asks + 2 * i - 1], ARGV[asks + 2 * i]
         facts = begun .. lease
       end
-      redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', facts, 'who', who)
-      redis.call('PEXPIRE', name, lease)
+      --@splice occupy
       taken[name], answer = true, 'y'
     end
   end

@@ -21,8 +21,7 @@ if fence_ttl ~= '0' and redis.call('EXISTS', name, queue, waiters) == 0 then
   --@splice clocked
   if clocked then
     local facts = 't' .. stamp .. ' s' .. stamp .. ' l' .. lease
-    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', facts, 'who', who)
-    redis.call('PEXPIRE', name, lease)
+    --@splice occupy
     return facts
   end
 end
@@ -77,9 +76,8 @@ if absent and redis.call('EXISTS', queue) == 0 then
   if not token then
     return fault
   end
-  redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner,
-    'f', string.format('t%.0f s%.0f l%s', token, now, lease), 'who', who)
-  redis.call('PEXPIRE', name, lease)
+  local facts = string.format('t%.0f s%.0f l%s', token, now, lease)
+  --@splice occupy
   if granted then
     redis.call('HDEL', waiters, 'g')
   end
@@ -123,9 +121,8 @@ if absent then
   elseif mode == 'try' and not grant and not undecided then
     --@splice issue
     if token then
-      redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner,
-        'f', string.format('t%.0f s%.0f l%s', token, now, lease), 'who', who)
-      redis.call('PEXPIRE', name, lease)
+      local facts = string.format('t%.0f s%.0f l%s', token, now, lease)
+      --@splice occupy
       return {'held', now, token, lease, 0}
     end
     grant = {fault = fault}
