@@ -11,9 +11,9 @@ use crate::measure::{
     Bound, Counts, Failure, Plot, Ratio, Scale, Series, Shape, Sheet, counted, gaps, median, server,
 };
 
-const HOLDS: [u64; 3] = [0, 5, 100];
+/// Milliseconds, and rounds: as many as there is time for, since two of them can differ by half.
+const HOLDS: [(u64, usize); 3] = [(0, 15), (5, 25), (100, 5)];
 const WAITERS: [usize; 4] = [2, 8, 100, 1_000];
-const ROUNDS: usize = 5;
 /// Hand-overs in a round.
 const TURNS: u32 = 40;
 /// The same in the round that warms up.
@@ -55,11 +55,11 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     let turns = sheet.count(TURNS) as usize;
     let mut traffic: [Traffic; 4] = Default::default();
     let mut lines = Vec::new();
-    for hold in HOLDS.into_iter().take(if sheet.quick { 2 } else { 3 }) {
+    for (hold, rounds) in HOLDS.into_iter().take(if sheet.quick { 2 } else { 3 }) {
         let (span, rest) = (Duration::from_millis(hold), if hold == 0 { Duration::ZERO } else { REST });
         let mut cells: [Cell; 4] = Default::default();
         // The first is for warming up.
-        for round in 0..=sheet.rounds(ROUNDS) {
+        for round in 0..=sheet.rounds(rounds) {
             let turns = if round == 0 { turns.min(WARMING) } else { turns };
             let message = floor.alone(span, turns).await?;
             let claim = if hold == CAREFUL { floor.and_script(span, turns).await? } else { Duration::ZERO };
@@ -126,10 +126,11 @@ impl Traffic {
 
     fn say(&self, sheet: &mut Sheet, waiters: usize) {
         let more = format!(
-            "{:.2} messages and {:.0} bytes each, of {} hand-overs",
+            "{:.2} messages and {:.0} bytes each, of {} hand-overs; {} checks and claims in all",
             self.messages / self.holds,
             self.bytes / self.holds,
-            self.holds
+            self.holds,
+            self.scripts - 2.0 * self.holds
         );
         let what = format!("script calls a hand-over, {waiters} waiters");
         let row = sheet.row(&what, self.scripts / self.holds, "", Bound::Most(2.05, LATE), &more);

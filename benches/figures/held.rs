@@ -18,7 +18,7 @@ const PORTION: u32 = 1_000;
 
 const KEPT: &str =
     "a hold has its guard, its record, and a place each among the holds, the renewals and what is watched";
-const RENEWED: &str = "by perf, a quarter of the samples are in reading the holds, which lie apart in memory";
+const RENEWED: &str = "by perf, a quarter of the samples are in the three functions that read the holds, which lie apart in memory";
 
 pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     let server = server(sheet).await;
@@ -47,9 +47,11 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         }
         let (before, began) = (info(&mut admin).await.processor, Instant::now());
         let mut least = lease;
+        // Three leases for the most, and two renewals of each lock for the others.
+        let looks = if Some(&held) == counts(sheet).last() && !sheet.quick { 90 } else { 20 };
         let renewing = async {
             let share = load(async {
-                for _ in 0..20 {
+                for _ in 0..looks {
                     tokio::time::sleep(lease / 30).await;
                     // A part of them, lest the looking be what is measured.
                     let some = guards.iter().step_by(1_000);
@@ -64,7 +66,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         let safe = guards.iter().filter(|guard| guard.is_held() && !guard.state().is_at_risk()).count();
         let calls = f64::from(u32::try_from(counts.commands.scripts())?) / seconds;
         let more = format!(
-            "{theirs:.2} % on the server, {calls:.0} script calls a second; {safe} still held, none nearer to its end than {least:.1?}"
+            "{theirs:.2} % on the server, {calls:.0} script calls a second; {safe} still held after {seconds:.0} s, none nearer to its end than {least:.1?}"
         );
         let bound = if held == 100_000 { Bound::Most(1.5, RENEWED) } else { Bound::None };
         sheet.row(&format!("{held} held locks, renewed: of a core"), ours, " %", bound, &more);

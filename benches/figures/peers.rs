@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_testkit::Admin;
 
 use super::message::Message;
-use super::team::{Team, present, rounds};
+use super::team::{Team, present};
 use crate::measure::{
     Bound, Counts, Failure, Plot, Ratio, Scale, Shape, Sheet, Spread, counted, gaps, longest_over_fair,
     median, server,
@@ -15,11 +15,15 @@ use crate::peers::{LEASEHOLD, Peer};
 /// How long the lock is held, and how long turns are taken for.
 const HOLDS: [(u64, u64); 3] = [(0, 300), (5, 1_000), (100, 1_700)];
 
+const ROUNDS: usize = 5;
+
 const IN_STEP: &str =
     "it looks every 100 ms, so a hold of just that length ends right before a look; see the gap at 5 ms";
 
-const TOLD: &str =
-    "it is told by a message too, and hands over to whoever comes first: it has no queue to keep";
+/// So near to the floor that the floor is measured beside it too.
+const NEAREST: &str = "rueidislock";
+
+const TOLD: &str = "it is told by a message too, and has no queue to keep; the next row is the least that any lock could reach";
 
 const HEAD: [&str; 8] = [
     "library",
@@ -38,6 +42,8 @@ struct Round {
     of_many: Duration,
     /// For each hold.
     gaps: [Vec<Duration>; 3],
+    /// A bare message, as idle as at the longest hold.
+    floor: Option<Duration>,
     longest: f64,
     /// At the longest hold.
     turns: usize,
@@ -49,13 +55,14 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     let server = server(sheet).await;
     let mut admin = server.admin().await;
     let url = server.open_url();
-    let floor = Message::new(&server).await?.alone(Duration::from_millis(100), 20).await?;
+    let message = Message::new(&server).await?;
+    let floor = message.alone(Duration::from_millis(100), 20).await?;
     let mut ours = Team::start(LEASEHOLD, &url).await?;
     let mut all = Vec::new();
     let (mut gaps, mut waits) = (Vec::new(), Vec::new());
     sheet.line(HEAD.map(str::to_owned));
     for peer in present.into_iter().filter(|peer| peer.name != LEASEHOLD.name) {
-        match beside(peer, &mut ours, &url, &mut admin, sheet).await {
+        match beside(peer, &mut ours, &message, &url, &mut admin, sheet).await {
             Ok((name, here, there)) => {
                 say(sheet, &name, &here, &there);
                 note(&mut gaps, &mut waits, &name, &there);
@@ -93,15 +100,20 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
 async fn beside(
     peer: Peer,
     ours: &mut Team,
+    message: &Message,
     url: &str,
     admin: &mut Admin,
     sheet: &Sheet,
 ) -> Result<(String, Vec<Round>, Vec<Round>), Failure> {
     let mut theirs = Team::start(peer, url).await?;
     let (mut here, mut there) = (Vec::new(), Vec::new());
-    for _ in 0..rounds(peer, sheet) {
+    for _ in 0..sheet.rounds(ROUNDS) {
         here.push(round(ours, admin, sheet).await?);
-        there.push(round(&mut theirs, admin, sheet).await?);
+        let mut round = round(&mut theirs, admin, sheet).await?;
+        if peer.name == NEAREST {
+            round.floor = Some(message.alone(Duration::from_millis(100), 17).await?);
+        }
+        there.push(round);
     }
     Ok((format!("{} {}", peer.name, theirs.first().version()), here, there))
 }
@@ -114,6 +126,7 @@ async fn round(team: &mut Team, admin: &mut Admin, sheet: &Sheet) -> Result<Roun
         pair,
         of_many,
         gaps: Default::default(),
+        floor: None,
         longest: f64::NAN,
         turns: 0,
         traffic: Counts::default(),
@@ -135,24 +148,30 @@ async fn round(team: &mut Team, admin: &mut Admin, sheet: &Sheet) -> Result<Roun
 
 /// The gap after a long hold, beside that of the other one.
 fn say(sheet: &mut Sheet, name: &str, here: &[Round], there: &[Round]) {
-    let mut ratio = Ratio::default();
+    let (mut ratio, mut least) = (Ratio::default(), Ratio::default());
     let handed_over = |round: &Round| !round.gaps[2].is_empty();
     for (ours, theirs) in
         here.iter().zip(there).filter(|(ours, theirs)| handed_over(ours) && handed_over(theirs))
     {
         ratio.note(median(&ours.gaps[2]), median(&theirs.gaps[2]));
+        if let Some(floor) = theirs.floor {
+            least.note(floor, median(&theirs.gaps[2]));
+        }
     }
     let bound = match name.split(' ').next().unwrap_or_default() {
-        "rueidislock" => Bound::Most(0.5, TOLD),
+        NEAREST => Bound::Most(0.5, TOLD),
         "redisson" | "redisson-fair" => Bound::Most(0.5, ""),
         // It waits for a message too, by `BLPOP`.
         "python-redis-lock" => Bound::None,
-        "async-redis-lock" | "redis-py" | "redlock-universal" => Bound::Most(0.2, IN_STEP),
+        "rlock" | "async-redis-lock" | "redis-py" | "redlock-universal" => Bound::Most(0.2, IN_STEP),
         _ => Bound::Most(0.2, ""),
     };
     // Where nobody who waited came to hold, the table says so.
     if there.iter().any(handed_over) {
         ratio.say(sheet, &format!("gap, held for 100 ms: over {name}"), bound);
+        if name.starts_with(NEAREST) {
+            least.say(sheet, &format!("a bare message, and no lock: over {name}"), Bound::None);
+        }
     }
 }
 

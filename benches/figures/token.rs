@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use fred::clients::Client as Fred;
-use leasehold::Client;
+use leasehold::{Client, Lock};
 use leasehold_fencing::lua::ISSUE;
 use leasehold_testkit::{Admin, Server};
 
@@ -12,33 +12,38 @@ use crate::measure::{Bound, Call, Failure, Ratio, Sheet, bare, recorded, server}
 
 const CLOCKED: &str = include_str!("../../crates/leasehold/src/server/scripts/clocked.lua");
 
-const ROUNDS: usize = 15;
-const PAIRS: u32 = 2_000;
+const ROUNDS: usize = 101;
+const PAIRS: u32 = 300;
 
 pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     let server = server(sheet).await;
     let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
     let lock = client.lock("bench")?;
-    let once = async || {
+    let once = async |lock: &Lock| {
         let guard = lock.try_acquire().await?.acquired().ok_or("the lock is free")?;
         guard.release().await.map(drop).map_err(Failure::from)
     };
-    let text = first_text(&server, once()).await?;
-    let calls = recorded(&server, once()).await?;
+    let text = first_text(&server, once(&lock)).await?;
+    let calls = recorded(&server, once(&lock)).await?;
     let [take, pass] = calls.as_slice() else { return Err("not two calls".into()) };
     let bald = without_token(&text, take, &mut server.admin().await).await?;
+    let anonymous = recorded(&server, once(&lock.clone().anonymous())).await?;
+    let [lean_take, lean_pass] = anonymous.as_slice() else { return Err("not two calls".into()) };
     let fred = bare(&server).await?;
     let pairs = sheet.count(PAIRS);
-    let mut ratio = Ratio::default();
+    let (mut ratio, mut leaner) = (Ratio::default(), Ratio::default());
     for round in 0..=sheet.rounds(ROUNDS) {
+        let lean = takes(&fred, lean_take, lean_pass, pairs).await?;
         let (with, without) =
             (takes(&fred, take, pass, pairs).await?, takes(&fred, &bald, pass, pairs).await?);
         // The first is for warming up.
         if round > 0 {
             ratio.note(with, without);
+            leaner.note(lean, with);
         }
     }
     ratio.say(sheet, "acquire script, with a token", Bound::Most(1.15, ""));
+    leaner.say(sheet, "that of an anonymous lock: over the usual one", Bound::None);
     Ok(())
 }
 

@@ -15,16 +15,16 @@ use crate::measure::{
 };
 
 /// Short ones, and many: a machine that others use is fast and slow by the second.
-const ROUNDS: usize = 45;
-const PAIRS: u32 = 400;
+const ROUNDS: usize = 301;
+const PAIRS: u32 = 100;
 /// Where many are under way at once, a short round would be their beginning and their end.
-const ROUNDS_OF_MANY: usize = 15;
+const ROUNDS_OF_MANY: usize = 25;
 const PAIRS_OF_MANY: u32 = 12_288;
 const NAME: &str = "bench-0000";
 const TASKS: [u32; 3] = [1, 64, 1_024];
 
-const BOOKS: &str = "by perf, the client's processor works longer, and no function stands out; by cachegrind, it runs 2 % more \
-                     instructions and misses its instruction cache a third more often";
+const BOOKS: &str = "by callgrind, the client runs fewer instructions than the bare calls, but a third more code: \
+                     docs/decisions/callers-task.md";
 const SCRIPTS: &str = "the server runs 112,000 instructions a pair, for tokens, a queue and who holds; for rslock \
                        34,000, by callgrind";
 
@@ -32,6 +32,8 @@ const SCRIPTS: &str = "the server runs 112,000 instructions a pair, for tokens, 
 #[derive(Clone)]
 enum Runner {
     Library(Lock),
+    /// It would wait, if the lock were taken.
+    Patient(Lock),
     Fred(Fred, Vec<Call>),
     Redis(MultiplexedConnection, Vec<Call>),
     Rslock(LockManager, String),
@@ -41,6 +43,10 @@ enum Runner {
 #[derive(Default)]
 struct Beside {
     fred: Ratio,
+    /// The same for one task that would wait.
+    patient: Ratio,
+    /// The scripts through fred, beside rslock: no client that sends them so is nearer to it.
+    scripts: Ratio,
     rslock: Ratio,
     /// The scripts through the other client, beside the same through fred.
     redis: Ratio,
@@ -57,6 +63,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     // Once before, so that the server has the scripts.
     first.clone().pairs(1).await?;
     let calls = recorded(&server, Box::pin(first.pairs(1))).await?;
+    let patient = [Runner::Patient(client.lock(NAME)?)];
     let plain = plainest(&server, NAME).await;
     let fred = bare(&server).await?;
     let redis = redis::Client::open(server.url())?.get_multiplexed_async_connection().await?;
@@ -81,6 +88,9 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         for round in 0..=sheet.rounds(rounds) {
             let ours = timed(&library, pairs).await?;
             let floor = timed(&floor, pairs).await?;
+            if tasks == 1 && round > 0 {
+                beside.patient.note(timed(&patient, pairs).await?, floor);
+            }
             let other = timed(&other, pairs).await?;
             let peer = timed(&peer, pairs).await?;
             let plain = timed(&plain, pairs).await?;
@@ -88,6 +98,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
                 beside.fred.note(ours, floor);
                 beside.rslock.note(ours, peer);
                 beside.redis.note(other, floor);
+                beside.scripts.note(floor, peer);
                 beside.peer.note(peer, floor);
                 beside.plain.note(plain, peer);
             }
@@ -105,6 +116,9 @@ impl Runner {
             match &self {
                 Self::Library(lock) => {
                     let _ = lock.try_acquire().await?.acquired().ok_or("the lock is free")?.release().await?;
+                }
+                Self::Patient(lock) => {
+                    let _ = lock.acquire().await?.release().await?;
                 }
                 Self::Fred(fred, calls) => {
                     for call in calls {
@@ -129,6 +143,10 @@ impl Runner {
 /// What a pair takes while all run at once.
 async fn timed(runners: &[Runner], pairs: u32) -> Result<Duration, Failure> {
     let each = pairs / u32::try_from(runners.len())?;
+    if let [one] = runners {
+        // Or whoever follows another client library, with other scripts, pays for the change.
+        one.clone().pairs(each / 10).await?;
+    }
     let began = Instant::now();
     if let [one] = runners {
         one.clone().pairs(each).await?;
@@ -150,6 +168,10 @@ impl Beside {
         };
         let what = if tasks == 1 { "time, one task".into() } else { format!("throughput, {tasks} tasks") };
         self.fred.say(sheet, &format!("{what}: over its bare scripts"), floor).in_readme();
+        if tasks == 1 {
+            self.patient.say(sheet, "the same by `acquire`, which would wait", floor);
+            self.scripts.say(sheet, "the bare scripts, one task: time over rslock", Bound::None);
+        }
         self.rslock.say(sheet, &format!("{what}: over rslock"), peer);
         let what = format!("the bare scripts through redis-rs, {tasks} at once: time over fred");
         self.redis.say(sheet, &what, Bound::None);
