@@ -1,4 +1,4 @@
-//! A holder that does not say who it is has a token all the same, on each way to its lock.
+//! A holder that does not say who it is has a token all the same.
 
 use leasehold::{Evicted, Guard, Lock};
 use leasehold_testkit::{Admin, Server};
@@ -34,6 +34,15 @@ async fn taken_handed_over_and_evicted() {
     assert!(matches!(evicted, Evicted::Freed), "{evicted:?}");
     // Somebody has waited: the script's long way.
     tells_only_its_token(&mut admin, &lock, &take(&lock).await).await;
+}
+
+#[tokio::test]
+async fn whoever_adopts_is_not_taken_for_the_giver() {
+    let server = Server::start().await;
+    let lock = options(&server).label("web-3").connect().await.unwrap().lock("a").unwrap();
+    let given = take(&lock).await.hand_off().unwrap();
+    let _guard = lock.clone().anonymous().adopt(&given).await.unwrap();
+    assert_eq!(seen(&lock).await.holder().label(), None);
 }
 
 #[tokio::test]

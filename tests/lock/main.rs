@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod anonymous;
+#[cfg(test)]
 mod conformance;
 #[cfg(test)]
 mod conformance_many;

@@ -142,7 +142,7 @@ impl Lock {
         Ok(self.with(|spec| spec.who = who::text(label)))
     }
 
-    /// Its holds do not tell their process, host and label, which saves the server a field each. Owner, token, age and lease
+    /// Its holds do not tell their process, host and label. Owner, token, age and lease
     /// are still to be seen. A later [`label`](Self::label) undoes it.
     #[must_use]
     pub fn anonymous(self) -> Self {

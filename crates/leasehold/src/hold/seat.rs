@@ -148,7 +148,11 @@ impl Seat {
         else {
             return Ok(None);
         };
-        Ok(if let Won::Held(record) = self.hold(sent, token, remaining)? { Some(record) } else { None })
+        Ok(if let Won::Held(record) = self.hold_in_time(sent, token, remaining)? {
+            Some(record)
+        } else {
+            None
+        })
     }
 
     /// A hold that a reply spoke of becomes ours, or is given back.
@@ -167,11 +171,18 @@ impl Seat {
 
     /// Enters the hold into the table, unless too little of it is left.
     pub(crate) fn hold(&mut self, sent: Moment, token: u64, remaining: Duration) -> Result<Won, Error> {
+        let won = self.hold_in_time(sent, token, remaining)?;
+        if !matches!(won, Won::Held(_)) {
+            debug!(lock = self.spec.keys.name(), owner = %self.owner, token, ?remaining, "won too late");
+        }
+        Ok(won)
+    }
+
+    fn hold_in_time(&mut self, sent: Moment, token: u64, remaining: Duration) -> Result<Won, Error> {
         let now = clock::now();
         let sent = if seeded::has(Bug::DeadlineFromReply) { now } else { sent };
         let deadline = lease::deadline(sent, remaining, self.shared.margin(now));
         if deadline.since(now) < self.spec.lease / 2 {
-            debug!(lock = self.spec.keys.name(), owner = %self.owner, token, ?remaining, "won too late");
             let fresh = lease::deadline(now, remaining, self.shared.margin(now)).since(now);
             return Ok(if fresh < self.spec.lease / 2 { Won::TooLate } else { Won::Stale });
         }

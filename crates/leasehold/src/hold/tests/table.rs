@@ -229,7 +229,7 @@ fn a_refill_that_is_broken_off_leaves_its_lock_unsure() {
 fn what_was_asked_before_a_pass_or_a_gap_is_out_of_date() {
     let (mut locks, a) = (WaitedLocks::default(), keys("a"));
     locks.enter(&a, None, 1, CLAIM);
-    locks.note_pass(&a, at(10));
+    locks.note_pass(&a, || at(10));
     locks.note_missed(&a, at(20));
     for (sent, passed, missed) in [(10, true, true), (11, false, true), (20, false, true), (21, false, false)]
     {

@@ -52,7 +52,7 @@ impl Client {
 
     /// Where it is told, once it listens.
     fn channel(&self, server: &TestServer) -> String {
-        Channel::new(server.prefix(), self.id).of(self.id, self.server.process()).to_string()
+        Channel::new(server.prefix(), self.id).name(self.server.process())
     }
 
     async fn connect(url: String, prefix: &str, tuning: Tuning) -> Result<Self, Fault> {
