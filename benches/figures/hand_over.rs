@@ -14,6 +14,8 @@ use crate::measure::{
 /// Milliseconds, and rounds: as many as there is time for, since two of them can differ by half.
 const HOLDS: [(u64, usize); 3] = [(0, 15), (5, 25), (100, 5)];
 const WAITERS: [usize; 4] = [2, 8, 100, 1_000];
+/// Rounds whose calls are counted: as many of each hold.
+const COUNTED: usize = 5;
 /// Hand-overs in a round.
 const TURNS: u32 = 40;
 /// The same in the round that warms up.
@@ -68,6 +70,8 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
                 let ((turns, holds), counts) = counted(&mut admin, queue.run(&locks)).await?;
                 if round > 0 {
                     cell.over_message.note(median(&gaps(&turns)), message);
+                }
+                if (1..=COUNTED).contains(&round) {
                     traffic.add(holds, &counts);
                 }
                 if round > 0 && hold == CAREFUL {

@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use fred::clients::Client as Fred;
 use leasehold::{Client, Lock};
+use leasehold_testkit::Server;
 use redis::aio::MultiplexedConnection;
 use rslock::LockManager;
 use tokio::task::JoinSet;
 
 use crate::measure::{
-    Bound, Call, Failure, Plot, Ratio, Scale, Series, Shape, Sheet, bare, plainest, recorded, server,
+    Bound, Call, Canned, Failure, Plot, Ratio, Scale, Series, Shape, Sheet, bare, plainest, recorded, server,
 };
 
 /// Short ones, and many: a machine that others use is fast and slow by the second.
@@ -25,6 +26,8 @@ const TASKS: [u32; 3] = [1, 64, 1_024];
 
 const BOOKS: &str = "by callgrind, the client runs fewer instructions than the bare calls, but a third more code: \
                      docs/decisions/callers-task.md";
+const WAITER: &str =
+    "it is entered among its client's waiters before it asks, because a grant can overtake the answer";
 const SCRIPTS: &str = "the server runs 112,000 instructions a pair, for tokens, a queue and who holds; for rslock \
                        34,000, by callgrind";
 
@@ -35,6 +38,7 @@ enum Runner {
     /// It would wait, if the lock were taken.
     Patient(Lock),
     Fred(Fred, Vec<Call>),
+    Canned(Fred, Vec<Canned>),
     Redis(MultiplexedConnection, Vec<Call>),
     Rslock(LockManager, String),
 }
@@ -45,7 +49,11 @@ struct Beside {
     fred: Ratio,
     /// The same for one task that would wait.
     patient: Ratio,
-    /// The scripts through fred, beside rslock: no client that sends them so is nearer to it.
+    /// And in a client that has waited before.
+    listening: Ratio,
+    /// One task, beside the scripts by the cheapest way.
+    canned: Ratio,
+    /// Those, beside rslock.
     scripts: Ratio,
     rslock: Ratio,
     /// The scripts through the other client, beside the same through fred.
@@ -66,6 +74,8 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     let patient = [Runner::Patient(client.lock(NAME)?)];
     let plain = plainest(&server, NAME).await;
     let fred = bare(&server).await?;
+    let canned = [Runner::Canned(fred.clone(), calls.iter().map(Canned::of).collect())];
+    let listening = [Runner::Patient(that_has_waited(&server).await?.lock(NAME)?)];
     let redis = redis::Client::open(server.url())?.get_multiplexed_async_connection().await?;
     let rslock = LockManager::new(vec![server.open_url()]);
 
@@ -88,17 +98,23 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         for round in 0..=sheet.rounds(rounds) {
             let ours = timed(&library, pairs).await?;
             let floor = timed(&floor, pairs).await?;
+            let mut cheapest = None;
             if tasks == 1 && round > 0 {
                 beside.patient.note(timed(&patient, pairs).await?, floor);
+                beside.listening.note(timed(&listening, pairs).await?, floor);
+                cheapest = Some(timed(&canned, pairs).await?);
             }
             let other = timed(&other, pairs).await?;
             let peer = timed(&peer, pairs).await?;
             let plain = timed(&plain, pairs).await?;
+            if let Some(cheapest) = cheapest {
+                beside.canned.note(ours, cheapest);
+                beside.scripts.note(cheapest, peer);
+            }
             if round > 0 {
                 beside.fred.note(ours, floor);
                 beside.rslock.note(ours, peer);
                 beside.redis.note(other, floor);
-                beside.scripts.note(floor, peer);
                 beside.peer.note(peer, floor);
                 beside.plain.note(plain, peer);
             }
@@ -108,6 +124,15 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     }
     sheet.plots.push(plot(&found));
     Ok(())
+}
+
+/// A client whose push channel is open: each `acquire` of it is ready to enter a queue.
+async fn that_has_waited(server: &Server) -> Result<Client, Failure> {
+    let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
+    let lock = client.lock("waited")?;
+    let _guard = lock.acquire().await?;
+    let _busy = lock.acquire_within(Duration::from_secs(1)).await?;
+    Ok(client)
 }
 
 impl Runner {
@@ -121,6 +146,11 @@ impl Runner {
                     let _ = lock.acquire().await?.release().await?;
                 }
                 Self::Fred(fred, calls) => {
+                    for call in calls {
+                        call.send(fred).await?;
+                    }
+                }
+                Self::Canned(fred, calls) => {
                     for call in calls {
                         call.send(fred).await?;
                     }
@@ -169,8 +199,10 @@ impl Beside {
         let what = if tasks == 1 { "time, one task".into() } else { format!("throughput, {tasks} tasks") };
         self.fred.say(sheet, &format!("{what}: over its bare scripts"), floor).in_readme();
         if tasks == 1 {
-            self.patient.say(sheet, "the same by `acquire`, which would wait", floor);
-            self.scripts.say(sheet, "the bare scripts, one task: time over rslock", Bound::None);
+            self.patient.say(sheet, "the same by `acquire`, in a client that has never waited", floor);
+            self.listening.say(sheet, "the same in one that has", Bound::Most(1.05, WAITER));
+            self.canned.say(sheet, "time, one task: over its canned scripts", Bound::None);
+            self.scripts.say(sheet, "the canned scripts, one task: time over rslock", Bound::None);
         }
         self.rslock.say(sheet, &format!("{what}: over rslock"), peer);
         let what = format!("the bare scripts through redis-rs, {tasks} at once: time over fred");

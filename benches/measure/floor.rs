@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use fred::bytes::Bytes;
 use fred::clients::Client as Fred;
 use fred::interfaces::ClientLike;
 use fred::types::config::Config;
-use fred::types::{Builder, ClusterHash, CustomCommand, RespVersion, Value};
+use fred::types::{Builder, ClusterHash, CustomCommand, Resp3Frame, RespVersion, Value};
 use leasehold_testkit::{Reply, Server};
 use redis::aio::MultiplexedConnection;
 
@@ -52,6 +53,25 @@ impl Call {
         command.arg(&self.1);
         command.query_async::<redis::Value>(&mut connection.clone()).await?;
         Ok(())
+    }
+}
+
+/// A call by the cheapest way that fred has: its words are made once, and its reply is not read. No lock can do that, whose
+/// owner is another each time.
+#[derive(Clone)]
+pub(crate) struct Canned(&'static str, Vec<Bytes>);
+
+impl Canned {
+    pub(crate) fn of(call: &Call) -> Self {
+        Self(call.0, call.1.iter().cloned().map(Bytes::from).collect())
+    }
+
+    pub(crate) async fn send(&self, fred: &Fred) -> Result<(), Failure> {
+        let command = CustomCommand::new_static(self.0, ClusterHash::FirstKey, false);
+        match fred.custom_raw(command, self.1.clone()).await? {
+            Resp3Frame::SimpleError { data, .. } => Err(data.to_string().into()),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -12,7 +12,7 @@ mod sheet;
 mod turns;
 
 pub(crate) use counts::{Counts, counted, info};
-pub(crate) use floor::{Call, bare, plainest, recorded, subscriber};
+pub(crate) use floor::{Call, Canned, bare, plainest, recorded, subscriber};
 pub(crate) use machine::{apart, described, load, resident_kib, server};
 pub(crate) use ratio::{Ratio, Spread, median};
 pub(crate) use sheet::{Bound, Plot, Row, Scale, Series, Shape, Sheet};
