@@ -36,7 +36,7 @@
 //!
 //! `again.rs` repeats what may run twice. `shared.rs` is what all of them are handed. Behind it, `table.rs` is the one map
 //! of a client's owners, with `waited.rs` for the locks that are waited for, and `timetable.rs` for when to look at which
-//! hold. One mutex, never held across an await.
+//! hold; `ordered.rs` is their kind of map. One mutex, never held across an await.
 //!
 //! Invariants:
 //!
@@ -62,6 +62,7 @@ mod grant;
 mod hand_off;
 mod lost;
 mod onlookers;
+mod ordered;
 mod pace;
 mod push;
 mod record;

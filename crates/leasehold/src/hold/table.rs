@@ -2,8 +2,6 @@
 //!
 //! Nothing here sends or sleeps: it is read and changed under one mutex, in short steps.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::hint::black_box;
 use std::mem;
 use std::sync::Arc;
@@ -12,6 +10,7 @@ use std::task::Waker;
 
 use super::alarm::Watched;
 use super::asking::{Asking, Spec, Stage, Trace};
+use super::ordered::Ordered;
 use super::record::Record;
 use super::timetable::Timetable;
 use super::waited::WaitedLocks;
@@ -54,7 +53,7 @@ impl Place {
 #[derive(Default)]
 pub(crate) struct Table {
     /// In order of age: what came together is renewed together, and lies together in memory.
-    owners: BTreeMap<u64, State>,
+    owners: Ordered<u64, State>,
     pub(crate) waited: WaitedLocks,
     renewals: Timetable,
     pub(crate) watched: Watched,
@@ -257,15 +256,15 @@ impl Table {
 
     /// An owner that is gone is passed once more: until that is done, whatever names it says nothing new.
     pub(crate) fn begin_late_pass(&mut self, owner: u64) {
-        self.owners.entry(owner).or_insert(State::Passing);
+        if self.get(owner).is_none() {
+            self.owners.insert(owner, State::Passing);
+        }
     }
 
     #[inline]
     pub(crate) fn end_pass(&mut self, owner: u64) {
-        if let Entry::Occupied(state) = self.owners.entry(owner)
-            && matches!(state.get(), State::Passing)
-        {
-            state.remove();
+        if matches!(self.get(owner), Some(State::Passing)) {
+            self.owners.remove(&owner);
         }
     }
 

@@ -1,8 +1,9 @@
 //! The locks that this client waits for: their waiters in order, and one timer each.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::ordered::Ordered;
 use crate::clock::Moment;
 use crate::key::{ByKeys, Keys, Kind};
 use crate::lease::Anchors;
@@ -13,9 +14,9 @@ use crate::server::Ticket;
 #[derive(Default)]
 struct Waited {
     /// Waiters that nothing has come for yet, oldest first.
-    waiters: BTreeSet<Place>,
+    waiters: Ordered<Place, ()>,
     /// The owners' claim times, and how many have each, whatever their stage.
-    owners: BTreeMap<Duration, usize>,
+    owners: Ordered<Duration, usize>,
     /// Owners that the server's queue has lost and that are about to enter it again.
     refill: Vec<u64>,
     /// A check failed that may have been the one to be told that the queue is lost, or to enter it again;
@@ -52,8 +53,8 @@ impl WaitedLocks {
 
     pub(crate) fn enter(&mut self, keys: &Keys, ticket: Option<Ticket>, owner: u64, claim: Duration) {
         let waited = self.locks.entry(keys.clone()).or_default();
-        *waited.owners.entry(claim).or_default() += 1;
-        waited.waiters.insert(place(ticket, owner));
+        waited.owners.insert(claim, waited.owners.get(&claim).map_or(1, |alike| alike + 1));
+        waited.waiters.insert(place(ticket, owner), ());
     }
 
     pub(crate) fn leave(&mut self, keys: &Keys, ticket: Option<Ticket>, owner: u64, claim: Duration) {
@@ -77,7 +78,7 @@ impl WaitedLocks {
     pub(crate) fn set_waiting(&mut self, keys: &Keys, ticket: Option<Ticket>, owner: u64, waits: bool) {
         let Some(waited) = self.locks.get_mut(keys) else { return };
         if waits {
-            waited.waiters.insert(place(ticket, owner));
+            waited.waiters.insert(place(ticket, owner), ());
         } else {
             waited.waiters.remove(&place(ticket, owner));
         }
@@ -85,20 +86,20 @@ impl WaitedLocks {
 
     pub(crate) fn set_ticket(&mut self, keys: &Keys, old: Option<Ticket>, new: Ticket, owner: u64) {
         if let Some(waited) = self.locks.get_mut(keys)
-            && waited.waiters.remove(&place(old, owner))
+            && waited.waiters.remove(&place(old, owner)).is_some()
         {
-            waited.waiters.insert(place(Some(new), owner));
+            waited.waiters.insert(place(Some(new), owner), ());
         }
     }
 
     /// The lock's waiters that nothing has come for, oldest first.
     pub(crate) fn waiters(&self, keys: &Keys) -> impl Iterator<Item = u64> {
-        self.locks.get(keys).into_iter().flat_map(|waited| waited.waiters.iter().map(|(_, owner)| *owner))
+        self.locks.get(keys).into_iter().flat_map(|waited| waited.waiters.keys().map(|(_, owner)| *owner))
     }
 
     /// How soon a grant must be claimed here, whichever of the owners it is for.
     pub(crate) fn shortest_claim(&self, keys: &Keys) -> Option<Duration> {
-        self.locks.get(keys)?.owners.first_key_value().map(|(claim, _)| *claim)
+        self.locks.get(keys)?.owners.keys().next().copied()
     }
 
     pub(crate) fn keys(&self) -> Vec<Keys> {
@@ -163,7 +164,7 @@ impl WaitedLocks {
             return false;
         };
         // Popped from the end: the oldest goes first.
-        let owners = waited.waiters.iter().rev().map(|(_, owner)| *owner);
+        let owners = waited.waiters.keys().rev().map(|(_, owner)| *owner);
         waited.refill = owners.filter(|owner| *owner != but).collect();
         !waited.refill.is_empty()
     }
