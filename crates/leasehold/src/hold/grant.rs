@@ -55,13 +55,10 @@ impl Shared {
                 };
                 let hold = HandedOver { token: grant.token, remaining: grant.remaining, told };
                 let waker = table.turn(owner, Stage::Granted(hold));
-                // Whoever else waits here is served when this hold is claimed and released, or ends. Where nobody does,
-                // no task is woken in front of this one's.
-                if table.waited.waiters(&keys).next().is_some() {
-                    let pace = self.pace(&table, &keys);
-                    if table.waited.arm_by(&keys, now + self.check_in(grant.remaining, pace)) {
-                        self.checks.notify_one();
-                    }
+                // Whoever else waits here is served when this hold is claimed and released, or ends.
+                let pace = self.pace(&table, &keys);
+                if table.waited.arm_by(&keys, now + self.check_in(grant.remaining, pace)) {
+                    self.checks.notify_one();
                 }
                 drop(table);
                 if let Some(waker) = waker {

@@ -145,17 +145,3 @@ async fn only_a_renewed_hold_of_a_lock_on_one_known_server_begins_early() {
     let reader = Spec { keys: plain.keys.clone().of_kind(Kind::RwLock), share: Share::READER, ..plain };
     assert!(!may_begin_early(&fixed, &*play.fake) && !may_begin_early(&reader, &*play.fake));
 }
-
-#[tokio::test]
-async fn a_grant_sets_a_timer_only_for_those_who_wait_behind_it() {
-    for behind in [false, true] {
-        let play = Play::new(LEASE);
-        let (owner, _first) = play.queued(1, LEASE, false).await;
-        let _second = if behind { Some(play.queued(2, LEASE, true).await) } else { None };
-        play.silence().await;
-        let due = || play.core.shared.table().waited.next_due();
-        let before = due();
-        play.grant(owner, 8, Duration::from_secs(5));
-        assert_eq!(due() < before, behind);
-    }
-}
