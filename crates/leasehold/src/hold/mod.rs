@@ -31,7 +31,8 @@
 //! | `change.rs`  | a shared hold has another share, or there is more to share | the caller's task  |
 //! | `hand_off.rs`| a hold is given to another process, or taken over from one | the caller's task  |
 //! | `lost.rs`    | a loss is latched, and told to everyone once               | any                |
-//! | `release.rs` | the release, and every pass that nobody waits for          | caller, `janitor`  |
+//! | `release.rs` | the release                                                | the caller's task  |
+//! | `janitor.rs` | every pass that nobody waits for                           | task `janitor`     |
 //! | `close.rs`   | the end of a client: waiters leave, holds are released     | the caller's task  |
 //!
 //! `again.rs` repeats what may run twice. `shared.rs` is what all of them are handed. Behind it, `table.rs` is the one map
@@ -60,6 +61,7 @@ mod close;
 mod confirm;
 mod grant;
 mod hand_off;
+mod janitor;
 mod lost;
 mod onlookers;
 mod ordered;

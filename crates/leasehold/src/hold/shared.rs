@@ -15,7 +15,8 @@ use tokio_util::sync::CancellationToken;
 use tracing::error;
 use uuid::Uuid;
 
-use super::release::{Janitor, Job};
+use super::janitor::{Janitor, janitor};
+use super::release::Job;
 use super::table::{State, Table};
 use super::{check, renew};
 use crate::backoff::{Backoff, Chance};
@@ -147,7 +148,7 @@ impl Core {
                 let (shared, stop) = (shared.clone(), stop.clone());
                 async move {
                     let inbox = Arc::new(tokio::sync::Mutex::new(inbox));
-                    undying("janitor", || super::release::janitor(&shared, &inbox, &stop)).await;
+                    undying("janitor", || janitor(&shared, &inbox, &stop)).await;
                     // Last of the tasks: what was dropped with the last handle has been passed.
                     shared.server.close(shared.settings.command_timeout).await;
                 }

@@ -5,8 +5,8 @@ use futures_util::FutureExt as _;
 use super::*;
 use crate::clock;
 use crate::error::{ErrorKind, Phase};
+use crate::hold::janitor::Janitor;
 use crate::hold::pace::Pace;
-use crate::hold::release::Janitor;
 use crate::hold::seat::Seat;
 use crate::hold::{confirm, until_free};
 
