@@ -204,3 +204,34 @@ async fn when_a_waiter_finds_its_queue_gone_and_the_lock_free_the_others_ask_at_
     ask(&seats[1], Reply { grants: vec![named], ..held() });
     assert_eq!([next(), next()], [Some(seats[3].owner.count), None], "and not who was named");
 }
+
+/// "Busy" would name a holder who has left, and hide that the server is silent.
+#[tokio::test]
+async fn a_wait_that_ends_during_its_claim_is_an_error_and_passes_the_lock_on() {
+    let play = Play::new(Duration::from_secs(3_600));
+    let (spec, within) = (spec("a", LEASE), Duration::from_secs(1));
+    play.core.shared.listening.store(true, Ordering::Release);
+    let (waited, (owner, _unanswered)) =
+        tokio::join!(wait(&play.core.shared, &spec, Some(within), None), async {
+            let (owner, answer) = play.take().await;
+            answer.send(Ok(in_line(5, LEASE, Subscribers::Count(1)))).unwrap();
+            play.grant(owner, 6, LEASE);
+            let Sent::Claim(_, answer) = play.next().await else { panic!("no claim") };
+            (owner, answer)
+        });
+    let Err(error) = waited else { panic!("an answer") };
+    assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Claim)));
+    assert_eq!(play.pass().await.0, owner);
+}
+
+#[tokio::test]
+async fn who_has_seen_the_holder_is_told_so_though_it_has_not_queued_yet() {
+    let play = Play::new(Duration::from_secs(5));
+    let spec = spec("a", LEASE);
+    let (free, unanswered) = tokio::join!(until_free(&play.core.shared, &spec, Some(SHORT)), async {
+        play.no().await;
+        play.next().await
+    });
+    assert!(matches!(unanswered, Sent::Listen(_)), "{unanswered:?}");
+    assert!(!free.unwrap());
+}

@@ -69,24 +69,28 @@ async fn trap_f19_what_is_stuck_on_an_old_connection_never_runs() {
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     let relay = Relay::to(&server);
     let (stuck, other) = (keys(&server, "stuck"), keys(&server, "other"));
-    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let tuning = Tuning { push: false, ..quick() };
+    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
     let (owner, _) = client.hold(&other).await;
-    let old = relay.conn(0);
-    old.hold(Direction::ToServer);
-    let late = client.owner();
-    for _ in 0..3 {
-        let call = client.server.take(asks(&stuck, late, Mode::Try), SHORT).await;
-        assert_eq!(call.unwrap_err().why, Why::TimedOut);
+    // Twice: having ended one connection says nothing against ending the next.
+    for _ in 0..2 {
+        let old = relay.conns().pop().unwrap();
+        old.hold(Direction::ToServer);
+        let late = client.owner();
+        for _ in 0..3 {
+            let call = client.server.take(asks(&stuck, late, Mode::Try), SHORT).await;
+            assert_eq!(call.unwrap_err().why, Why::TimedOut);
+        }
+        served(&client, &other, owner).await;
+        let addr = old.server_side().unwrap().to_string();
+        eventually("the old connection is ended on the server", PATIENT, async || {
+            !ask(&mut admin, &["CLIENT", "LIST"]).await.text().contains(&format!(" addr={addr} "))
+        })
+        .await;
+        old.let_go();
+        eventually("the relay has passed on what it had", PATIENT, async || !old.is_open()).await;
+        assert_eq!(ask(&mut admin, &["EXISTS", stuck.name()]).await.int(), 0, "a lock of nobody");
     }
-    served(&client, &other, owner).await;
-    let addr = old.server_side().unwrap().to_string();
-    eventually("the old connection is ended on the server", PATIENT, async || {
-        !ask(&mut admin, &["CLIENT", "LIST"]).await.text().contains(&format!(" addr={addr} "))
-    })
-    .await;
-    old.let_go();
-    eventually("the relay has passed on what it had", PATIENT, async || !old.is_open()).await;
-    assert_eq!(ask(&mut admin, &["EXISTS", stuck.name()]).await.int(), 0, "a lock of nobody");
 }
 
 #[tokio::test]
@@ -158,4 +162,47 @@ async fn case_p8_a_client_polls_for_as_long_as_it_may_not_subscribe() {
     ask(&mut admin, &["ACL", "SETUSER", &user, "resetchannels"]).await;
     eventually("it polls again", LONG, async || client.server.polls()).await;
     missed(&mut client).await;
+}
+
+#[tokio::test]
+async fn a_client_goes_on_polling_when_it_cannot_ask_whether_it_may_subscribe() {
+    let server = TestServer::own().await;
+    let mut admin = server.admin().await;
+    ask(&mut admin, &["ACL", "SETUSER", server.user(), "-subscribe"]).await;
+    let tuning = Tuning { ask_again: Duration::from_millis(50), ..Tuning::default() };
+    let client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
+    client.listen().await;
+    ask(&mut admin, &["CONFIG", "SET", "maxclients", "2"]).await;
+    // Behind the second attempt, the first is known to have been dealt with.
+    eventually("it was turned away twice", PATIENT, async || {
+        let stats = ask(&mut admin, &["INFO", "stats"]).await.text();
+        let rejected = stats.lines().find_map(|line| line.strip_prefix("rejected_connections:"));
+        rejected.unwrap().parse::<u32>().unwrap() >= 2
+    })
+    .await;
+    assert!(client.server.polls());
+}
+
+#[tokio::test]
+async fn who_cannot_listen_is_told_why_and_not_that_its_time_is_over() {
+    let server = TestServer::own().await;
+    let client = Client::of(&server).await;
+    // Connections that stand stay logged in.
+    ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "off"]).await;
+    let fault = client.server.listen(PATIENT).await.unwrap_err();
+    assert_eq!(fault.why, Why::Denied, "{fault}");
+}
+
+#[tokio::test]
+async fn a_server_that_refuses_is_not_taken_for_a_silent_one() {
+    let server = TestServer::own().await;
+    let relay = Relay::to(&server);
+    let keys = keys(&server, "refused");
+    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-evalsha"]).await;
+    let (owner, began) = (client.owner(), Instant::now());
+    while began.elapsed() < quick().command_timeout * 2 {
+        assert_eq!(client.take(&keys, owner, Mode::Try).await.unwrap_err().why, Why::Denied);
+    }
+    assert_eq!(relay.accepted(), 1);
 }
