@@ -173,7 +173,7 @@ pub(super) fn renewed(
 
 pub(super) fn passed(value: Value, keys: &Keys) -> Result<Reply<Passed>, Fault> {
     if !matches!(value, Value::Array(_)) {
-        // The daily answers. Only who let somebody follow is told when.
+        // The daily answers. Only where somebody waits or waited do they say when.
         let told = text(value)?;
         let at = if &*told == "released" { Some(0) } else { told.parse().ok() };
         return at.map(|at| Reply { at: ServerTime(at), ..released() }).ok_or_else(|| unknown(&told));

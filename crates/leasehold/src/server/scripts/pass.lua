@@ -5,7 +5,7 @@
 --         target own: a = owner; seen: a = owner, b = token, notice = its client's channel ('': not
 --         one of ours); foreign: a = type, b = fingerprint
 --   ->    a text, 'released': nobody waits or waited; or
---         a text, us: released, and another client has it and was told; or
+--         a text, us: released, and nobody waits any more, or another client has it and was told; or
 --         released us broken owner facts remaining rest
 --         not      us found queued before owner facts remaining
 --         kind     us letter                                  (to a foreign target: of another kind, and left alone)
@@ -21,7 +21,8 @@ local ours = redis.pcall('HEXISTS', name, owner) == 1
 
 -- The daily paths, before anything else is even defined: our own hold, that leaves neither tombstone nor rest.
 local daily = ours and not ARGV[3]
-if daily and redis.call('EXISTS', queue, waiters) == 0 then
+local standing = daily and redis.call('EXISTS', queue, waiters)
+if standing == 0 then
   -- Nobody waits or waited. First write, and the only one.
   redis.call('DEL', name)
   return 'released'
@@ -32,6 +33,14 @@ local client = ARGV[3] or string.sub(owner, 1, 36)
 local void, target = ARGV[4] or '0', ARGV[5] or 'own'
 local time = redis.call('TIME')
 local stamp = time[1] .. string.sub('00000' .. time[2], -6)
+
+if standing == 1 and redis.call('TYPE', waiters).ok == 'hash' then
+  -- Nobody waits any more. First write.
+  redis.call('DEL', name)
+  redis.call('HSET', waiters, 'prev', owner)
+  redis.call('HDEL', waiters, 'g')
+  return stamp
+end
 
 -- '0' and not 0: to format a number for a command costs as much as a short command.
 local winner = daily and redis.pcall('ZRANGE', queue, '0', '0')[1]

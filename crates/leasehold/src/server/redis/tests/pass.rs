@@ -15,6 +15,32 @@ async fn a_release_without_waiters_leaves_only_the_counter() {
 }
 
 #[tokio::test]
+async fn a_lock_that_is_no_longer_waited_for_forgets_its_grant_and_knows_who_released_it() {
+    let server = TestServer::start().await;
+    let mut admin = server.admin().await;
+    let keys = keys(&server, "calm");
+    let waiters = keys.waiters().concat();
+    let mut client = Client::of(&server).await;
+    client.listen().await;
+    for expires in [false, true] {
+        let (first, _) = client.hold(&keys).await;
+        let (mut last, _) = client.wait(&keys).await;
+        client.release(&keys, first).await;
+        let granted = ["HEXISTS", &waiters, "g"];
+        assert_eq!(ask(&mut admin, &granted).await.int(), 1);
+        if expires {
+            ask(&mut admin, &["DEL", keys.name()]).await;
+            last = client.hold(&keys).await.0;
+            assert_eq!(ask(&mut admin, &granted).await.int(), 0, "by the take");
+        }
+        assert!(matches!(client.release(&keys, last).await.body, Passed::Released { broken: None, .. }));
+        assert_eq!(ask(&mut admin, &granted).await.int(), 0, "by the release");
+        assert!(matches!(client.release(&keys, last).await.body, Passed::NotHeld { before: true, .. }));
+    }
+    assert_all_expire(&server).await;
+}
+
+#[tokio::test]
 async fn trap_f19_a_late_take_finds_the_tombstone_of_a_release() {
     let server = TestServer::start().await;
     let keys = keys(&server, "late");
