@@ -47,6 +47,11 @@ async fn whole_life(url: &str, prefix: &str, admin: &mut Admin) -> Result<(), Er
     assert_eq!(admin.call(&["DEL", lock.name()]).await.error(), None);
     assert_eq!(guard.release().await?, Outcome::Lost(LostReason::Gone));
     drop(served(waiter).await?);
+    // A counter that is ahead of the clock.
+    let ahead = one.lock(&format!("{name}-ahead"))?;
+    let counter = format!("{{{}}}:fence", ahead.name());
+    assert_eq!(admin.call(&["SET", &counter, "9000000000000000"]).await.error(), None);
+    assert_eq!(ahead.acquire().await?.release().await?, Outcome::Released);
     // Others' values at a name.
     for make in [&["SET", "x"][..], &["HSET", "x", "f"]] {
         let foreign = one.lock(&format!("{name}-{}", make[0]))?;
