@@ -23,10 +23,10 @@ enum Killed {
 /// How many are inside, for each lock: one at most.
 static INSIDE: [[AtomicUsize; 2]; 2] = [const { [const { AtomicUsize::new(0) }; 2] }; 2];
 
-/// One acquisition with little patience, and a release in one of three ways. Whether it was served.
-async fn once(client: &Client, dice: &mut Dice, which: usize, killed: Killed) -> bool {
+/// One acquisition with little patience (so many `times` that), and a release in one of three ways. Whether it was served.
+async fn once(client: &Client, dice: &mut Dice, which: usize, killed: Killed, times: u32) -> bool {
     let lock = client.lock(["a", "b"][which]).unwrap();
-    let patience = Duration::from_micros(dice.below(120_000));
+    let patience = Duration::from_micros(dice.below(120_000)) * times;
     let way = dice.below(4);
     let waits = async {
         let may_fail = |error: Error| {
@@ -70,8 +70,13 @@ async fn storm(killed: Killed) {
         users.spawn(async move {
             let mut dice = Dice::new(user as u64);
             let mut served = 0;
-            for _ in 0..50 {
-                served += usize::from(once(&client, &mut dice, user % 2, killed).await);
+            // How many are served within a given patience depends on the machine. Who was not goes on with more.
+            for turn in 0..100_u32 {
+                let times = turn.saturating_sub(49) + 1;
+                if times > 1 && served >= 3 {
+                    break;
+                }
+                served += usize::from(once(&client, &mut dice, user % 2, killed, times).await);
             }
             served
         });
@@ -85,9 +90,7 @@ async fn storm(killed: Killed) {
         }
     };
     let (served, ()) = tokio::join!(users.join_all(), killer);
-    let served = served.iter().sum::<usize>();
-    println!("served: {served} of 1,200");
-    assert!(served > 50, "{served}");
+    assert!(served.iter().all(|served| *served >= 3), "{served:?}");
     eye.nothing_left(SOON).await;
     // The push connections' own.
     tasks_are(tasks + 3 * 8).await;
