@@ -50,6 +50,8 @@ struct Fake {
     sent: mpsc::UnboundedSender<Sent>,
     /// So many of the next `take`s panic, or looks at whether it watches.
     bad: AtomicU32,
+    /// So many of the next waits for a connection are in vain.
+    away: AtomicU32,
     /// Scripts that renewed.
     renewals: AtomicU32,
     /// Passes that left a tombstone.
@@ -168,6 +170,11 @@ impl Server for Fake {
         self.ask(within, Sent::Listen)
     }
 
+    fn back(&self, _: Duration) -> Option<Call<'_, ()>> {
+        self.away.fetch_update(Ordering::AcqRel, Ordering::Acquire, |left| left.checked_sub(1)).ok()?;
+        Some(Box::pin(std::future::ready(Err(Fault { may_have_run: false, ..fault(Why::Unavailable) }))))
+    }
+
     fn repair(&self) {}
 
     fn close(&self, _: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
@@ -202,6 +209,7 @@ impl Play {
         let fake = Arc::new(Fake {
             sent,
             bad: AtomicU32::new(0),
+            away: AtomicU32::new(0),
             renewals: AtomicU32::new(0),
             tombstones: AtomicU32::new(0),
             polls: AtomicBool::new(false),

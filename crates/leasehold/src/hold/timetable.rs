@@ -102,3 +102,37 @@ impl Timetable {
         records
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::key::Keys;
+    use crate::owner::OwnerId;
+
+    #[test]
+    fn a_page_ends_where_the_next_begins() {
+        for due in [0, 1, 8_191, 8_192, 1_234_567].map(Moment::from_micros) {
+            let last = Timetable::whole_page(due);
+            assert_eq!(Timetable::page(last), Timetable::page(due));
+            assert_eq!(Timetable::page(Moment::from_micros(last.as_micros() + 1)), Timetable::page(due) + 1);
+        }
+    }
+
+    #[test]
+    fn one_hold_that_is_left_of_a_burst_keeps_no_room_for_the_others() {
+        let (mut timetable, due) = (Timetable::default(), Moment::from_micros(1));
+        let record = |count| {
+            let owner = OwnerId { client: uuid::Uuid::nil(), count };
+            Arc::new(Record::new(Keys::new("", "a").unwrap(), owner, 7, due, due).unwrap())
+        };
+        let burst: Vec<_> = (0..1_000).map(record).collect();
+        for record in &burst {
+            timetable.insert(due, record.clone());
+        }
+        for record in &burst[1..] {
+            timetable.remove(due, record);
+        }
+        let left = timetable.take(due);
+        assert!(left.len() == 1 && left.capacity() <= 8, "room for {}", left.capacity());
+    }
+}

@@ -235,3 +235,40 @@ async fn who_has_seen_the_holder_is_told_so_though_it_has_not_queued_yet() {
     assert!(matches!(unanswered, Sent::Listen(_)), "{unanswered:?}");
     assert!(!free.unwrap());
 }
+
+#[tokio::test]
+async fn a_waiter_whose_push_connection_may_not_log_in_is_told_so() {
+    let play = Play::new(Duration::from_secs(5));
+    let task = play.waiter("a", LEASE);
+    play.no().await;
+    let Sent::Listen(answer) = play.next().await else { panic!("no listen") };
+    answer.send(Err(fault(Why::Denied))).unwrap();
+    play.silence().await;
+    let error = task.await.unwrap().unwrap_err();
+    assert_eq!((error.kind(), error.phase()), (ErrorKind::Denied, Some(Phase::Subscribe)));
+}
+
+/// What is left of it on a minority keeps others out while its holder may still count on its time.
+#[tokio::test]
+async fn a_lost_hold_is_passed_at_once_unless_it_has_lost_its_majority() {
+    for (servers, reason, at_once) in
+        [(1, LostReason::Gone, true), (3, LostReason::MaxHold, true), (3, LostReason::Gone, false)]
+    {
+        let play = Play::new(Duration::from_secs(5));
+        let record = play.hold("a", LEASE).await;
+        play.fake.servers.store(servers, Ordering::Release);
+        play.core.shared.lose(&record, reason);
+        if at_once {
+            assert_eq!(play.pass().await.0, record.owner);
+        } else {
+            play.silence().await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_number_that_is_no_token_leaves_a_hold_its_own() {
+    let record = Play::new(Duration::from_secs(5)).hold("a", LEASE).await;
+    record.note_token(u64::MAX);
+    assert_eq!(record.sequence(), 7);
+}

@@ -278,3 +278,22 @@ fn who_tried_first_is_checked_for_once_it_waits_and_has_no_news() {
     table.remove(2);
     assert!(table.waited.keys().is_empty());
 }
+
+#[test]
+fn a_watchdog_that_begins_anew_still_ends_what_was_handed_off() {
+    let mut table = Table::default();
+    hold(&mut table, 1);
+    table.hand_off(1);
+    table.forget_asking(at(10));
+    assert_eq!(table.due_renewals(at(2_600), at(2_600)).given.len(), 1);
+}
+
+#[test]
+fn behind_missed_pushes_all_parties_of_a_barrier_ask_again() {
+    for (kind, all_ask) in [(Kind::Lock, false), (Kind::Barrier, true)] {
+        let (mut waited, keys) = (WaitedLocks::default(), keys("a").of_kind(kind));
+        waited.enter(&keys, None, 1, CLAIM);
+        waited.note_missed(&keys, at(1));
+        assert_eq!(waited.take_unsure(&keys), all_ask);
+    }
+}

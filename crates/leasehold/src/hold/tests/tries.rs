@@ -330,6 +330,7 @@ async fn a_downgrade_without_an_answer_leaves_a_reader() {
     let shared = &play.core.shared;
     let record = play.hold("a", LEASE).await;
     record.set_share(Share::WRITER.count, 0);
+    assert_eq!(record.share(), Share::WRITER.count);
     let fail = |sent: Sent| sent.fail(Why::Unavailable);
     let (_, changed) = asks(&play, None, reshare(shared, &record, Share::READER), fail).await;
     assert!(changed.unwrap_err().may_have_changed_server());
@@ -381,4 +382,22 @@ async fn whoever_is_closed_out_while_it_asks_hears_that_it_may_have_got_in() {
     answer.send(Ok(reply(Taken::Held { token: 7, remaining: LEASE, unclaimed: false }))).unwrap();
     let error = one.await.unwrap().unwrap();
     assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::Closed, true));
+}
+
+#[tokio::test]
+async fn a_try_waits_three_times_for_a_server_that_is_away_and_sends_nothing() {
+    let play = Play::new(Duration::from_secs(5));
+    let (shared, all) = (&play.core.shared, [spec("a", LEASE), spec("b", LEASE)]);
+    for several in [false, true] {
+        play.fake.away.store(4, Ordering::Release);
+        let error = if several {
+            attempt_all(shared, &all).await.err()
+        } else {
+            attempt(shared, &all[0]).await.err()
+        };
+        let error = error.unwrap();
+        assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::Unavailable, false));
+        assert_eq!(play.fake.away.load(Ordering::Acquire), 1);
+    }
+    play.silence().await;
 }

@@ -273,3 +273,25 @@ fn done(value: &Value, parts: usize) -> Result<Vec<Done>, Fault> {
     };
     letters.chars().map(one).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crowded_lock_keeps_few_others_from_being_gathered() {
+        let locks: Vec<_> = (0..4_000).map(|n| Keys::new("", &n.to_string()).unwrap()).collect();
+        let (wanted, calm) = locks.split_at(40);
+        let crowded = Crowded::default();
+        for keys in wanted {
+            crowded.note(keys, true);
+        }
+        assert!(wanted.iter().all(|keys| crowded.has(keys)));
+        let mistaken = calm.iter().filter(|keys| crowded.has(keys)).count();
+        assert!(mistaken < 200, "{mistaken}, where one in a hundred is to be expected");
+        for keys in wanted {
+            crowded.note(keys, false);
+        }
+        assert!(!locks.iter().any(|keys| crowded.has(keys)));
+    }
+}

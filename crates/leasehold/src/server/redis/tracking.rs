@@ -118,3 +118,36 @@ async fn read(shared: &Shared, ear: &Identity, names: Vec<Value>) -> Result<(), 
 pub(super) fn changed(told: Invalidation) -> Push {
     Push::Changed(told.keys.into_iter().filter_map(Key::into_string).collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn on(process: &str, number: i64) -> Identity {
+        Identity { process: process.to_owned(), number }
+    }
+
+    #[test]
+    fn a_refusal_counts_for_the_connections_that_met_it() {
+        let ear = Ear::default();
+        let refused = || ear.refused.load(Ordering::Relaxed);
+        ear.set(Some(on("a", 2)));
+        ear.refuse(&on("a", 1));
+        assert!(!refused(), "that was an earlier one");
+        ear.refuse(&on("a", 2));
+        ear.set(None);
+        assert!(refused(), "else it would be opened again for each renewal");
+        ear.set(Some(on("a", 3)));
+        assert!(!refused());
+        ear.refuse(&on("a", 3));
+        assert!(ear.fits(&on("a", 4)) && !refused());
+    }
+
+    #[test]
+    fn a_push_connection_to_another_server_is_of_no_use() {
+        let ear = Ear::default();
+        assert!(ear.fits(&on("b", 2)), "there is none");
+        ear.set(Some(on("a", 1)));
+        assert!(!ear.fits(&on("b", 2)));
+    }
+}

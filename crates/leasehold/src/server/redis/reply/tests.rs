@@ -74,3 +74,16 @@ fn a_fact_is_found_whatever_stands_beside_it() {
         assert_eq!(word(none), None, "{none:?}");
     }
 }
+
+/// Which hold an answer is about is told by its place alone.
+#[test]
+fn a_batch_with_an_answer_too_few_or_too_many_renews_nothing() {
+    let (owner, lease) = (OwnerId { client: uuid::Uuid::nil(), count: 1 }, Duration::from_secs(30));
+    let batch = [(); 2].map(|()| Renew { keys: keys(Kind::Lock), owner, lease, watch: false });
+    for count in 1..=3 {
+        let facts = vec!["t7"; count];
+        for value in [words(&facts), Value::String(facts.join("\n").into())] {
+            assert_eq!(renewed(value, &batch, "").is_ok(), count == 2, "{count}");
+        }
+    }
+}

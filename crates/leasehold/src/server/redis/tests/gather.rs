@@ -197,3 +197,47 @@ async fn who_waits_in_a_gathered_call_is_told_when_the_client_closes() {
     let (answer, ()) = futures_util::future::join(take, client.server.close(WITHIN)).await;
     assert_eq!(answer.unwrap_err().why, Why::Closed);
 }
+
+/// Else each call for it would go to the server twice, or none would ever be gathered again.
+#[tokio::test]
+async fn a_lock_is_sent_for_by_itself_for_as_long_as_others_want_it() {
+    let server = TestServer::own().await;
+    let mut admin = server.admin().await;
+    let mut client = Client::of(&server).await;
+    knows_scripts(&server, &mut client).await;
+    let wanted = [keys(&server, "wanted")];
+    let mut calls_of_a_take = async |client: &mut Client| {
+        let fillers = fillers(&server, client).await;
+        let before = stats(&mut admin).await.of("evalsha");
+        take_all_at_once(client, &fillers, &wanted).await;
+        stats(&mut admin).await.of("evalsha") - before - FEW as u64
+    };
+    let release_among_many = async |client: &mut Client, owner| {
+        let mut all = fillers(&server, client).await;
+        all.push((wanted[0].clone(), owner));
+        assert!(join_all(all.iter().map(|one| release(client, one))).await.iter().all(Result::is_ok));
+    };
+    let (first, _) = client.hold(&wanted[0]).await;
+    assert_eq!(calls_of_a_take(&mut client).await, 2, "gathered in vain");
+    assert_eq!(calls_of_a_take(&mut client).await, 1);
+    release_among_many(&mut client, first).await;
+    let (second, _) = client.hold(&wanted[0]).await;
+    assert_eq!(calls_of_a_take(&mut client).await, 2, "nobody had waited");
+
+    let mut other = Client::of(&server).await;
+    other.listen().await;
+    other.wait(&wanted[0]).await;
+    release_among_many(&mut client, second).await;
+    assert_eq!(calls_of_a_take(&mut client).await, 1, "it was handed over");
+}
+
+#[tokio::test]
+async fn a_name_that_is_denied_is_denied_alone() {
+    let server = TestServer::own().await;
+    let mut client = Client::of(&server).await;
+    let fillers = fillers(&server, &mut client).await;
+    let wanted = [keys(&server, "ours"), Keys::new("theirs:", "a").unwrap()];
+    let taken = take_all_at_once(&mut client, &fillers, &wanted).await;
+    assert!(matches!(taken[0].1, Ok(Reply { body: Taken::Held { .. }, .. })), "{taken:?}");
+    assert_eq!(taken[1].1.as_ref().unwrap_err().why, Why::Denied);
+}

@@ -206,3 +206,49 @@ async fn a_server_that_refuses_is_not_taken_for_a_silent_one() {
     }
     assert_eq!(relay.accepted(), 1);
 }
+
+#[tokio::test]
+async fn a_client_that_may_not_have_its_holds_watched_stops_asking_for_it() {
+    let server = TestServer::own().await;
+    ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-client|tracking"]).await;
+    let keys = keys(&server, "unwatched");
+    let mut client = Client::of(&server).await;
+    let (owner, _) = client.hold(&keys).await;
+    assert!(client.server.watches());
+    eventually("it gives up", PATIENT, async || {
+        client.renew(&keys, owner, LEASE).await.unwrap();
+        !client.server.watches()
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn in_a_long_outage_a_call_knows_that_it_was_not_sent() {
+    let server = TestServer::own().await;
+    let relay = Relay::to(&server);
+    let keys = keys(&server, "away");
+    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let (owner, _) = client.hold(&keys).await;
+    assert!(client.server.back(SHORT).is_none());
+    relay.refuse();
+    relay.cut();
+    eventually("calls are kept back", PATIENT, async || client.server.back(SHORT).is_some()).await;
+    for within in [SHORT, quick().command_timeout] {
+        let fault = client.server.take(asks(&keys, owner, Mode::Try), within).await.unwrap_err();
+        assert_eq!((fault.why, fault.may_have_run), (Why::Unavailable, false), "{fault}");
+    }
+    relay.accept();
+    served(&client, &keys, owner).await;
+}
+
+/// With the number of the old one, every hand-over would have to be claimed first.
+#[tokio::test]
+async fn a_client_learns_that_its_server_is_another_process() {
+    let server = TestServer::own().await;
+    let client = Client::of(&server).await;
+    let old = client.server.process();
+    server.restart().await;
+    let expected = Client::of(&server).await.server.process();
+    assert!(expected.is_some() && expected != old);
+    eventually("it knows the new one", PATIENT, async || client.server.process() == expected).await;
+}

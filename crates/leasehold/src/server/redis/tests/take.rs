@@ -278,3 +278,20 @@ async fn a_queue_is_not_full_of_the_dead() {
         assert!(matches!(reply.body, Taken::Full(_)), "{:?}", reply.body);
     }
 }
+
+/// Only "nobody" has the push connection built anew.
+#[tokio::test]
+async fn a_waiter_is_told_that_nobody_listens_for_it_or_that_this_is_not_known() {
+    let server = TestServer::own().await;
+    let keys = keys(&server, "deaf");
+    let mut client = Client::of(&server).await;
+    client.hold(&keys).await;
+    for (rule, expected) in
+        [("+pubsub|numsub", Subscribers::Count(0)), ("-pubsub|numsub", Subscribers::Unknown)]
+    {
+        ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), rule]).await;
+        let owner = client.owner();
+        let told = client.take(&keys, owner, Mode::Wait(None)).await.unwrap().body;
+        assert!(matches!(told, Taken::Queued { subscribers, .. } if subscribers == expected), "{told:?}");
+    }
+}
