@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use super::*;
 use crate::clock::Moment;
 use crate::hold::asking::{Asking, Stage, Trace};
-use crate::hold::table::{Due, Table};
+use crate::hold::table::{Due, State, Table};
 use crate::hold::waited::WaitedLocks;
 use crate::lease::{Kind as Lives, Schedule};
 
@@ -296,4 +296,13 @@ fn behind_missed_pushes_all_parties_of_a_barrier_ask_again() {
         waited.note_missed(&keys, at(1));
         assert_eq!(waited.take_unsure(&keys), all_ask);
     }
+}
+
+/// A grant that names an owner who is gone is passed once more.
+#[test]
+fn an_owner_is_known_until_its_pass_is_done() {
+    let mut table = Table::default();
+    hold(&mut table, 1);
+    assert!(table.begin_pass(1));
+    assert!(matches!(table.get(1), Some(State::Passing)));
 }

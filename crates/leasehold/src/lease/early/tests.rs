@@ -185,3 +185,13 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_late_reply_about_an_earlier_holder_pushes_out_no_later_one() {
+    let mut anchors = Anchors::default();
+    for token in [9, 7, 9] {
+        anchors.note(Process(1), Anchor { sent: Moment::default(), at: token, token });
+        assert_eq!(anchors.known.last().map(|known| known.token), Some(9));
+    }
+    assert_eq!(anchors.known.len(), 2);
+}

@@ -294,4 +294,21 @@ mod tests {
         }
         assert!(!locks.iter().any(|keys| crowded.has(keys)));
     }
+
+    /// On another thread its take may be chosen already, and not yet queued: its pass would overtake that.
+    #[test]
+    fn who_leaves_waits_until_what_is_being_sent_is_queued() {
+        let gather = Gather::default();
+        let (answer, answered) = oneshot::channel();
+        let waiting = Waiting { gather: &gather, answered: Some(answered) };
+        std::thread::scope(|threads| {
+            let _sending = gather.sending();
+            let leaves = threads.spawn(|| drop(waiting));
+            while !answer.is_closed() {
+                std::thread::yield_now();
+            }
+            std::thread::sleep(Duration::from_millis(100));
+            assert!(!leaves.is_finished());
+        });
+    }
 }

@@ -308,3 +308,17 @@ async fn answer(probing: &mut Option<Probe>) -> bool {
         None => pending().await,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_watched_hold_needs_the_connection_for_all_of_its_lease() {
+        let signals = Signals::default();
+        signals.need_for(Duration::from_secs(600));
+        signals.need();
+        std::thread::sleep(Duration::from_millis(1));
+        assert_eq!(signals.idle_for(), Duration::ZERO);
+    }
+}
