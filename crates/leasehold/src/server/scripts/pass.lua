@@ -34,7 +34,7 @@ local void, target = ARGV[4] or '0', ARGV[5] or 'own'
 local time = redis.call('TIME')
 local stamp = time[1] .. string.sub('00000' .. time[2], -6)
 
-if standing == 1 and redis.call('TYPE', waiters).ok == 'hash' then
+if standing == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
   -- Nobody waits any more. First write.
   redis.call('DEL', name)
   redis.call('HSET', waiters, 'prev', owner)

@@ -17,14 +17,14 @@ local time = redis.call('TIME')
 local stamp = time[1] .. string.sub('00000' .. time[2], -6)
 
 -- The daily path, before anything else is even defined: nobody holds, nobody waits.
-local standing = redis.call('EXISTS', name, queue, waiters)
+local standing = fence_ttl ~= '0' and redis.call('EXISTS', name, queue, waiters)
 local free = standing == 0
-if standing == 1 and redis.call('TYPE', waiters).ok == 'hash' then
+if standing == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
   -- It outlives the last waiter by a minute. Only a tombstone in it, or a grant that was never claimed, means anything here.
   local left = redis.call('HMGET', waiters, 'v:' .. owner, 'g')
   free = not left[1] and not left[2]
 end
-if free and fence_ttl ~= '0' then
+if free then
   --@splice clocked
   if clocked then
     local facts = 't' .. stamp .. ' s' .. stamp .. ' l' .. lease
