@@ -69,7 +69,9 @@ async fn trap_f19_what_is_stuck_on_an_old_connection_never_runs() {
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     let relay = Relay::to(&server);
     let (stuck, other) = (keys(&server, "stuck"), keys(&server, "other"));
-    let tuning = Tuning { push: false, ..quick() };
+    // Not the quick one: a new connection asks once who it is, and without an answer in time ends none.
+    let tuning = Tuning { push: false, ..Tuning::default() };
+    let half = tuning.command_timeout / 2;
     let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
     let (owner, _) = client.hold(&other).await;
     // Twice: having ended one connection says nothing against ending the next.
@@ -78,7 +80,7 @@ async fn trap_f19_what_is_stuck_on_an_old_connection_never_runs() {
         old.hold(Direction::ToServer);
         let late = client.owner();
         for _ in 0..3 {
-            let call = client.server.take(asks(&stuck, late, Mode::Try), SHORT).await;
+            let call = client.server.take(asks(&stuck, late, Mode::Try), half).await;
             assert_eq!(call.unwrap_err().why, Why::TimedOut);
         }
         served(&client, &other, owner).await;
@@ -198,7 +200,8 @@ async fn a_server_that_refuses_is_not_taken_for_a_silent_one() {
     let server = TestServer::own().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "refused");
-    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let tuning = Tuning { connect_timeout: WITHIN, ..quick() };
+    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
     ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-evalsha"]).await;
     let (owner, began) = (client.owner(), Instant::now());
     while began.elapsed() < quick().command_timeout * 2 {
@@ -227,7 +230,8 @@ async fn in_a_long_outage_a_call_knows_that_it_was_not_sent() {
     let server = TestServer::own().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "away");
-    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let tuning = Tuning { connect_timeout: WITHIN, ..quick() };
+    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
     assert!(client.server.back(SHORT).is_none());
     relay.refuse();
