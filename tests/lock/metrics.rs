@@ -110,6 +110,7 @@ async fn everything_happens(told: &mut Told) {
     told.until("leasehold_renewals_total{outcome=lost}", 1.0).await;
     told.until_some("leasehold_renewals_total{outcome=renewed}").await;
     told.until_some("leasehold_renewal_lateness_seconds{}").await;
+    told.until_some("leasehold_acquisitions_total{outcome=acquired}").await;
     drop(gone);
     // In its first second nobody watches it, and the release is the first to know.
     for (n, dropped) in [(2.0, false), (3.0, true)] {
@@ -121,6 +122,10 @@ async fn everything_happens(told: &mut Told) {
             assert_eq!(gone.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
         }
         told.until("leasehold_losses_total{reason=gone}", n).await;
+    }
+
+    for script in ["take", "pass"] {
+        told.until_some(&format!("leasehold_script_calls_total{{script={script},outcome=answered}}")).await;
     }
 
     server.pause().await;

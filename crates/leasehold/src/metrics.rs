@@ -38,6 +38,14 @@ impl Class {
     }
 }
 
+/// A metric of a class. Most locks have none, and the key of literals alone is made once; any other is allocated and hashed
+/// each time.
+macro_rules! of_class {
+    ($class:expr, $kind:ident, $name:literal) => {
+        if $class.0.is_none() { $kind!($name) } else { $kind!($name, $class.labels()) }
+    };
+}
+
 /// An acquisition under way. It is counted when it ends, and as cancelled when its future is dropped.
 ///
 /// There may be 100,000 of them, so it knows no outcome before it has one.
@@ -55,7 +63,7 @@ impl<'a> Acquisition<'a> {
         self.count(outcome);
         if outcome == "acquired" {
             let waited = clock::now().since(self.began);
-            safely(|| histogram!("leasehold_wait_seconds", self.class.labels()).record(waited));
+            safely(|| of_class!(self.class, histogram, "leasehold_wait_seconds").record(waited));
         }
         self.forget();
     }
@@ -67,8 +75,11 @@ impl<'a> Acquisition<'a> {
 
     fn count(&self, outcome: &'static str) {
         safely(|| {
-            let labels = self.class.labels_and("outcome", outcome);
-            counter!("leasehold_acquisitions_total", labels).increment(1);
+            match (&self.class.0, outcome) {
+                (None, "acquired") => counter!("leasehold_acquisitions_total", "outcome" => "acquired"),
+                _ => counter!("leasehold_acquisitions_total", self.class.labels_and("outcome", outcome)),
+            }
+            .increment(1);
         });
     }
 }
@@ -80,28 +91,28 @@ impl Drop for Acquisition<'_> {
 }
 
 pub(crate) fn waiter_came(class: &Class) {
-    safely(|| gauge!("leasehold_waiters", class.labels()).increment(1.0));
+    safely(|| of_class!(class, gauge, "leasehold_waiters").increment(1.0));
 }
 
 pub(crate) fn waiter_left(class: &Class) {
-    safely(|| gauge!("leasehold_waiters", class.labels()).decrement(1.0));
+    safely(|| of_class!(class, gauge, "leasehold_waiters").decrement(1.0));
 }
 
 pub(crate) fn hold_began(class: &Class) {
-    safely(|| gauge!("leasehold_holds", class.labels()).increment(1.0));
+    safely(|| of_class!(class, gauge, "leasehold_holds").increment(1.0));
 }
 
 pub(crate) fn hold_ended(class: &Class, since: Moment) {
-    safely(|| gauge!("leasehold_holds", class.labels()).decrement(1.0));
-    safely(|| histogram!("leasehold_hold_seconds", class.labels()).record(clock::now().since(since)));
+    safely(|| of_class!(class, gauge, "leasehold_holds").decrement(1.0));
+    safely(|| of_class!(class, histogram, "leasehold_hold_seconds").record(clock::now().since(since)));
 }
 
 pub(crate) fn risk_began(class: &Class) {
-    safely(|| gauge!("leasehold_holds_at_risk", class.labels()).increment(1.0));
+    safely(|| of_class!(class, gauge, "leasehold_holds_at_risk").increment(1.0));
 }
 
 pub(crate) fn risk_ended(class: &Class) {
-    safely(|| gauge!("leasehold_holds_at_risk", class.labels()).decrement(1.0));
+    safely(|| of_class!(class, gauge, "leasehold_holds_at_risk").decrement(1.0));
 }
 
 pub(crate) fn lost(class: &Class, reason: LostReason) {
@@ -119,11 +130,14 @@ pub(crate) fn lost(class: &Class, reason: LostReason) {
 
 /// A holder got a new token in the place of one that a store refused.
 pub(crate) fn reissued(class: &Class) {
-    safely(|| counter!("leasehold_tokens_reissued_total", class.labels()).increment(1));
+    safely(|| of_class!(class, counter, "leasehold_tokens_reissued_total").increment(1));
 }
 
 pub(crate) fn renewal(outcome: &'static str) {
-    safely(|| counter!("leasehold_renewals_total", "outcome" => outcome).increment(1));
+    safely(|| match outcome {
+        "renewed" => counter!("leasehold_renewals_total", "outcome" => "renewed").increment(1),
+        _ => counter!("leasehold_renewals_total", "outcome" => outcome).increment(1),
+    });
 }
 
 /// The watchdog's timer was set for `due` and has just fired.
@@ -134,7 +148,17 @@ pub(crate) fn renewal_timer(due: Moment) {
 pub(crate) fn script_call(script: &'static str, answered: bool) {
     let outcome = if answered { "answered" } else { "failed" };
     safely(|| {
-        counter!("leasehold_script_calls_total", "script" => script, "outcome" => outcome).increment(1);
+        // The daily ones as literals, for the same reason as in `of_class`.
+        match (script, answered) {
+            ("take", true) => {
+                counter!("leasehold_script_calls_total", "script" => "take", "outcome" => "answered")
+            }
+            ("pass", true) => {
+                counter!("leasehold_script_calls_total", "script" => "pass", "outcome" => "answered")
+            }
+            _ => counter!("leasehold_script_calls_total", "script" => script, "outcome" => outcome),
+        }
+        .increment(1);
     });
 }
 
