@@ -75,11 +75,12 @@ impl<'a> Acquisition<'a> {
 
     fn count(&self, outcome: &'static str) {
         safely(|| {
-            match (&self.class.0, outcome) {
-                (None, "acquired") => counter!("leasehold_acquisitions_total", "outcome" => "acquired"),
-                _ => counter!("leasehold_acquisitions_total", self.class.labels_and("outcome", outcome)),
+            if self.class.0.is_none() && outcome == "acquired" {
+                counter!("leasehold_acquisitions_total", "outcome" => "acquired").increment(1);
+            } else {
+                let labels = self.class.labels_and("outcome", outcome);
+                counter!("leasehold_acquisitions_total", labels).increment(1);
             }
-            .increment(1);
         });
     }
 }
