@@ -27,7 +27,7 @@ if type(first) == 'string' and redis.call('EXISTS', name, waiters) == 0 then
   if #us == #least and us < least and fence_ttl ~= '0' then
     -- First write. Refused by a full, read-only or cut-off server, before any effect.
     local last = redis.pcall('SET', fence, least, 'PX', fence_ttl, 'GET')
-    if not last or type(last) == 'string' and last < least then
+    if not last or type(last) == 'string' and #last == #least and last < least and string.find(last, '^[1-9]%d*$') then
       local facts = 't' .. least .. ' s' .. us .. ' l' .. lease
       redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', facts, 'who', who)
       redis.call('PEXPIRE', name, lease)

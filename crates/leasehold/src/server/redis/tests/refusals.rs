@@ -283,3 +283,42 @@ async fn grant(server: &TestServer, admin: &mut Admin, rule: &str) -> String {
     ask(admin, &words).await;
     format!("redis://tight:pw@{}", server.address())
 }
+
+/// The short ways to a token compare texts.
+#[tokio::test]
+async fn fault_f32_a_broken_counter_that_sorts_below_the_clock_gives_no_token() {
+    let server = TestServer::start().await;
+    let mut admin = server.admin().await;
+    let mut client = Client::of(&server).await;
+    let born = format!("{}born", server.prefix());
+    let vote = |keys: &Keys, owner| {
+        let (born, who) = (born.as_str().into(), "wtest".into());
+        crate::server::Vote {
+            keys: keys.clone(),
+            born,
+            owner,
+            lease: LEASE,
+            who,
+            least: 9_000_000_000_000_000,
+        }
+    };
+    // A server's first vote takes the long way.
+    let first = vote(&keys(&server, "first"), client.owner());
+    client.server.vote(&first, WITHIN).await.unwrap();
+    let mut wrong = Vec::new();
+    for broken in ["-100000000000000", "1 of somebody's!", "0000000000000001", "10000000000000000"] {
+        for way in ["take", "vote"] {
+            let (keys, owner) = (keys(&server, &format!("{way} {broken}")), client.owner());
+            ask(&mut admin, &["SET", &keys.fence().concat(), broken]).await;
+            let fault = if way == "take" {
+                client.take(&keys, owner, Mode::Try).await.err()
+            } else {
+                client.server.vote(&vote(&keys, owner), WITHIN).await.err()
+            };
+            if fault.is_none_or(|fault| fault.why != Why::Counter) {
+                wrong.push((way, broken));
+            }
+        }
+    }
+    assert_eq!(wrong, []);
+}
