@@ -4,6 +4,7 @@ mod answers;
 mod early;
 mod schedules;
 mod seeded;
+mod subscribers;
 mod table;
 mod tries;
 
