@@ -1,20 +1,22 @@
 //! Calls as the arguments of their scripts, in the order that the head of each `.lua` file gives.
 
-use std::sync::{Mutex, PoisonError};
+mod daily;
+
+use std::sync::Mutex;
 use std::time::Duration;
 
 use fred::bytes::Bytes;
 use fred::types::Value;
 use uuid::Uuid;
 
+use self::daily::Last;
 use super::channel::Channel;
 use super::gather::Part;
-use super::tuning::millis;
-use super::words::{NUMBER, OWNER, Words};
+use super::words::{NUMBER, OWNER, Words, word};
 use crate::key::{Keys, Kind};
 use crate::lease::Process;
 use crate::owner::OwnerId;
-use crate::server::{Adopt, Change, Claim, Mode, Pass, Raise, Renew, Take, TakeAll, Target, Vote, What};
+use crate::server::{Adopt, Change, Claim, Pass, Raise, Renew, TakeAll, Target, Vote, What};
 
 /// What every request says about this client.
 pub(super) struct Sender {
@@ -25,35 +27,16 @@ pub(super) struct Sender {
     pub(super) fence_ttl: u64,
     /// What its owners begin with.
     stem: String,
-    /// Nearly all takes of a client ask for the same, whatever their lock. Kept with each lock instead, these words would
-    /// take more memory than its hold.
-    last: Mutex<Option<Written>>,
-}
-
-/// The words of a `take` behind its owner, and what they were written for.
-struct Written {
-    terms: Terms,
-    who: String,
-    words: Vec<Bytes>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Terms {
-    lease: Duration,
-    claim: Duration,
-    mode: Mode,
-    check_max: Duration,
-    max_waiters: u32,
-    /// This client cannot be told anything.
-    polls: bool,
-    /// In the name of its channel.
-    process: Option<Process>,
+    last: Mutex<Last>,
+    /// `fence_ttl`, as a word.
+    life: Bytes,
 }
 
 impl Sender {
     pub(super) fn new(client: Uuid, prefix: &str, fence_ttl: u64) -> Self {
         let (channel, stem) = (Channel::new(prefix, client), format!("{client}:"));
-        Self { client, channel, fence_ttl, stem, last: Mutex::default() }
+        let life = word(&fence_ttl.to_string());
+        Self { client, channel, fence_ttl, stem, last: Mutex::default(), life }
     }
 
     fn owner(&self, words: &mut Words, owner: OwnerId) {
@@ -62,43 +45,6 @@ impl Sender {
         } else {
             words.owner(owner);
         }
-    }
-
-    pub(super) fn take(&self, take: &Take<'_>, polls: bool) -> Vec<Bytes> {
-        let &Take { keys, share, owner, lease, claim, mode, check_max, max_waiters, who } = take;
-        let terms =
-            Terms { lease, claim, mode, check_max, max_waiters, polls, process: self.channel.process() };
-        let mut words = Words::with_capacity(14, 5 * keys.name().len() + 160);
-        words.keys(keys);
-        self.owner(&mut words, owner);
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        last.take_if(|last| last.terms != terms || last.who != who);
-        words.all.extend_from_slice(&last.get_or_insert_with(|| self.write(terms, who)).words);
-        drop(last);
-        if keys.kind() != Kind::Lock {
-            words.text(keys.kind().letter());
-            words.number(share.count);
-            words.number(share.of);
-        }
-        words.all
-    }
-
-    #[cold]
-    fn write(&self, terms: Terms, who: &str) -> Written {
-        let (mode, ticket) = match terms.mode {
-            Mode::Try => ("try", 0),
-            Mode::Wait(ticket) => ("wait", ticket.map_or(0, |ticket| ticket.0)),
-        };
-        let mut words = Words::with_capacity(4, 320);
-        words.span(terms.lease);
-        words.number(self.fence_ttl);
-        words.text(who);
-        // What only the long way reads. As one word: each costs the server as much as a line of its script.
-        words.add_number(millis(terms.claim)).add(" ").add(mode).add(" ").add_number(ticket).add(" ");
-        words.add_number(millis(terms.check_max)).add(" ").add_number(terms.max_waiters.into()).add(" ");
-        words.add_uuid(self.client).add(if terms.polls { " p " } else { " c " });
-        words.text(&self.channel.name(terms.process));
-        Written { terms, who: who.to_owned(), words: words.all }
     }
 
     /// Takes come first among the parts.
@@ -173,7 +119,9 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn pass(&self, pass: &Pass<'_>, process: Option<Process>) -> Vec<Bytes> {
+    /// One that is no plain release.
+    #[cold]
+    fn any_pass(&self, pass: &Pass<'_>, process: Option<Process>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(15, 5 * pass.keys.name().len() + 224);
         words.keys(pass.keys);
         match pass.target {
@@ -182,9 +130,6 @@ impl Sender {
             Target::Foreign { kind, .. } => words.text(kind),
         }
         words.number(self.fence_ttl);
-        if pass.is_plain() {
-            return words.all;
-        }
         words.client(self.client);
         // Rounded up, so that a tombstone that was asked for is never none.
         words.span(pass.tombstone.map_or(Duration::ZERO, |life| life.max(Duration::from_millis(1))));
@@ -342,45 +287,4 @@ pub(super) fn look_at_shares(keys: &Keys) -> Vec<Bytes> {
     words.side(keys.size());
     words.text(keys.kind().letter());
     words.all
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::server::{Share, Ticket};
-
-    #[test]
-    fn a_take_says_nothing_of_the_one_before() {
-        let (keys, client, second) = (Keys::new("", "a").unwrap(), Uuid::nil(), Duration::from_secs(1));
-        let usual = || Take {
-            keys: &keys,
-            share: Share::LOCK,
-            owner: OwnerId { client, count: 1 },
-            lease: second,
-            claim: second,
-            mode: Mode::Wait(None),
-            check_max: second,
-            max_waiters: 0,
-            who: "p1@a/",
-        };
-        let sender = Sender::new(client, "", 1);
-        let first = sender.take(&usual(), false);
-        for (other, polls, process) in [
-            (Take { owner: OwnerId { client: Uuid::max(), count: 1 }, ..usual() }, false, None),
-            (Take { lease: second * 2, ..usual() }, false, None),
-            (Take { claim: second * 2, ..usual() }, false, None),
-            (Take { mode: Mode::Try, ..usual() }, false, None),
-            (Take { mode: Mode::Wait(Some(Ticket(5))), ..usual() }, false, None),
-            (Take { check_max: second * 2, ..usual() }, false, None),
-            (Take { max_waiters: 1, ..usual() }, false, None),
-            (Take { who: "p1@a/b", ..usual() }, false, None),
-            (usual(), true, None),
-            (usual(), false, Some(Process(1))),
-        ] {
-            sender.channel.lead_to(process);
-            assert_ne!(sender.take(&other, polls), first);
-            sender.channel.lead_to(None);
-            assert_eq!(sender.take(&usual(), false), first);
-        }
-    }
 }

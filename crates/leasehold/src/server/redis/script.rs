@@ -2,9 +2,10 @@
 
 use std::sync::LazyLock;
 
-use fred::bytes::{Bytes, BytesMut};
+use fred::bytes::Bytes;
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
+use super::words::word;
 use crate::key::Kind;
 
 pub(super) struct Script {
@@ -89,9 +90,7 @@ const FRAGMENTS: [(&str, &str); 16] = [
 impl Script {
     fn new(name: &'static str, source: &str) -> Self {
         let text = splice(source);
-        let sha = sha1_smol::Sha1::from(&text).digest().to_string();
-        // Made as all other words are: fred copies and drops them in a loop, by a function that each kind has of its own.
-        let sha = BytesMut::from(sha.as_str()).split().freeze();
+        let sha = word(&sha1_smol::Sha1::from(&text).digest().to_string());
         Self { name, text, sha }
     }
 }

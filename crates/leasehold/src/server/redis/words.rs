@@ -15,6 +15,12 @@ pub(super) const OWNER: usize = 36 + NUMBER;
 /// Those of their number, and what stands beside it.
 pub(super) const NUMBER: usize = 1 + 11;
 
+/// One that is kept, made as all others are: fred copies and drops them in a loop, by a function that each kind of `Bytes` has
+/// of its own.
+pub(super) fn word(text: &str) -> Bytes {
+    BytesMut::from(text).split().freeze()
+}
+
 /// Their texts lie in one allocation: with one for each, a batch of renewals would spend most of its time on them.
 pub(super) struct Words {
     pub(super) all: Vec<Bytes>,
@@ -26,6 +32,12 @@ impl Words {
     #[inline]
     pub(super) fn with_capacity(words: usize, bytes: usize) -> Self {
         Self { all: Vec::with_capacity(1 + words), room: BytesMut::with_capacity(bytes) }
+    }
+
+    /// More words behind these, with so many bytes of text.
+    #[inline]
+    pub(super) fn behind(all: Vec<Bytes>, bytes: usize) -> Self {
+        Self { all, room: BytesMut::with_capacity(bytes) }
     }
 
     /// What was added since the last word is one.
