@@ -91,6 +91,17 @@ async fn everything_happens(told: &mut Told) {
     told.until("leasehold_waiters{class=orders}", 0.0).await;
     told.until("leasehold_acquisitions_total{class=orders,outcome=cancelled}", 1.0).await;
 
+    let free = client.lock("free").unwrap().metrics_class("free");
+    free.wait_until_free().await.unwrap();
+    drop(free.acquire().await.unwrap());
+    told.until("leasehold_wait_seconds{class=free}", 1.0).await;
+    assert!(!told.sums.contains_key("leasehold_waiters{class=free}"), "it has not waited");
+    tokio::select! {
+        freed = lock.wait_until_free() => panic!("{freed:?}"),
+        () = told.until("leasehold_waiters{class=orders}", 1.0) => {}
+    }
+    told.until("leasehold_waiters{class=orders}", 0.0).await;
+
     admin.call(&["SET", &key(&server, "text"), "x"]).await;
     client.lock("text").unwrap().try_acquire().await.unwrap_err();
     told.until("leasehold_acquisitions_total{outcome=failed}", 1.0).await;

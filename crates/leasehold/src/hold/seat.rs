@@ -16,6 +16,7 @@ use crate::clock::{self, Moment};
 use crate::error::{Error, Phase as At};
 use crate::key::Kind;
 use crate::lease::{self, Early, HandedOver, Schedule, Told};
+use crate::metrics;
 use crate::owner::OwnerId;
 use crate::seeded::{self, Bug};
 use crate::server::{Fault, Ticket, Why};
@@ -31,13 +32,24 @@ pub(crate) enum Won {
     NotOurs,
 }
 
+/// How far an acquisition has come towards waiting. It never goes back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// Nothing that it sends enters a queue.
+    Tries,
+    /// It is among its client's waiters, where a grant finds it.
+    Waits,
+    /// The lock was not free: the metrics count it as a waiter too.
+    Stays,
+}
+
 /// An owner's place in the table, and the undo of its acquisition: when it is dropped before it
 /// holds, the owner is out of the table and its pass with the janitor.
 pub(crate) struct Seat {
     pub(crate) shared: Arc<Shared>,
     pub(crate) spec: Arc<Spec>,
     pub(crate) owner: OwnerId,
-    pub(crate) waits: bool,
+    role: Role,
     pub(crate) at: At,
     entered: Moment,
     seated: bool,
@@ -53,7 +65,7 @@ impl Seat {
             shared: shared.clone(),
             spec: spec.clone(),
             owner: shared.fresh_owner(),
-            waits,
+            role: if waits { Role::Waits } else { Role::Tries },
             at: At::Acquire,
             entered: clock::now(),
             seated: false,
@@ -70,7 +82,7 @@ impl Seat {
         if table.closing {
             return Err(self.closed());
         }
-        table.enter(self.owner.count, self.spec.clone(), self.waits, ticket);
+        table.enter(self.owner.count, self.spec.clone(), self.role != Role::Tries, ticket);
         self.seated = true;
         if self.unasked
             && let Some(asking) = table.asking(self.owner.count)
@@ -81,13 +93,25 @@ impl Seat {
     }
 
     /// It has tried so far, and is a waiter from now on: before any `take` that may enter the queue.
+    #[inline]
     pub(crate) fn begin_wait(&mut self) {
-        if !std::mem::replace(&mut self.waits, true) {
+        if self.role == Role::Tries {
+            self.role = Role::Waits;
             self.shared.table().begin_wait(self.owner.count);
         }
     }
 
+    /// Its first answer was no hold. Who finds the lock free has not waited, and is not counted.
+    #[cold]
+    pub(crate) fn stay(&mut self) {
+        self.begin_wait();
+        if std::mem::replace(&mut self.role, Role::Stays) != Role::Stays {
+            metrics::waiter_came(&self.spec.class);
+        }
+    }
+
     /// Whoever waits here will not ask what it waits for.
+    #[inline]
     pub(crate) fn unasked(&mut self) -> Result<(), Error> {
         self.unasked = true;
         self.asking(|asking| asking.seen = Seen::Unasked)
@@ -95,7 +119,7 @@ impl Seat {
 
     /// Sends one `take` and takes its answer in.
     pub(crate) fn take(&mut self) -> impl Future<Output = ()> {
-        self.take_as(self.waits)
+        self.take_as(self.role != Role::Tries)
     }
 
     /// The same as a try, from a seat that will wait: no queue entry, no push channel needed.
@@ -262,6 +286,7 @@ impl Seat {
         Ok(())
     }
 
+    #[cold]
     fn leave(&mut self) {
         if std::mem::take(&mut self.seated) {
             let state = self.shared.table().remove(self.owner.count);
@@ -323,7 +348,13 @@ impl Seat {
 }
 
 impl Drop for Seat {
+    #[inline]
     fn drop(&mut self) {
-        self.leave();
+        if self.seated {
+            self.leave();
+        }
+        if self.role == Role::Stays {
+            metrics::waiter_left(&self.spec.class);
+        }
     }
 }

@@ -63,6 +63,7 @@ pub(crate) struct Table {
 }
 
 impl Table {
+    #[inline]
     pub(crate) fn get(&self, owner: u64) -> Option<&State> {
         self.owners.get(&owner)
     }
@@ -88,7 +89,6 @@ impl Table {
         let Some(State::Asking(asking)) = self.owners.get_mut(&owner) else { return };
         asking.waits = true;
         let Asking { spec, ticket, stage, .. } = &**asking;
-        metrics::waiter_came(&spec.class);
         self.waited.enter(&spec.keys, *ticket, owner, lease::claim_time(spec.lease));
         if !matches!(stage, Stage::Waiting) {
             self.waited.set_waiting(&spec.keys, *ticket, owner, false);
@@ -126,7 +126,6 @@ impl Table {
             State::Asking(asking) if asking.waits => {
                 let claim = lease::claim_time(asking.spec.lease);
                 self.waited.leave(&asking.spec.keys, asking.ticket, owner, claim);
-                metrics::waiter_left(&asking.spec.class);
             }
             State::Held(record) => {
                 if let Some(place) = record.place().take() {

@@ -82,6 +82,9 @@ async fn its_turn(seat: &mut Seat) -> Result<(), Error> {
     let mut retry = 0;
     loop {
         ask(seat).await?;
+        if !seat.has_its_turn() {
+            seat.stay();
+        }
         match changed(seat, None).await {
             Stage::Won { .. } | Stage::Granted(_) => return seat.go().await,
             trouble => mend(seat, trouble, &mut retry).await?,
@@ -90,10 +93,14 @@ async fn its_turn(seat: &mut Seat) -> Result<(), Error> {
 }
 
 impl Seat {
+    fn has_its_turn(&self) -> bool {
+        matches!(self.stage(), Stage::Won { .. } | Stage::Granted(_))
+    }
+
     /// Looks once more whether its turn has come.
     async fn may_go(&mut self) -> Result<bool, Error> {
         self.take().await;
-        let may = matches!(self.stage(), Stage::Won { .. } | Stage::Granted(_));
+        let may = self.has_its_turn();
         if may {
             self.go().await?;
         }
@@ -132,7 +139,7 @@ async fn turns(seat: &mut Seat, mut told: Option<&mut Told<'_>>) -> Result<Arc<R
         if let Some(record) = seat.hold_if_won()? {
             return Ok(record);
         }
-        seat.begin_wait();
+        seat.stay();
         let news = changed(seat, told.as_deref_mut()).await;
         if let Some(record) = Box::pin(heed(seat, news, &mut retry)).await? {
             return Ok(record);
@@ -181,7 +188,7 @@ async fn ask(seat: &mut Seat) -> Result<(), Error> {
         if !matches!(seat.stage(), Stage::Waiting) {
             return Ok(());
         }
-        seat.begin_wait();
+        seat.stay();
         if many {
             // A majority has said so, and the others are told to refuse this owner: its hold would have no spare.
             seat.start_over()?;
