@@ -3,6 +3,7 @@
 mod answers;
 mod early;
 mod schedules;
+mod seats;
 mod seeded;
 mod subscribers;
 mod table;

@@ -53,6 +53,15 @@ impl Away {
 mod tests {
     use super::*;
 
+    #[test]
+    fn a_task_that_has_ended_is_gone_until_a_connection_stands() {
+        let away = Away::default();
+        away.begin();
+        assert!(away.is_gone());
+        away.end();
+        assert!(!away.is_gone());
+    }
+
     #[tokio::test]
     async fn nothing_is_sent_into_a_long_outage_and_at_once_behind_it() {
         let away = Away::default();

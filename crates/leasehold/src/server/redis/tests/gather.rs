@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::task::Poll;
 
 use futures_util::future::join_all;
-use leasehold_testkit::stats;
+use leasehold_testkit::{Direction, Relay, stats};
 
 use super::refusals::{empty, fill};
 use super::*;
@@ -240,4 +240,44 @@ async fn a_name_that_is_denied_is_denied_alone() {
     let taken = take_all_at_once(&mut client, &fillers, &wanted).await;
     assert!(matches!(taken[0].1, Ok(Reply { body: Taken::Held { .. }, .. })), "{taken:?}");
     assert_eq!(taken[1].1.as_ref().unwrap_err().why, Why::Denied);
+}
+
+#[tokio::test]
+async fn a_server_that_refuses_a_gathered_call_is_not_asked_for_each_part() {
+    let server = TestServer::own().await;
+    let (mut admin, mut hog) = (server.admin().await, server.admin().await);
+    let mut client = Client::of(&server).await;
+    let wanted: Vec<_> = (0..FEW + 4).map(|n| (keys(&server, &n.to_string()), client.owner())).collect();
+    ask(&mut admin, &["CONFIG", "SET", "busy-reply-threshold", "1"]).await;
+    tokio::join!(hog.call(&["EVAL", "while true do end", "0"]), async {
+        eventually("it is busy", WITHIN, async || admin.call(&["GET", "a"]).await.error().is_some()).await;
+        let taken = join_all(wanted.iter().map(|(keys, owner)| client.take(keys, *owner, Mode::Try))).await;
+        ask(&mut admin, &["SCRIPT", "KILL"]).await;
+        assert!(taken.into_iter().all(|answer| answer.is_err_and(|fault| !fault.may_have_run)));
+    });
+    let counts = ask(&mut admin, &["INFO", "commandstats"]).await.text();
+    let line = counts.lines().find(|line| line.starts_with("cmdstat_evalsha:")).unwrap();
+    assert!(line.contains(&format!("rejected_calls={},", FEW + 1)), "{line}");
+}
+
+#[tokio::test]
+async fn a_gathered_take_may_have_run_when_its_client_is_cut_off() {
+    let server = TestServer::own().await;
+    let mut admin = server.admin().await;
+    knows_scripts(&server, &mut Client::of(&server).await).await;
+    let relay = Relay::to(&server);
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let (url, prefix) = (relay.url(), server.prefix().to_owned());
+    let connected = runtime.spawn(async move { Client::connect(url, &prefix, Tuning::default()).await });
+    let mut client = connected.await.unwrap().unwrap();
+    let wanted: Vec<_> = (0..=FEW).map(|n| (keys(&server, &n.to_string()), client.owner())).collect();
+    relay.hold(Direction::ToClient);
+    let takes = wanted.iter().map(|(keys, owner)| client.server.take(asks(keys, *owner, Mode::Try), LEASE));
+    let (taken, ()) = tokio::join!(join_all(takes), async {
+        let last = wanted[FEW].0.name();
+        eventually("it has run", LEASE, async || ask(&mut admin, &["EXISTS", last]).await.int() == 1).await;
+        // Its tasks end at once, and none of them answers.
+        runtime.shutdown_background();
+    });
+    assert!(taken.into_iter().all(|answer| answer.is_err_and(|fault| fault.may_have_run)));
 }

@@ -256,3 +256,21 @@ async fn a_client_learns_that_its_server_is_another_process() {
     assert!(expected.is_some() && expected != old);
     eventually("it knows the new one", PATIENT, async || client.server.process() == expected).await;
 }
+
+#[tokio::test]
+async fn the_push_connection_outlives_a_command_connection_to_the_same_server() {
+    let server = TestServer::own().await;
+    let mut admin = server.admin().await;
+    let relay = Relay::to(&server);
+    let tuning = Tuning { connect_timeout: PATIENT, command_timeout: PATIENT, ..Tuning::default() };
+    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
+    client.listen().await;
+    ask(&mut admin, &["CLIENT", "KILL", "TYPE", "normal", "USER", server.user()]).await;
+    missed(&mut client).await;
+    eventually("the new one has its name, which it gets last", PATIENT, async || {
+        ask(&mut admin, &["CLIENT", "LIST", "TYPE", "normal"]).await.text().contains("name=leasehold-")
+    })
+    .await;
+    client.listen().await;
+    assert_eq!(relay.accepted(), 3);
+}
