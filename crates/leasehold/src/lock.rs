@@ -6,7 +6,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::Instrument as _;
+use tracing::level_filters::LevelFilter;
+use tracing::{Instrument as _, Level, Span};
 
 use crate::attempt::Attempt;
 use crate::error::{Error, ErrorKind};
@@ -70,12 +71,11 @@ impl Lock {
     /// A dropped future leaves neither lock nor queue entry once the server has answered; what a
     /// request still on the wire can do is bounded by one lease and never renewed.
     pub async fn try_acquire(&self) -> Result<Attempt, Error> {
-        // By hand: the attribute copies the whole future, also where nobody listens.
-        let span = tracing::debug_span!("try_acquire", lock = self.name());
-        if span.is_disabled() {
-            self.enter_or_try().await
+        if is_traced() {
+            let span = tracing::debug_span!("try_acquire", lock = self.name());
+            Box::pin(self.enter_or_try().instrument(span)).await
         } else {
-            Box::pin(self.enter_or_try()).instrument(span).await
+            self.enter_or_try().await
         }
     }
 
@@ -105,8 +105,9 @@ impl Lock {
     ///
     /// As [`try_acquire`](Self::try_acquire). The place in the queue is given up.
     pub async fn acquire(&self) -> Result<Guard, Error> {
-        // By hand: the attribute keeps room for a second span, and there may be 100,000 who wait.
-        let span = tracing::debug_span!("acquire", lock = self.name());
+        // In no box of its own, as a try is: there may be 100,000 who wait, and each would keep room for both.
+        let span =
+            if is_traced() { tracing::debug_span!("acquire", lock = self.name()) } else { Span::none() };
         self.enter_or_wait().instrument(span).await
     }
 
@@ -263,6 +264,13 @@ fn outcome(ended: &Result<Attempt, Error>) -> &'static str {
         Err(error) if error.kind() == ErrorKind::QueueFull => "queue_full",
         Err(_) => "failed",
     }
+}
+
+/// Whether anybody may want the span of an acquisition. Not `#[instrument]`: it copies the whole future and keeps room for two
+/// spans, also where nobody listens. And a span that is disabled still looks for a logger at every poll.
+#[inline]
+fn is_traced() -> bool {
+    Level::DEBUG <= LevelFilter::current()
 }
 
 impl fmt::Debug for Lock {

@@ -7,7 +7,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use ::metrics::{Label, SharedString, counter, gauge, histogram};
+use ::metrics::{IntoF64, Label, SharedString, counter, gauge, histogram};
 
 use crate::clock::{self, Moment};
 use crate::outcome::LostReason;
@@ -27,10 +27,12 @@ impl Class {
         Self(Some(name.into()))
     }
 
+    #[cold]
     fn labels(&self) -> Vec<Label> {
         self.0.iter().map(|name| Label::new("class", SharedString::from(name.clone()))).collect()
     }
 
+    #[cold]
     fn labels_and(&self, name: &'static str, value: &'static str) -> Vec<Label> {
         let mut labels = self.labels();
         labels.push(Label::new(name, value));
@@ -46,6 +48,15 @@ macro_rules! of_class {
     };
 }
 
+/// The seconds from then until now. The clock is read only where somebody records them.
+struct Since(Moment);
+
+impl IntoF64 for Since {
+    fn into_f64(self) -> f64 {
+        clock::now().since(self.0).as_secs_f64()
+    }
+}
+
 /// An acquisition under way. It is counted when it ends, and as cancelled when its future is dropped.
 ///
 /// There may be 100,000 of them, so it knows no outcome before it has one.
@@ -55,6 +66,7 @@ pub(crate) struct Acquisition<'a> {
 }
 
 impl<'a> Acquisition<'a> {
+    #[inline]
     pub(crate) fn begin(class: &'a Class) -> Self {
         Self { class, began: clock::now() }
     }
@@ -62,8 +74,7 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn end(self, outcome: &'static str) {
         self.count(outcome);
         if outcome == "acquired" {
-            let waited = clock::now().since(self.began);
-            safely(|| of_class!(self.class, histogram, "leasehold_wait_seconds").record(waited));
+            safely(|| of_class!(self.class, histogram, "leasehold_wait_seconds").record(Since(self.began)));
         }
         self.forget();
     }
@@ -105,7 +116,7 @@ pub(crate) fn hold_began(class: &Class) {
 
 pub(crate) fn hold_ended(class: &Class, since: Moment) {
     safely(|| of_class!(class, gauge, "leasehold_holds").decrement(1.0));
-    safely(|| of_class!(class, histogram, "leasehold_hold_seconds").record(clock::now().since(since)));
+    safely(|| of_class!(class, histogram, "leasehold_hold_seconds").record(Since(since)));
 }
 
 pub(crate) fn risk_began(class: &Class) {
@@ -143,7 +154,7 @@ pub(crate) fn renewal(outcome: &'static str) {
 
 /// The watchdog's timer was set for `due` and has just fired.
 pub(crate) fn renewal_timer(due: Moment) {
-    safely(|| histogram!("leasehold_renewal_lateness_seconds").record(clock::now().since(due)));
+    safely(|| histogram!("leasehold_renewal_lateness_seconds").record(Since(due)));
 }
 
 pub(crate) fn script_call(script: &'static str, answered: bool) {

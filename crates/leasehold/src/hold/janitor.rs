@@ -1,7 +1,7 @@
 //! The janitor: one task per client does the passes that nobody waits for.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -26,6 +26,8 @@ const BACKLOG: usize = 100_000;
 pub(crate) struct Janitor {
     open: AtomicUsize,
     idle: Notify,
+    /// Somebody has waited for that: the client closes. Set before `open` is read, and read behind its change.
+    awaited: AtomicBool,
 }
 
 impl Janitor {
@@ -36,8 +38,8 @@ impl Janitor {
     #[inline]
     pub(crate) fn done(&self) {
         // None is left to count down where they were abandoned.
-        let before = self.open.fetch_update(Ordering::AcqRel, Ordering::Acquire, |open| open.checked_sub(1));
-        if before == Ok(1) {
+        let before = self.open.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |open| open.checked_sub(1));
+        if before == Ok(1) && self.awaited.load(Ordering::SeqCst) {
             self.idle.notify_waiters();
         }
     }
@@ -50,10 +52,11 @@ impl Janitor {
 
     /// Returns when nothing is left to do.
     pub(crate) async fn idle(&self) {
+        self.awaited.store(true, Ordering::SeqCst);
         loop {
             let mut idle = std::pin::pin!(self.idle.notified());
             idle.as_mut().enable();
-            if self.open.load(Ordering::Acquire) == 0 {
+            if self.open.load(Ordering::SeqCst) == 0 {
                 return;
             }
             idle.await;

@@ -3,6 +3,7 @@
 
 use std::future::{Future, pending};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -28,6 +29,9 @@ const IDLE: &str = "nobody waits";
 pub(super) struct Signals {
     /// When somebody last waited, or was about to; or until when a renewed hold needs it.
     needed: Mutex<Option<Instant>>,
+    /// It was needed since the task last looked, and that counts as now: an acquisition reads no clock for it. The price is
+    /// one more probe before an idle connection is closed, or one more try where it is refused.
+    used: AtomicBool,
     /// Somebody wants to listen.
     pub(super) want: Notify,
     /// The server sees no subscriber of ours: build anew, beside the command connection of today.
@@ -37,8 +41,9 @@ pub(super) struct Signals {
 }
 
 impl Signals {
+    #[inline]
     pub(super) fn need(&self) {
-        self.need_for(Duration::ZERO);
+        self.used.store(true, Ordering::Release);
     }
 
     pub(super) fn need_for(&self, span: Duration) {
@@ -47,6 +52,9 @@ impl Signals {
     }
 
     fn idle_for(&self) -> Duration {
+        if self.used.swap(false, Ordering::AcqRel) {
+            self.need_for(Duration::ZERO);
+        }
         let needed = *self.needed.lock().unwrap_or_else(PoisonError::into_inner);
         needed.map_or(Duration::MAX, |at| at.elapsed())
     }
