@@ -242,6 +242,7 @@ impl Deref for Guard {
 }
 
 impl Drop for Guard {
+    #[inline]
     fn drop(&mut self) {
         if !self.parted && self.held.record.part() {
             self.held.core.shared.release_later(&self.held.record);

@@ -18,6 +18,7 @@ pub(super) struct Onlookers {
 
 impl Record {
     /// Tells everyone who watches. Called once, by whoever ended the hold.
+    #[inline]
     pub(crate) fn tell(&self) {
         self.publish(Moment::default());
         if let Some(onlookers) = self.known_onlookers() {

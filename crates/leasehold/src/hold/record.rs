@@ -95,7 +95,9 @@ impl Record {
         since: Moment,
         deadline: Moment,
     ) -> Result<Self, MalformedToken> {
-        Token::new(keys.shared_name(), sequence, owner.holder())?;
+        if sequence > Token::MAX_SEQUENCE {
+            return Err(MalformedToken::SequenceTooLarge(sequence));
+        }
         Ok(Self {
             keys,
             owner,
@@ -125,11 +127,13 @@ impl Record {
         self.rare.get_or_init(Box::default)
     }
 
+    #[inline]
     pub(crate) fn min_hold(&self) -> Duration {
         self.rare.get().map_or(Duration::ZERO, |rare| rare.min_hold)
     }
 
     /// When it ends, renewed or not.
+    #[inline]
     pub(crate) fn limit(&self) -> Moment {
         self.rare.get().map_or(Moment::NEVER, |rare| rare.limit)
     }
@@ -159,6 +163,7 @@ impl Record {
         *known = (known.0.min(share), known.1.max(nth));
     }
 
+    #[inline]
     pub(super) fn known_onlookers(&self) -> Option<&Onlookers> {
         self.rare.get()?.onlookers.get()
     }
@@ -179,6 +184,7 @@ impl Record {
         self.sequence.load(Ordering::Acquire)
     }
 
+    #[inline]
     pub(crate) fn deadline(&self) -> Moment {
         Moment::from_micros(self.deadline.load(Ordering::Acquire))
     }
@@ -238,10 +244,12 @@ impl Record {
     }
 
     /// Ends the hold as released. True for the one call that did it.
+    #[inline]
     pub(crate) fn end(&self) -> bool {
         self.leave(RELEASED)
     }
 
+    #[inline]
     fn leave(&self, to: u8) -> bool {
         let left = self
             .standing
@@ -252,6 +260,7 @@ impl Record {
         left.is_ok()
     }
 
+    #[inline]
     pub(crate) fn state(&self, now: Moment) -> HoldState {
         match self.standing.load(Ordering::Acquire) {
             SAFE => HoldState::Safe,
@@ -276,6 +285,7 @@ impl Record {
         self.deadline.load(Ordering::Relaxed) ^ self.sequence.load(Ordering::Relaxed) ^ standing ^ place
     }
 
+    #[inline]
     pub(crate) fn is_open(&self) -> bool {
         self.standing.load(Ordering::Acquire) <= AT_RISK
     }
@@ -288,6 +298,7 @@ impl Record {
     }
 
     /// One guard less. True for the last one; none is left when the hold was handed off.
+    #[inline]
     pub(crate) fn part(&self) -> bool {
         let before =
             self.guards.fetch_update(Ordering::AcqRel, Ordering::Acquire, |count| count.checked_sub(1));

@@ -87,7 +87,7 @@ pub(super) async fn pass(
 }
 
 /// What the reply to a pass means for this client's other owners.
-#[inline(never)]
+#[cold]
 fn follow_up(shared: &Shared, keys: &Keys, owner: OwnerId, sent: Moment, reply: &Reply<Passed>) {
     match &reply.body {
         Passed::Released { broken: Some(broken), .. } => {
@@ -188,6 +188,7 @@ impl<'a> Parting<'a> {
         std::mem::forget(self);
     }
 
+    #[inline]
     fn send(&self) -> impl Future<Output = Result<Passed, Fault>> + use<'a> {
         let Self { shared, record } = *self;
         pass(shared, &record.keys, record.owner, record.unsure, record.min_hold())

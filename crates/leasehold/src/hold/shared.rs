@@ -63,6 +63,7 @@ impl Shared {
     }
 
     /// Whether a wait can begin with its first command.
+    #[inline]
     pub(crate) fn listens(&self) -> bool {
         self.listening.load(Ordering::Acquire) && self.server.listens()
     }

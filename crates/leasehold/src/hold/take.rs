@@ -117,7 +117,7 @@ impl Shared {
         true
     }
 
-    #[inline(never)]
+    #[cold]
     fn took_any(&self, call: &TakeCall, answer: Result<Reply<Taken>, Fault>) {
         let keys = &call.spec.keys;
         let count = call.owner.count;

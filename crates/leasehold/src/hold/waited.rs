@@ -75,7 +75,7 @@ impl WaitedLocks {
         self.newcomer.as_ref().filter(|new| new.keys == *keys)
     }
 
-    #[inline(never)]
+    #[cold]
     fn admit_newcomer(&mut self) {
         if let Some(Newcomer { keys, owner, claim, waits }) = self.newcomer.take() {
             self.admit(&keys, None, owner, claim);
@@ -94,6 +94,7 @@ impl WaitedLocks {
         }
     }
 
+    #[cold]
     fn admit(&mut self, keys: &Keys, ticket: Option<Ticket>, owner: u64, claim: Duration) {
         let waited = self.locks.entry(keys.clone()).or_default();
         waited.owners.insert(claim, waited.owners.get(&claim).map_or(1, |alike| alike + 1));
@@ -121,6 +122,7 @@ impl WaitedLocks {
     }
 
     /// Whether something has come for an owner: one that waits on is checked for.
+    #[inline]
     pub(crate) fn set_waiting(&mut self, keys: &Keys, ticket: Option<Ticket>, owner: u64, waits: bool) {
         if let Some(new) = self.newcomer.as_mut().filter(|new| new.owner == owner) {
             new.waits = waits;
@@ -150,6 +152,7 @@ impl WaitedLocks {
     }
 
     /// How soon a grant must be claimed here, whichever of the owners it is for.
+    #[inline]
     pub(crate) fn shortest_claim(&self, keys: &Keys) -> Option<Duration> {
         match self.newcomer_of(keys) {
             Some(new) => Some(new.claim),

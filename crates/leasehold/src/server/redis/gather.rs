@@ -184,6 +184,7 @@ impl Crowded {
         (&self.bits[usize::from(word) % self.bits.len()], 1 << (bit % 64))
     }
 
+    #[cold]
     fn has(&self, keys: &Keys) -> bool {
         let (bits, bit) = self.place(keys);
         bits.load(Ordering::Relaxed) & bit != 0

@@ -19,13 +19,18 @@ use crate::server::{
     Subscribers, Take, Taken, Ticket, Vote, Voted,
 };
 
+#[inline]
 pub(super) fn taken(value: Value, take: &Take<'_>) -> Result<Reply<Taken>, Fault> {
-    let (keys, owner) = (take.keys, take.owner);
-    if !matches!(value, Value::Array(_)) {
-        // The daily answer: the facts of a lock that was free. Its token is the server's time.
-        let token = Facts::token(&text(value)?);
-        return Ok(held(token, ServerTime(token), take.lease));
+    if matches!(value, Value::Array(_)) {
+        return taken_in_fields(value, take.keys, take.owner);
     }
+    // The daily answer: the facts of a lock that was free. Its token is the server's time.
+    let token = Facts::token(&text(value)?);
+    Ok(held(token, ServerTime(token), take.lease))
+}
+
+#[cold]
+fn taken_in_fields(value: Value, keys: &Keys, owner: OwnerId) -> Result<Reply<Taken>, Fault> {
     let mut fields = Fields::of(value)?;
     let tag = fields.text()?;
     let at = ServerTime(fields.number()?);
@@ -171,12 +176,20 @@ pub(super) fn renewed(
     Ok(answers.into_iter().zip(batch).map(one).collect())
 }
 
+#[inline]
 pub(super) fn passed(value: Value, keys: &Keys) -> Result<Reply<Passed>, Fault> {
+    match value {
+        Value::String(told) if &*told == "released" => Ok(released()),
+        value => passed_among_others(value, keys),
+    }
+}
+
+/// Where somebody waits or waited, the answer says when.
+#[cold]
+fn passed_among_others(value: Value, keys: &Keys) -> Result<Reply<Passed>, Fault> {
     if !matches!(value, Value::Array(_)) {
-        // The daily answers. Only where somebody waits or waited do they say when.
         let told = text(value)?;
-        let at = if &*told == "released" { Some(0) } else { told.parse().ok() };
-        return at.map(|at| Reply { at: ServerTime(at), ..released() }).ok_or_else(|| unknown(&told));
+        return told.parse().map(|at| Reply { at: ServerTime(at), ..released() }).map_err(|_| unknown(&told));
     }
     let mut fields = Fields::of(value)?;
     let tag = fields.text()?;

@@ -96,40 +96,68 @@ impl Shared {
         &self,
         script: &'static Script,
         within: Duration,
-        mut words: impl FnMut() -> Vec<Bytes>,
+        mut words: impl FnMut() -> Vec<Bytes> + Send,
     ) -> Result<Value, Fault> {
         if self.closed.is_cancelled() {
             return Err(Fault::closed());
         }
         let started = Instant::now();
-        let mut answer = if within == self.tuning.command_timeout && self.is_connected() {
+        let mut refusal = None;
+        if within == self.tuning.command_timeout && self.is_connected() {
             let sent =
                 connection::send_as_configured(&self.client, "EVALSHA", led_by(script.sha.clone(), words()));
-            sent.await.and_then(connection::value)
-        } else {
-            Box::pin(self.back(within)).await?;
-            self.send("EVALSHA", led_by(script.sha.clone(), words()), started, within).await
-        };
-        if answer.as_ref().is_err_and(|error| self.lacks(script, error)) {
-            answer = self.send("EVAL", led_by(script.text.as_str().into(), words()), started, within).await;
+            match sent.await.and_then(connection::value) {
+                Ok(value) => {
+                    self.answered(script, started);
+                    return Ok(value);
+                }
+                Err(error) => refusal = Some(error),
+            }
         }
-        metrics::script_call(script.name, answer.is_ok());
-        tracing::trace!(script = script.name, took = ?started.elapsed(), ok = answer.is_ok(), "script");
-        answer.inspect(|_| self.silence.end()).map_err(|error| self.failed(&error, started))
+        self.go_on(script, started, within, &mut words, refusal).await
     }
 
+    /// The rest of a call that has got this error, or all of one that cannot be sent as fred is configured.
     #[cold]
-    fn lacks(&self, script: &Script, error: &Error) -> bool {
-        let lacks = fault::is_noscript(error);
-        if lacks {
-            tracing::debug!(server = self.address(), script = script.name, "sent with its text");
-        }
-        lacks
+    fn go_on<'a>(
+        &'a self,
+        script: &'static Script,
+        started: Instant,
+        within: Duration,
+        words: &'a mut (dyn FnMut() -> Vec<Bytes> + Send),
+        refusal: Option<Error>,
+    ) -> BoxFuture<'a, Result<Value, Fault>> {
+        Box::pin(async move {
+            let mut send = |command, script| {
+                let words = led_by(script, words()).into_iter().map(Value::Bytes).collect();
+                connection::send(&self.client, command, words, within.saturating_sub(started.elapsed()))
+            };
+            let mut answer = if let Some(error) = refusal {
+                Err(error)
+            } else {
+                self.back(within).await?;
+                send("EVALSHA", script.sha.clone()).await
+            };
+            if answer.as_ref().is_err_and(fault::is_noscript) {
+                tracing::debug!(server = self.address(), script = script.name, "sent with its text");
+                answer = send("EVAL", script.text.as_str().into()).await;
+            }
+            answer
+                .inspect(|_| self.answered(script, started))
+                .map_err(|error| self.failed(script, &error, started))
+        })
+    }
+
+    #[inline]
+    fn answered(&self, script: &Script, started: Instant) {
+        report(script, started, true);
+        self.silence.end();
     }
 
     /// What the error of a call means for the connection, and for its caller.
     #[cold]
-    fn failed(&self, error: &Error, started: Instant) -> Fault {
+    fn failed(&self, script: &Script, error: &Error, started: Instant) -> Fault {
+        report(script, started, false);
         if *error.kind() != ErrorKind::Timeout {
             self.silence.end();
         } else if self.silence.note(started, Instant::now(), self.tuning.command_timeout) {
@@ -146,19 +174,12 @@ impl Shared {
             self.stuck.notify_one();
         }
     }
+}
 
-    /// With what is left of a call's time.
-    #[cold]
-    fn send(
-        &self,
-        command: &'static str,
-        words: Vec<Bytes>,
-        started: Instant,
-        within: Duration,
-    ) -> BoxFuture<'_, Result<Value, Error>> {
-        let words = words.into_iter().map(Value::Bytes).collect();
-        Box::pin(connection::send(&self.client, command, words, within.saturating_sub(started.elapsed())))
-    }
+#[inline]
+fn report(script: &Script, started: Instant, ok: bool) {
+    metrics::script_call(script.name, ok);
+    tracing::trace!(script = script.name, took = ?started.elapsed(), ok, "script");
 }
 
 /// A script's digest or text, and its words behind it.

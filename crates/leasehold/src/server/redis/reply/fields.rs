@@ -173,6 +173,13 @@ impl Fields {
 pub(super) fn text(value: Value) -> Result<Str, Fault> {
     match value {
         Value::String(text) => Ok(text),
+        other => as_text(other),
+    }
+}
+
+#[cold]
+fn as_text(value: Value) -> Result<Str, Fault> {
+    match value {
         Value::Bytes(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned().into()),
         Value::Integer(number) => Ok(number.to_string().into()),
         _ => Err(Fault::protocol("the reply has something else where a text belongs")),
