@@ -56,7 +56,7 @@ pub(crate) const PARTS: [Part; 13] = [
     Part::new("peers", 540, |sheet| Box::pin(peers::measure(sheet))).installing(),
     Part::new("crash", 70, |sheet| Box::pin(crash::measure(sheet))).installing(),
     Part::new("loss", 70, |sheet| Box::pin(loss::measure(sheet))).installing(),
-    Part::new("uncontended", 90, |sheet| Box::pin(uncontended::measure(sheet))),
+    Part::new("uncontended", 120, |sheet| Box::pin(uncontended::measure(sheet))),
     Part::new("server_time", 90, |sheet| Box::pin(server_time::measure(sheet))),
     Part::new("token", 10, |sheet| Box::pin(token::measure(sheet))),
     Part::new("startup", 5, |sheet| Box::pin(startup::measure(sheet))),

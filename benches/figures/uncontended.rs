@@ -16,8 +16,11 @@ use crate::measure::{
 };
 
 /// Short ones, and many: a machine that others use is fast and slow by the second.
-const ROUNDS: usize = 301;
+const ROUNDS: usize = 441;
 const PAIRS: u32 = 100;
+/// One task's rounds go through so many connections of each kind in turn. Two clients of the same code differ by a hundredth or
+/// two for as long as they live, and more rounds of the same two do not even that out.
+const CONNECTIONS: usize = 7;
 /// Where many are under way at once, a short round would be their beginning and their end.
 const ROUNDS_OF_MANY: usize = 25;
 const PAIRS_OF_MANY: u32 = 12_288;
@@ -37,16 +40,45 @@ enum Runner {
     Library(Lock),
     /// It would wait, if the lock were taken.
     Patient(Lock),
+    /// Two locks by turns: a client keeps the keys of its last one as words, and that is of no use here.
+    Changing([Lock; 2]),
     Fred(Fred, Vec<Call>),
     Canned(Fred, Vec<Canned>),
     Redis(MultiplexedConnection, Vec<Call>),
     Rslock(LockManager, String),
 }
 
+/// The library and its floors, for one task, each by a connection that no other set has.
+struct Set {
+    library: [Runner; 1],
+    changing: [Runner; 1],
+    patient: [Runner; 1],
+    listening: [Runner; 1],
+    floor: [Runner; 1],
+    canned: [Runner; 1],
+}
+
+impl Set {
+    async fn connect(server: &Server, calls: &[Call]) -> Result<Self, Failure> {
+        let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
+        let fred = bare(server).await?;
+        Ok(Self {
+            library: [Runner::Library(client.lock(NAME)?)],
+            changing: [Runner::Changing([client.lock(NAME)?, client.lock("bench-0001")?])],
+            patient: [Runner::Patient(client.lock(NAME)?)],
+            listening: [Runner::Patient(that_has_waited(server).await?.lock(NAME)?)],
+            floor: [Runner::Fred(fred.clone(), calls.to_vec())],
+            canned: [Runner::Canned(fred, calls.iter().map(Canned::of).collect())],
+        })
+    }
+}
+
 /// What the rounds say of so many tasks.
 #[derive(Default)]
 struct Beside {
     fred: Ratio,
+    /// The same for one task that takes another lock each time.
+    changing: Ratio,
     /// The same for one task that would wait.
     patient: Ratio,
     /// And in a client that has waited before.
@@ -71,11 +103,12 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     // Once before, so that the server has the scripts.
     first.clone().pairs(1).await?;
     let calls = recorded(&server, Box::pin(first.pairs(1))).await?;
-    let patient = [Runner::Patient(client.lock(NAME)?)];
     let plain = plainest(&server, NAME).await;
     let fred = bare(&server).await?;
-    let canned = [Runner::Canned(fred.clone(), calls.iter().map(Canned::of).collect())];
-    let listening = [Runner::Patient(that_has_waited(&server).await?.lock(NAME)?)];
+    let mut sets = Vec::new();
+    for _ in 0..sheet.rounds(CONNECTIONS) {
+        sets.push(Set::connect(&server, &calls).await?);
+    }
     let redis = redis::Client::open(server.url())?.get_multiplexed_async_connection().await?;
     let rslock = LockManager::new(vec![server.open_url()]);
 
@@ -96,13 +129,15 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         let mut beside = Beside::default();
         // The first is for warming up.
         for round in 0..=sheet.rounds(rounds) {
-            let ours = timed(&library, pairs).await?;
-            let floor = timed(&floor, pairs).await?;
+            let set = (tasks == 1).then(|| &sets[round % sets.len()]);
+            let ours = timed(set.map_or(&library, |set| &set.library), pairs).await?;
+            let floor = timed(set.map_or(&floor, |set| &set.floor), pairs).await?;
             let mut cheapest = None;
-            if tasks == 1 && round > 0 {
-                beside.patient.note(timed(&patient, pairs).await?, floor);
-                beside.listening.note(timed(&listening, pairs).await?, floor);
-                cheapest = Some(timed(&canned, pairs).await?);
+            if let Some(set) = set.filter(|_| round > 0) {
+                beside.patient.note(timed(&set.patient, pairs).await?, floor);
+                beside.listening.note(timed(&set.listening, pairs).await?, floor);
+                beside.changing.note(timed(&set.changing, pairs).await?, floor);
+                cheapest = Some(timed(&set.canned, pairs).await?);
             }
             let other = timed(&other, pairs).await?;
             let peer = timed(&peer, pairs).await?;
@@ -137,9 +172,13 @@ async fn that_has_waited(server: &Server) -> Result<Client, Failure> {
 
 impl Runner {
     async fn pairs(self, pairs: u32) -> Result<(), Failure> {
-        for _ in 0..pairs {
+        for pair in 0..pairs {
             match &self {
                 Self::Library(lock) => {
+                    let _ = lock.try_acquire().await?.acquired().ok_or("the lock is free")?.release().await?;
+                }
+                Self::Changing([even, odd]) => {
+                    let lock = if pair % 2 == 0 { even } else { odd };
                     let _ = lock.try_acquire().await?.acquired().ok_or("the lock is free")?.release().await?;
                 }
                 Self::Patient(lock) => {
@@ -199,6 +238,7 @@ impl Beside {
         let what = if tasks == 1 { "time, one task".into() } else { format!("throughput, {tasks} tasks") };
         self.fred.say(sheet, &format!("{what}: over its bare scripts"), floor).in_readme();
         if tasks == 1 {
+            self.changing.say(sheet, "the same with another lock each time", floor);
             self.patient.say(sheet, "the same by `acquire`, in a client that has never waited", floor);
             self.listening.say(sheet, "the same in one that has", Bound::Most(1.05, WAITER));
             self.canned.say(sheet, "time, one task: over its canned scripts", Bound::None);
