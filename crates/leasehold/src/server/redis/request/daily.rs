@@ -171,7 +171,11 @@ mod tests {
             (usual(), false, Some(Process(1))),
         ] {
             sender.channel.lead_to(process);
-            assert_ne!(sender.take(&other, polls), first);
+            let fresh = Sender::new(client, "", 1);
+            fresh.channel.lead_to(process);
+            let words = sender.take(&other, polls);
+            assert_ne!(words, first);
+            assert_eq!(words, fresh.take(&other, polls));
             sender.channel.lead_to(None);
             assert_eq!(sender.take(&usual(), false), first);
         }
