@@ -105,7 +105,7 @@ impl Lock {
     ///
     /// As [`try_acquire`](Self::try_acquire). The place in the queue is given up.
     pub async fn acquire(&self) -> Result<Guard, Error> {
-        // In no box of its own, as a try is: there may be 100,000 who wait, and each would keep room for both.
+        // Not boxed where it is traced, unlike a try: there may be 100,000 who wait, and each would keep room for both.
         let span =
             if is_traced() { tracing::debug_span!("acquire", lock = self.name()) } else { Span::none() };
         self.enter_or_wait().instrument(span).await

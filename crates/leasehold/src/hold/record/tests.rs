@@ -81,3 +81,12 @@ fn an_older_token_changes_nothing() {
     hold.note_token(8);
     assert_eq!((hold.sequence(), hold.token().sequence()), (9, 9));
 }
+
+#[test]
+fn a_hold_has_only_a_number_that_a_token_may_have() {
+    let Record { keys, owner, since, .. } = record();
+    for sequence in [0, Token::MAX_SEQUENCE, Token::MAX_SEQUENCE + 1] {
+        let held = Record::new(keys.clone(), owner, sequence, since, since).map(|hold| hold.token());
+        assert_eq!(held.ok(), Token::new(keys.shared_name(), sequence, owner.holder()).ok());
+    }
+}

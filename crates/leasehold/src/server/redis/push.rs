@@ -326,6 +326,8 @@ mod tests {
         let signals = Signals::default();
         signals.need_for(Duration::from_secs(600));
         signals.need();
+        // It gets its time by this look.
+        signals.idle_for();
         std::thread::sleep(Duration::from_millis(1));
         assert_eq!(signals.idle_for(), Duration::ZERO);
     }

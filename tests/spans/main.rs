@@ -1,0 +1,42 @@
+//! The spans of an acquisition. A process of its own: the level that anybody listens at is one for all its threads.
+#![cfg(test)]
+
+use std::sync::Mutex;
+
+use leasehold_testkit::Server;
+use leasehold_tests::{client, take};
+use tracing::level_filters::LevelFilter;
+use tracing::span::{Attributes, Id, Record};
+use tracing::{Event, Metadata, Subscriber};
+
+static NAMES: Mutex<Vec<&str>> = Mutex::new(Vec::new());
+
+#[tokio::test]
+async fn who_listens_at_debug_gets_a_span_for_each_acquisition() {
+    tracing::subscriber::set_global_default(AtDebug).unwrap();
+    let server = Server::own().await;
+    let client = client(&server).await;
+    let _tried = take(&client.lock("a").unwrap()).await;
+    let _waited = client.lock("b").unwrap().acquire().await.unwrap();
+    assert_eq!(*NAMES.lock().unwrap(), ["try_acquire", "acquire"]);
+}
+
+struct AtDebug;
+
+impl Subscriber for AtDebug {
+    fn max_level_hint(&self) -> Option<LevelFilter> {
+        Some(LevelFilter::DEBUG)
+    }
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        metadata.target() == "leasehold::lock"
+    }
+    fn new_span(&self, span: &Attributes<'_>) -> Id {
+        NAMES.lock().unwrap().push(span.metadata().name());
+        Id::from_u64(1)
+    }
+    fn record(&self, _: &Id, _: &Record<'_>) {}
+    fn record_follows_from(&self, _: &Id, _: &Id) {}
+    fn event(&self, _: &Event<'_>) {}
+    fn enter(&self, _: &Id) {}
+    fn exit(&self, _: &Id) {}
+}
