@@ -185,7 +185,7 @@ async fn urls_of_both_families_work_and_those_of_later_kinds_are_refused_by_name
         (format!("valkeys-cluster://{address}"), "cluster"),
         (format!("redis-sentinel://{address}?sentinelServiceName=x"), "Sentinel"),
         (format!("http://{address}"), "unknown scheme"),
-        (address.clone(), "no scheme"),
+        ("localhost".to_owned(), "no scheme"),
         (format!("redis://{address}/database"), "database"),
         ("redis+unix://".to_owned(), "socket"),
     ] {

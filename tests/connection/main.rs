@@ -12,3 +12,5 @@ mod login;
 mod no_answer;
 #[cfg(test)]
 mod support;
+#[cfg(test)]
+mod url;

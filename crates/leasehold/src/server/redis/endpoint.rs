@@ -1,5 +1,7 @@
 //! Where the server is, and how to log in: from a URL, or from a user's own fred client.
 
+mod parse;
+
 use std::fmt;
 
 use fred::clients::Client;
@@ -11,10 +13,9 @@ use fred::types::config::{Config, ServerConfig};
 pub(crate) struct Endpoint {
     config: Config,
     pub(super) address: String,
-    /// TLS by the system's authorities, which are read when it comes to connecting: a machine
-    /// without any may be given one's own.
+    /// Set for a TLS URL. Takes precedence over `config.tls`, which only a user's fred client sets.
     #[cfg(feature = "tls")]
-    system_tls: bool,
+    tls: Option<super::tls::Settings>,
 }
 
 /// Why an address was refused. Never repeats it: it may hold a password.
@@ -25,6 +26,13 @@ pub(crate) enum BadEndpoint {
          rediss:// for TLS, or redis+unix:///path/to/socket"
     )]
     Malformed(&'static str),
+    #[error(
+        "the URL is not understood (invalid port, or a special character in the password): percent-encode \
+         `/` as %2F, `?` as %3F, `#` as %23 and `@` as %40"
+    )]
+    Unescaped,
+    #[error("the URL parameter `{name}` {problem}")]
+    Parameter { name: String, problem: &'static str },
     #[error("{0} servers are not supported yet: name one server that takes writes")]
     Unsupported(&'static str),
     #[error("this build cannot do {what}: switch on the feature `{feature}` of `leasehold`")]
@@ -36,43 +44,15 @@ pub(crate) enum BadEndpoint {
 
 impl Endpoint {
     pub(crate) fn from_url(url: &str) -> Result<Self, BadEndpoint> {
-        // A bare path is a socket: what people have at hand.
-        if url.starts_with('/') {
-            return unix(url);
-        }
-        let Some((scheme, _)) = url.split_once("://") else {
-            return Err(BadEndpoint::Malformed("no scheme"));
-        };
-        let (family, kind) = match scheme.split_once(['+', '-']) {
-            Some((family, kind)) => (family, kind),
-            None if scheme == "unix" => ("redis", "unix"),
-            None => (scheme, ""),
-        };
-        let tls = match family {
-            "redis" | "valkey" => false,
-            "rediss" | "valkeys" => true,
-            _ => return Err(BadEndpoint::Malformed("unknown scheme")),
-        };
-        match kind {
-            "" => {}
-            "cluster" => return Err(BadEndpoint::Unsupported("cluster")),
-            "sentinel" => return Err(BadEndpoint::Unsupported("Sentinel")),
-            "unix" if tls => return Err(BadEndpoint::Malformed("TLS through a Unix socket")),
-            "unix" => return unix(url),
-            _ => return Err(BadEndpoint::Malformed("unknown scheme")),
-        }
-        if tls && !cfg!(feature = "tls") {
+        // Not fred's parser: it drops parameters, and its TLS set-up panics where two crypto providers are
+        // linked and fails on a single bad certificate of the system.
+        let parsed = parse::parse(url)?;
+        if parsed.tls && !cfg!(feature = "tls") {
             return Err(BadEndpoint::NeedsFeature { what: "TLS", feature: "tls" });
         }
-        // Always read as a plain one: fred's own TLS set-up panics where two crypto providers are
-        // linked, and fails on a single bad certificate of the system.
-        let (plain, query) = url.split_once('?').unwrap_or((url, ""));
-        let mut config = Config::from_url_centralized(&plain.replacen(scheme, "redis", 1))
-            .map_err(|_| BadEndpoint::Malformed("host, port or database"))?;
-        config.database = database(query)?.or(config.database);
-        let endpoint = Self::of(config);
+        let endpoint = Self::of(parsed.config);
         #[cfg(feature = "tls")]
-        let endpoint = Self { system_tls: tls, ..endpoint };
+        let endpoint = Self { tls: parsed.tls.then(Default::default), ..endpoint };
         Ok(endpoint)
     }
 
@@ -104,22 +84,32 @@ impl Endpoint {
     /// Trusts exactly these authorities (PEM) instead of those of the system.
     #[cfg(feature = "tls")]
     pub(crate) fn with_ca(mut self, pem: &[u8]) -> Result<Self, BadEndpoint> {
-        if !self.system_tls && self.config.tls.is_none() {
-            return Err(BadEndpoint::Tls(
-                "an authority, but no TLS: the URL must begin with rediss://".to_owned(),
-            ));
-        }
-        self.config.tls = Some(super::tls::trusting(pem)?);
-        self.system_tls = false;
+        self.tls_settings()?.set_authorities(pem)?;
         Ok(self)
+    }
+
+    /// Presents this certificate chain and private key (PEM) to the server.
+    #[cfg(feature = "tls")]
+    pub(crate) fn with_client_certificate(mut self, chain: &[u8], key: &[u8]) -> Result<Self, BadEndpoint> {
+        self.tls_settings()?.set_identity(chain, key)?;
+        Ok(self)
+    }
+
+    #[cfg(feature = "tls")]
+    fn tls_settings(&mut self) -> Result<&mut super::tls::Settings, BadEndpoint> {
+        if self.tls.is_none() && self.config.tls.is_none() {
+            let message = "certificates are given, but no TLS: the URL must begin with rediss://";
+            return Err(BadEndpoint::Tls(message.to_owned()));
+        }
+        Ok(self.tls.get_or_insert_default())
     }
 
     /// What fred connects by.
     #[cfg(feature = "tls")]
-    pub(super) fn config(&self) -> Result<Config, BadEndpoint> {
+    pub(crate) fn config(&self) -> Result<Config, BadEndpoint> {
         let mut config = self.config.clone();
-        if self.system_tls {
-            config.tls = Some(super::tls::trusting_the_system()?);
+        if let Some(tls) = &self.tls {
+            config.tls = Some(tls.config()?);
         }
         Ok(config)
     }
@@ -127,7 +117,7 @@ impl Endpoint {
     /// What fred connects by.
     #[cfg(not(feature = "tls"))]
     #[expect(clippy::unnecessary_wraps, reason = "the same signature with TLS, where it can fail")]
-    pub(super) fn config(&self) -> Result<Config, BadEndpoint> {
+    pub(crate) fn config(&self) -> Result<Config, BadEndpoint> {
         Ok(self.config.clone())
     }
 
@@ -150,7 +140,7 @@ impl Endpoint {
             config,
             address,
             #[cfg(feature = "tls")]
-            system_tls: false,
+            tls: None,
         }
     }
 }
@@ -159,58 +149,6 @@ impl fmt::Debug for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Endpoint").field("address", &self.address).finish_non_exhaustive()
     }
-}
-
-/// What stands behind the question mark. Another client library may have had it mean something.
-fn database(query: &str) -> Result<Option<u8>, BadEndpoint> {
-    if query.is_empty() {
-        return Ok(None);
-    }
-    let number = query.strip_prefix("db=").and_then(|number| number.parse().ok());
-    number.map(Some).ok_or(BadEndpoint::Malformed("only the database may stand behind `?`: ?db=1"))
-}
-
-/// A path as it stands, or a URL, of which fred reads the login alone: it neither decodes the path nor knows of a
-/// database.
-#[cfg(feature = "unix-sockets")]
-fn unix(url: &str) -> Result<Endpoint, BadEndpoint> {
-    let bad = || BadEndpoint::Malformed("path of the socket");
-    let (mut config, path) = match url.split_once("://") {
-        None => (Config::default(), url.to_owned()),
-        Some((_, address)) => {
-            let (address, query) = address.split_once('?').unwrap_or((address, ""));
-            let mut config = Config::from_url_unix(&format!("redis+unix://{address}")).map_err(|_| bad())?;
-            config.database = database(query)?;
-            let ServerConfig::Unix { path } = &config.server else { return Err(bad()) };
-            let path = path.to_str().and_then(decoded).ok_or_else(bad)?;
-            (config, path)
-        }
-    };
-    if !path.starts_with('/') {
-        return Err(bad());
-    }
-    config.server = ServerConfig::Unix { path: path.into() };
-    Ok(Endpoint::of(config))
-}
-
-#[cfg(feature = "unix-sockets")]
-fn decoded(path: &str) -> Option<String> {
-    let (mut bytes, mut rest) = (Vec::with_capacity(path.len()), path.bytes());
-    while let Some(byte) = rest.next() {
-        let byte = if byte == b'%' {
-            let digits = [rest.next()?, rest.next()?];
-            u8::from_str_radix(std::str::from_utf8(&digits).ok()?, 16).ok()?
-        } else {
-            byte
-        };
-        bytes.push(byte);
-    }
-    String::from_utf8(bytes).ok()
-}
-
-#[cfg(not(feature = "unix-sockets"))]
-fn unix(_url: &str) -> Result<Endpoint, BadEndpoint> {
-    Err(BadEndpoint::NeedsFeature { what: "Unix sockets", feature: "unix-sockets" })
 }
 
 #[cfg(test)]
@@ -231,7 +169,7 @@ mod tests {
         assert_eq!(endpoint.config.password.as_deref(), Some("pa/ss"));
         assert_eq!(endpoint.config.database, Some(2));
         assert_eq!(Endpoint::from_url("redis://h?db=3").unwrap().config.database, Some(3));
-        assert!(matches!(Endpoint::from_url("redis://h?timeout=3"), Err(BadEndpoint::Malformed(_))));
+        assert!(matches!(Endpoint::from_url("redis://h?timeout=3"), Err(BadEndpoint::Parameter { .. })));
         let endpoint = endpoint.with_credentials(None, "other".to_owned());
         assert_eq!((endpoint.config.username, endpoint.config.password.as_deref()), (None, Some("other")));
     }
@@ -266,15 +204,17 @@ mod tests {
     #[cfg(not(feature = "tls"))]
     #[test]
     fn tls_names_its_feature() {
-        let error = Endpoint::from_url("rediss://h").unwrap_err().to_string();
-        assert!(error.contains("feature `tls`"), "{error}");
+        for url in ["rediss://h", "redis://h?ssl=true"] {
+            let error = Endpoint::from_url(url).unwrap_err().to_string();
+            assert!(error.contains("feature `tls`"), "{error}");
+        }
     }
 
     #[cfg(feature = "tls")]
     #[test]
     fn a_pem_without_certificates_is_refused() {
         let endpoint = Endpoint::from_url("valkeys://u:p@h:7/1").unwrap();
-        assert!(endpoint.system_tls && endpoint.config.database == Some(1));
+        assert!(endpoint.tls.is_some() && endpoint.config.database == Some(1));
         assert!(matches!(endpoint.with_ca(b"nothing"), Err(BadEndpoint::Tls(_))));
         let plain = Endpoint::from_url("redis://h").unwrap();
         assert!(matches!(plain.with_ca(b""), Err(BadEndpoint::Tls(text)) if text.contains("rediss://")));
@@ -299,12 +239,15 @@ mod tests {
             ("/run/my locks#1/r%20.sock", "/run/my locks#1/r%20.sock", None),
             ("redis+unix:///run/my%20locks/r.sock?db=3", "/run/my locks/r.sock", Some(3)),
             ("unix:///run/%C3%A4.sock", "/run/\u{e4}.sock", None),
+            ("unix:///run/100%.sock", "/run/100%.sock", None),
+            ("redis+unix://u:p@placeholder/run/redis@main.sock", "/run/redis@main.sock", None),
         ] {
             let endpoint = Endpoint::from_url(url).unwrap();
             assert_eq!((endpoint.address.as_str(), endpoint.config.database), (path, database), "{url}");
         }
-        for bad in ["unix:///r.sock?db=x", "unix:///r.sock?pool=3", "unix:///r%2.sock"] {
-            assert!(matches!(Endpoint::from_url(bad), Err(BadEndpoint::Malformed(_))), "{bad}");
+        for bad in ["unix:///r.sock?db=x", "unix:///r.sock?pool=3", "unix:///r.sock?ssl=true", "/r.sock?db=1"]
+        {
+            assert!(Endpoint::from_url(bad).is_err(), "{bad}");
         }
     }
 

@@ -1,31 +1,64 @@
 //! TLS by rustls with the ring provider, named here and not taken from the process: where another
 //! crate brings a second provider, rustls refuses to choose, and panics.
+//!
+//! The errors of the PEM parser quote their input, which may be a private key, so they are never passed on.
 
-use std::fmt::Display;
 use std::sync::Arc;
 
 use fred::rustls::crypto::ring;
-use fred::rustls::pki_types::CertificateDer;
-use fred::rustls::pki_types::pem::PemObject;
-use fred::rustls::{ClientConfig, RootCertStore};
+use fred::rustls::pki_types::pem::{self, PemObject};
+use fred::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use fred::rustls::{self, ClientConfig, RootCertStore};
 use fred::types::config::{TlsConfig, TlsConnector};
 
 use super::endpoint::BadEndpoint;
 
-/// Exactly the authorities of a PEM file.
-pub(super) fn trusting(pem: &[u8]) -> Result<TlsConfig, BadEndpoint> {
-    let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(pem) {
-        roots.add(certificate.map_err(bad)?).map_err(bad)?;
+/// Whom to trust, and which certificate to present.
+#[derive(Clone, Default)]
+pub(super) struct Settings {
+    /// `None` stands for the system's authorities. They are loaded when connecting, so that a system without any
+    /// can still be given its own.
+    roots: Option<Arc<RootCertStore>>,
+    identity: Option<Arc<Identity>>,
+}
+
+struct Identity {
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+}
+
+impl Settings {
+    /// Trusts exactly the authorities in `pem`.
+    pub(super) fn set_authorities(&mut self, pem: &[u8]) -> Result<(), BadEndpoint> {
+        const WHAT: &str = "the CA certificates";
+        let mut roots = RootCertStore::empty();
+        for certificate in certificates(pem).map_err(|cause| unusable(WHAT, cause))? {
+            roots.add(certificate).map_err(|_| unusable(WHAT, NOT_X509))?;
+        }
+        self.roots = Some(Arc::new(roots));
+        Ok(())
     }
-    if roots.is_empty() {
-        return Err(BadEndpoint::Tls("no certificate in the given PEM".to_owned()));
+
+    /// Presents the certificate chain in `chain` to the server.
+    pub(super) fn set_identity(&mut self, chain: &[u8], key: &[u8]) -> Result<(), BadEndpoint> {
+        let identity = Identity {
+            chain: certificates(chain).map_err(|cause| unusable("the client certificate", cause))?,
+            key: private_key(key).map_err(|cause| unusable("the private key", cause))?,
+        };
+        // Reports a key that does not fit now instead of when connecting.
+        client_config(Arc::new(RootCertStore::empty()), Some(&identity))?;
+        self.identity = Some(Arc::new(identity));
+        Ok(())
     }
-    config(roots)
+
+    pub(super) fn config(&self) -> Result<TlsConfig, BadEndpoint> {
+        let roots = self.roots.clone().map_or_else(system_roots, Ok)?;
+        Ok(TlsConnector::from(client_config(roots, self.identity.as_deref())?).into())
+    }
 }
 
 /// The authorities of this system; one that cannot be read is left out.
-pub(super) fn trusting_the_system() -> Result<TlsConfig, BadEndpoint> {
+fn system_roots() -> Result<Arc<RootCertStore>, BadEndpoint> {
     let found = fred::rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
     let (added, ignored) = roots.add_parsable_certificates(found.certs);
@@ -33,16 +66,75 @@ pub(super) fn trusting_the_system() -> Result<TlsConfig, BadEndpoint> {
     if roots.is_empty() {
         return Err(BadEndpoint::Tls("this system trusts no authority: name one".to_owned()));
     }
-    config(roots)
+    Ok(Arc::new(roots))
 }
 
-fn config(roots: RootCertStore) -> Result<TlsConfig, BadEndpoint> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let versions = builder.with_safe_default_protocol_versions().map_err(bad)?;
-    let config = versions.with_root_certificates(roots).with_no_client_auth();
-    Ok(TlsConfig::from(TlsConnector::from(config)))
+fn client_config(
+    roots: Arc<RootCertStore>,
+    identity: Option<&Identity>,
+) -> Result<ClientConfig, BadEndpoint> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| BadEndpoint::Tls(error.to_string()))?
+        .with_root_certificates(roots);
+    let Some(Identity { chain, key }) = identity else { return Ok(builder.with_no_client_auth()) };
+    builder.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(|error| match error {
+        rustls::Error::InconsistentKeys(_) => unusable(
+            "the private key",
+            "it does not match the client certificate; use the key it was issued for",
+        ),
+        rustls::Error::InvalidCertificate(_) => unusable("the client certificate", NOT_X509),
+        _ => {
+            unusable("the private key", "it must be RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519")
+        }
+    })
 }
 
-fn bad(error: impl Display) -> BadEndpoint {
-    BadEndpoint::Tls(error.to_string())
+const NOT_X509: &str = "a CERTIFICATE section is not a valid X.509 v3 certificate; export or issue it again";
+
+fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
+    match CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>() {
+        Ok(certificates) if !certificates.is_empty() => Ok(certificates),
+        Ok(_) if PrivateKeyDer::from_pem_slice(pem).is_ok() => {
+            Err("the PEM holds a private key instead of a certificate")
+        }
+        Ok(_) => Err("no certificate found; a line must begin with -----BEGIN CERTIFICATE-----"),
+        Err(error) => Err(syntax_error(&error, pem)),
+    }
+}
+
+fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
+    PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
+        _ if contains(pem, b"BEGIN ENCRYPTED") || contains(pem, b"4,ENCRYPTED") => {
+            "it is encrypted; decrypt it with `openssl pkey`"
+        }
+        pem::Error::NoItemsFound => {
+            "no private key found; a line must begin with -----BEGIN PRIVATE KEY-----"
+        }
+        error => syntax_error(&error, pem),
+    })
+}
+
+/// Describes a PEM error without quoting the input.
+fn syntax_error(error: &pem::Error, pem: &[u8]) -> &'static str {
+    match error {
+        _ if contains(pem, br"-----\n") || contains(pem, br"-----\r") => {
+            r"the PEM has `\n` written out; replace each with real line breaks"
+        }
+        pem::Error::MissingSectionEnd { end_marker } if !contains(end_marker, b"-----") => {
+            "a PEM section has no matching END line; the text may be cut off"
+        }
+        pem::Error::MissingSectionEnd { .. } | pem::Error::IllegalSectionStart { .. } => {
+            "each -----BEGIN ...----- marker must be on a line of its own; restore the line breaks"
+        }
+        _ => "a PEM section is not valid base64; export it again",
+    }
+}
+
+fn contains(haystack: &[u8], needle: &[u8]) -> bool {
+    haystack.windows(needle.len()).any(|window| window == needle)
+}
+
+fn unusable(what: &str, cause: &str) -> BadEndpoint {
+    BadEndpoint::Tls(format!("cannot use {what}: {cause}"))
 }
