@@ -7,6 +7,8 @@ use fred::error::ErrorKind as ServerErrorKind;
 use leasehold::ErrorKind;
 use leasehold_fencing::IssueError;
 
+use crate::redact;
+
 /// What a sub-command ends with.
 pub(crate) type Ended = Result<u8, Failure>;
 
@@ -93,7 +95,7 @@ impl From<IssueError> for Failure {
 /// Of the commands that this program sends by itself, to list and to examine.
 impl From<fred::error::Error> for Failure {
     fn from(error: fred::error::Error) -> Self {
-        let text = error.details().trim_start_matches('-');
+        let text = redact::server_error(error.details().trim_start_matches('-'));
         let denied = *error.kind() == ServerErrorKind::Auth
             || ["NOPERM", "NOAUTH", "WRONGPASS"].iter().any(|word| text.starts_with(word));
         Self::new(if denied { DENIED } else { UNAVAILABLE }, format!("the server says: {text}"))

@@ -14,6 +14,7 @@ mod log;
 mod look;
 mod obtain;
 mod print;
+mod redact;
 mod run;
 mod settings;
 mod signals;
@@ -35,6 +36,7 @@ fn main() -> ExitCode {
     let (cli, matches) = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
         Err(error) => {
+            let error = redact::usage_error(error);
             // Help and version are errors to the parser, and none to the user.
             let _ = error.print();
             return if error.use_stderr() { exit::USAGE } else { exit::OK }.into();

@@ -76,9 +76,11 @@ pub(crate) fn wall_clock() -> String {
 pub(crate) fn parse_span(text: &str) -> Result<Duration, String> {
     match text.parse::<f64>() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string()),
-        Err(_) => {
-            humantime::parse_duration(text).map_err(|error| format!("{error}; for example 30s or 500ms"))
-        }
+        // humantime's error quotes the input, which may be a misplaced secret.
+        Err(_) => humantime::parse_duration(text).map_err(|error| match error {
+            humantime::DurationError::NumberOverflow => "the number is out of range".to_owned(),
+            _ => "expected a number and a unit (ms, s, m, h, d), for example 30s or 500ms".to_owned(),
+        }),
     }
 }
 

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, de};
 
+use super::input::FileOption;
 use crate::exit::{self, Failure};
+use crate::redact;
 use crate::text::parse_span;
 
 /// The options that a file can give, under their long names.
@@ -30,20 +32,23 @@ pub(crate) struct File {
     #[serde(deserialize_with = "span")]
     pub(crate) kill_after: Option<Duration>,
     pub(crate) label: Option<String>,
+    /// The path of the file, if it is a regular file with nothing in it.
+    #[serde(skip)]
+    pub(super) empty: Option<PathBuf>,
 }
 
 impl File {
     /// The file that was named, which must be there; else the first of the usual ones, if any is.
     pub(super) fn read(named: Option<&Path>) -> Result<Self, Failure> {
         if let Some(path) = named {
-            return Self::parse(path, std::fs::read_to_string(path));
+            return Self::parse(path, std::fs::read(path));
         }
         let home = std::env::var_os("XDG_CONFIG_HOME")
             .map(PathBuf::from)
             .or_else(|| std::env::var_os("HOME").map(|home| Path::new(&home).join(".config")));
         let folders = home.into_iter().chain([PathBuf::from("/etc")]);
         for path in folders.map(|folder| folder.join("leasehold.toml")) {
-            match std::fs::read_to_string(&path) {
+            match std::fs::read(&path) {
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
                 read => return Self::parse(&path, read),
             }
@@ -66,14 +71,20 @@ impl File {
         }
     }
 
-    fn parse(path: &Path, read: std::io::Result<String>) -> Result<Self, Failure> {
-        let bad = |error: String| Failure::new(exit::CONFIG, format!("{}: {error}", path.display()));
-        let text = read.map_err(|error| bad(error.to_string()))?;
+    fn parse(path: &Path, read: std::io::Result<Vec<u8>>) -> Result<Self, Failure> {
+        let bytes = read.map_err(|error| FileOption::CONFIG.unreadable(path, &error))?;
+        let text = FileOption::CONFIG.decode(path, &bytes)?;
         // Its own text would show the line that is wrong, and there may be a password in it.
-        let file: Self = toml::from_str(&text).map_err(|error| {
-            let line = error.span().map_or(0, |span| text[..span.start].matches('\n').count() + 1);
-            bad(format!("line {line}: {}", error.message()))
+        let mut file: Self = toml::from_str(&text).map_err(|error| {
+            let start = error.span().map_or(0, |span| span.start);
+            let index = text.bytes().take(start).filter(|byte| *byte == b'\n').count();
+            let invisible = text.lines().nth(index).is_some_and(|line| line.contains('\u{a0}'));
+            let hint =
+                if invisible { " (the line has a no-break space: replace it with a space)" } else { "" };
+            let cause = redact::config_error(&error);
+            Failure::new(exit::CONFIG, format!("{}: line {}: {cause}{hint}", path.display(), index + 1))
         })?;
+        file.empty = (text.trim().is_empty() && path.is_file()).then(|| path.to_owned());
         let secret = file.password.is_some() || file.url.as_deref().is_some_and(super::address::has_password);
         if secret && std::fs::metadata(path).is_ok_and(|facts| facts.permissions().mode() & 0o044 != 0) {
             tracing::warn!("{} holds a password, and others can read it: chmod 600", path.display());

@@ -4,6 +4,7 @@
 
 mod address;
 mod file;
+mod input;
 
 use std::time::Duration;
 
@@ -12,8 +13,9 @@ use clap::parser::ValueSource;
 use fred::types::config::{Config, ServerConfig};
 
 pub(crate) use self::file::File;
+use self::input::{read_password, variable};
 use crate::args;
-use crate::exit::{self, Failure};
+use crate::exit::Failure;
 
 /// Where a server is that nobody named.
 const LOCAL: &str = "redis://127.0.0.1";
@@ -41,17 +43,23 @@ impl Settings {
                  LEASEHOLD_URL, or the password in LEASEHOLD_PASSWORD or --password-file",
             ));
         }
-        let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-        let url = server.url.clone().or_else(|| variable("REDIS_URL"));
+        let url = match &server.url {
+            Some(url) => Some(url.clone()),
+            None => variable("REDIS_URL")?,
+        };
         if url.is_some() {
             // Else another server would be sent the password of the file's.
             file = file.without_address();
         }
         let url = url.or_else(|| file.url.clone());
+        if let (None, Some(path)) = (&url, &file.empty) {
+            // A failed deployment leaves such a file, and a lock on this machine excludes no other.
+            tracing::warn!("{} is empty, so the server is the default, {LOCAL}", path.display());
+        }
         // The file's own word counts for less than the environment's.
-        let password = match (&server.password_file, variable("LEASEHOLD_PASSWORD")) {
+        let password = match (&server.password_file, variable("LEASEHOLD_PASSWORD").transpose()) {
             (Some(path), _) => Some(read_password(path)?),
-            (None, Some(password)) => Some(password),
+            (None, Some(password)) => Some(password?),
             (None, None) => match &file.password_file {
                 Some(path) => Some(read_password(path)?),
                 None => file.password.clone(),
@@ -91,12 +99,4 @@ impl Settings {
     pub(crate) fn lease(&self, want: &args::Want) -> Duration {
         want.ttl.or(self.file.ttl).unwrap_or(Duration::from_secs(30))
     }
-}
-
-/// The first line of a file: editors end it with a line break that is no part of the password.
-fn read_password(path: &std::path::Path) -> Result<String, Failure> {
-    let text = std::fs::read_to_string(path).map_err(|error| {
-        Failure::new(exit::CONFIG, format!("the password file {}: {error}", path.display()))
-    })?;
-    Ok(text.lines().next().unwrap_or_default().to_owned())
 }

@@ -3,7 +3,7 @@
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 
-use crate::support::{bare, client, ended, folder, holder, leasehold, lives, told};
+use crate::support::{client, ended, folder, holder, leasehold, lives, told};
 
 #[tokio::test]
 async fn a_job_ends_with_its_own_code_or_128_and_its_signal() {
@@ -133,7 +133,7 @@ async fn a_wrong_command_line_is_64_and_a_wrong_configuration_78() {
         &["run", "a", "--chdir", "/nonexistent", "true"],
         &["run", "a", "--summary-fd", "77", "true"],
         &["run", "a", "--label", "a\u{1b}b", "true"],
-        &["--url", "redis://u:s3cret@h", "list"],
+        &["--url", &format!("redis://u:s3cret@{}", server.address()), "list"],
         &["nonesuch"],
         &["check"],
     ] {
@@ -144,14 +144,17 @@ async fn a_wrong_command_line_is_64_and_a_wrong_configuration_78() {
 
     let folder = folder("wrong-configuration");
     let file = folder.join("leasehold.toml");
-    std::fs::write(&file, "url = \"redis://h\"\npasswort = \"s3cret\"\n").unwrap();
+    std::fs::write(&file, format!("url = {:?}\npasswort = \"s3cret\"\n", server.url())).unwrap();
     for (arguments, says) in [
         (&["--config", file.to_str().unwrap(), "list"][..], "line 2"),
         (&["--config", "/nonexistent", "list"], "No such file"),
-        (&["--url", "redis-cluster://h", "list"], "a cluster, which is not supported yet"),
-        (&["--url", "http://h", "list"], "scheme"),
+        (
+            &["--url", &format!("redis-cluster://{}", server.address()), "list"],
+            "cluster servers are not supported yet",
+        ),
+        (&["--url", &format!("http://{}", server.address()), "list"], "scheme"),
     ] {
-        let told = told(&mut bare(arguments)).await;
+        let told = told(&mut leasehold(&server, arguments)).await;
         assert_eq!(told.code, Some(78), "{arguments:?}: {told:?}");
         assert!(told.err.contains(says) && !told.err.contains("s3cret"), "{told:?}");
     }

@@ -1,0 +1,85 @@
+//! Reads files and environment variables that may hold secrets, without quoting them in errors.
+
+use std::env::VarError;
+use std::io;
+use std::path::Path;
+
+use tracing::warn;
+
+use crate::exit::{self, Failure};
+use crate::redact;
+
+/// An option that names a file.
+#[derive(Clone, Copy)]
+pub(super) struct FileOption {
+    what: &'static str,
+    /// Where the user may have set it.
+    sources: &'static str,
+}
+
+impl FileOption {
+    pub(super) const CA: Self = Self { what: "the CA file", sources: "--ca, LEASEHOLD_CA or `ca`" };
+    pub(super) const CERT: Self =
+        Self { what: "the certificate file", sources: "--cert, LEASEHOLD_CERT or `cert`" };
+    pub(super) const KEY: Self = Self { what: "the key file", sources: "--key, LEASEHOLD_KEY or `key`" };
+    pub(super) const CONFIG: Self =
+        Self { what: "the configuration file", sources: "--config or LEASEHOLD_CONFIG" };
+    const PASSWORD: Self = Self {
+        what: "the password file",
+        sources: "--password-file, LEASEHOLD_PASSWORD_FILE or `password-file`",
+    };
+
+    /// The error for a file that cannot be read. `path` may be the secret itself, given in place of its file.
+    pub(super) fn unreadable(self, path: &Path, error: &io::Error) -> Failure {
+        let Self { what, sources } = self;
+        let message = if redact::is_pem(&path.to_string_lossy()) {
+            format!("{sources} takes a path, not PEM text: save the text to a file and give its path")
+        } else if redact::is_path(path) {
+            format!("{what} {}: {error}", path.display())
+        } else {
+            format!(
+                "{what}: {error}; {sources} must be a path (the value is not shown in case it is a secret)"
+            )
+        };
+        Failure::new(exit::CONFIG, message)
+    }
+
+    /// Decodes a text file and drops its byte order mark.
+    pub(super) fn decode(self, path: &Path, bytes: &[u8]) -> Result<String, Failure> {
+        // UTF-16 without a byte order mark is often valid UTF-8, full of NUL bytes.
+        match str::from_utf8(bytes).ok().filter(|text| !text.contains('\0')) {
+            Some(text) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text).to_owned()),
+            None => Err(Failure::new(
+                exit::CONFIG,
+                format!("{} {} is not UTF-8 text: save it as UTF-8", self.what, path.display()),
+            )),
+        }
+    }
+}
+
+pub(super) fn read(option: FileOption, path: &Path) -> Result<Vec<u8>, Failure> {
+    std::fs::read(path).map_err(|error| option.unreadable(path, &error))
+}
+
+/// Returns the first line of a password file.
+pub(super) fn read_password(path: &Path) -> Result<String, Failure> {
+    let text = FileOption::PASSWORD.decode(path, &read(FileOption::PASSWORD, path)?)?;
+    let password = text.split(['\r', '\n']).next().unwrap_or_default();
+    // Both can be right: a `nopass` user takes any password, and a password may contain spaces.
+    if password.is_empty() {
+        warn!("the first line of the password file {} is empty; the password belongs there", path.display());
+    } else if password.trim() != password {
+        warn!("the password in {} begins or ends with white space, which is part of it", path.display());
+    }
+    Ok(password.to_owned())
+}
+
+/// Returns an environment variable, or `None` if it is unset or empty.
+pub(super) fn variable(name: &str) -> Result<Option<String>, Failure> {
+    match std::env::var(name) {
+        Ok(value) => Ok(Some(value).filter(|value| !value.is_empty())),
+        Err(VarError::NotPresent) => Ok(None),
+        // Skipping it would silently select another server or password.
+        Err(VarError::NotUnicode(_)) => Err(Failure::new(exit::CONFIG, format!("{name} is not valid UTF-8"))),
+    }
+}

@@ -1,0 +1,132 @@
+//! The command and the library read a URL the same way.
+
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+
+use leasehold::{Client, ErrorKind};
+use leasehold_testkit::{Relay, Server};
+
+use crate::support::{Told, bare, client, folder, leasehold, told};
+
+/// Tries the lock `a` once.
+async fn try_lock(server: &Server, url: &str) -> Told {
+    told(leasehold(server, &["run", "a", "-n", "true"]).env("REDIS_URL", url)).await
+}
+
+/// Asserts that a lock taken by the library through `library_url` excludes the command at `command_url`.
+async fn assert_same_lock(server: &Server, library_url: &str, command_url: &str) {
+    let client = Client::builder(library_url).prefix(server.prefix()).connect().await;
+    let lock = client.unwrap_or_else(|error| panic!("{library_url}: {error}")).lock("a").unwrap();
+    let guard = lock.try_acquire().await.unwrap().acquired().unwrap();
+    let output = try_lock(server, command_url).await;
+    assert_eq!(output.code, Some(75), "{command_url}: {output:?}");
+    let _ = guard.release().await.unwrap();
+}
+
+#[tokio::test]
+async fn the_db_parameter_selects_the_same_database_in_the_library_and_the_command() {
+    let server = Server::own().await;
+    let url = |suffix: &str| format!("{}{suffix}", server.url());
+    for (library, command) in [("?db=1", "?db=1"), ("/1", "?db=1"), ("/1?db=1", "/?db=1"), ("", "?db=0")] {
+        assert_same_lock(&server, &url(library), &url(command)).await;
+    }
+}
+
+#[tokio::test]
+async fn the_db_parameter_also_applies_to_the_plain_connection() {
+    let server = Server::own().await;
+    let url = format!("{}?db=1", server.open_url());
+    let client = Client::builder(&url).prefix(server.prefix()).connect().await.unwrap();
+    let _guard = client.lock("lock:listed").unwrap().acquire().await.unwrap();
+    let output = told(leasehold(&server, &["list"]).env("REDIS_URL", &url)).await;
+    assert!(output.out.contains("lock:listed"), "{output:?}");
+}
+
+#[tokio::test]
+async fn the_ssl_parameter_turns_tls_on() {
+    let server = Server::builder().tls().start().await;
+    let ca = folder("ssl-parameter").join("ca.pem");
+    std::fs::write(&ca, server.authority().unwrap()).unwrap();
+    let url = format!("{}?ssl=true", server.url().replacen("rediss", "redis", 1));
+    // `list` uses the plain connection too.
+    assert_eq!(server.admin().await.call(&["ACL", "SETUSER", server.user(), "+@read"]).await.error(), None);
+    for arguments in [&["run", "a", "true"][..], &["list"]] {
+        let mut command = leasehold(&server, arguments);
+        let output = told(command.env("REDIS_URL", &url).env("LEASEHOLD_CA", &ca)).await;
+        assert_eq!(output.code, Some(0), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_ssl_parameter_never_falls_back_to_clear_text() {
+    let server = Server::start().await;
+    let output = try_lock(&server, &format!("{}?ssl=true", server.url())).await;
+    // 78 on a machine that trusts no authority.
+    assert!(matches!(output.code, Some(69 | 78)), "{output:?}");
+}
+
+#[tokio::test]
+async fn unsupported_and_conflicting_parts_are_refused_by_both_before_connecting() {
+    let server = Server::start().await;
+    let relay = Relay::to(&server);
+    for (suffix, cause) in [
+        ("?socket_timeout=s3cret", "`socket_timeout`"),
+        ("?password=s3cret", "`password`"),
+        ("?db=s3cret", "`db`"),
+        ("?ssl=s3cret", "`ssl`"),
+        ("/2?db=1", "`db`"),
+        ("?db=1&db=2", "`db`"),
+        ("?ssl=true&ssl=false", "`ssl`"),
+        ("#s3cret", "`#`"),
+        ("/1/2", "database"),
+    ] {
+        let url = format!("{}{suffix}", relay.url());
+        let output = try_lock(&server, &url).await;
+        assert_eq!(output.code, Some(78), "{suffix}: {output:?}");
+        assert!(output.err.contains(cause) && !output.err.contains("s3cret"), "{suffix}: {output:?}");
+        let error = Client::connect(&url).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Invalid, "{suffix}");
+        assert!(output.err.contains(&error.to_string()), "{suffix}: {error}");
+    }
+    assert_eq!(relay.accepted(), 0);
+}
+
+#[tokio::test]
+async fn a_socket_path_and_its_database_mean_the_same_in_both() {
+    let server = Server::builder().unix().start().await;
+    if server.shut_in() {
+        return;
+    }
+    let url = format!("{}?db=1", server.url());
+    assert_same_lock(&server, &url, &url).await;
+
+    // Not in `folder`: a socket path is limited to about 100 bytes.
+    let socket = client(&server).await.address().to_owned();
+    let link = format!("{socket} #1");
+    std::os::unix::fs::symlink(&socket, &link).unwrap();
+    let url = format!("{}%20%231", server.url());
+    assert_same_lock(&server, &url, &url).await;
+    // A bare path is literal. It has no login, so the server refuses the command.
+    let output = try_lock(&server, &link).await;
+    assert!(output.code == Some(77) && output.err.contains(&link), "{output:?}");
+}
+
+#[tokio::test]
+async fn an_address_without_a_scheme_means_the_same_in_both() {
+    let server = Server::start().await;
+    let url = server.url().replacen("redis://", "", 1);
+    assert_same_lock(&server, &url, &url).await;
+}
+
+#[tokio::test]
+async fn a_variable_that_is_not_utf8_is_refused_and_not_skipped() {
+    let server = Server::start().await;
+    let file = folder("not-utf8").join("leasehold.toml");
+    std::fs::write(&file, format!("url = {:?}\nprefix = {:?}\n", server.url(), server.prefix())).unwrap();
+    for name in ["REDIS_URL", "LEASEHOLD_PASSWORD"] {
+        let mut command = bare(&["-q", "show", "a", "--config", file.to_str().unwrap()]);
+        let output = told(command.env(name, OsStr::from_bytes(b"s3cret\xe9"))).await;
+        assert_eq!(output.code, Some(78), "{name}: {output:?}");
+        assert!(output.err.contains(name) && !output.err.contains("s3cret"), "{output:?}");
+    }
+}
