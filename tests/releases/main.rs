@@ -1,64 +1,81 @@
-//! Two releases of this library share locks while a service is rolled out: the scripts of each earlier one, as
-//! it left them in this folder, play beside today's client.
-#![allow(clippy::unwrap_used, reason = "a test that cannot set itself up says so by panicking")]
+//! Checks that the current client can share locks with released versions, as it must during a rolling upgrade.
+//!
+//! Each release has a frozen copy of its scripts in a directory here. [`old::OldClient`] runs those scripts with
+//! the arguments that the release sent. The current client is used through its public API only.
+#![allow(clippy::unwrap_used, reason = "a test panics if its setup fails")]
 
-mod past;
-mod scripts;
+mod exclusive;
+mod old;
+mod push;
+mod quorum;
+mod record;
+mod shared;
+mod snapshot;
 
 use std::time::Duration;
 
-use leasehold::{Attempt, ClientHolder, Holder, Outcome};
-use leasehold_testkit::Server;
-use leasehold_tests::{client, eye::Eye, take};
+use leasehold::{Client, Guard};
+use leasehold_fencing::{Mark, Reissue as _};
+use leasehold_testkit::{Server, eventually, patience};
+use tokio::task::JoinHandle;
 
-use past::Past;
-use scripts::Set;
+use old::{OldClient, Resource};
+use snapshot::Snapshot;
 
-#[tokio::test]
-async fn releases_respect_each_other_and_hand_the_lock_over() {
-    for set in Set::all() {
-        let server = Server::own().await;
-        let mut eye = Eye::on(&server).await;
-        let lock = client(&server).await.lock("shared").unwrap();
-        let mut past = Past::new(&eye, "shared", server.admin().await, set);
+/// Ends a test that would otherwise hang. No test relies on it to tell right from wrong.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-        // The past holds, and today's client waits.
-        let first = past.take("try").await.unwrap();
-        let Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
-        let seen = busy.holder().and_then(Holder::client).map(ClientHolder::token);
-        assert_eq!(seen, Some(first));
-        let waiter = tokio::spawn({
-            let lock = lock.clone();
-            async move { lock.acquire().await.unwrap() }
-        });
-        eye.queue_is("shared", 1).await;
-        assert!(past.renew().await);
-        assert_eq!(past.pass().await, "released");
-        let guard = waiter.await.unwrap();
-        let second = guard.token().sequence();
-        assert!(second > first);
+/// An hour in microseconds, the unit of tokens. A counter raised by this much stays ahead of the server's clock.
+const HOUR: u64 = 3_600_000_000;
 
-        // Today's client holds, and the past waits.
-        assert_eq!(past.take("try").await, None);
-        assert_eq!(past.take("wait").await, None);
-        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-        assert!(past.claim().await.unwrap() > second);
-        assert!(past.renew().await);
-        assert_eq!(past.pass().await, "released");
+/// A released client and a current client on one server.
+struct Pair {
+    old: OldClient,
+    new: Client,
+    server: Server,
+}
 
-        // Neither ends what is the other's.
-        let guard = take(&lock).await;
-        assert!(!past.renew().await);
-        assert_eq!(past.pass().await, "not");
-        guard.confirm().await.unwrap();
-        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-        eye.nothing_left(Duration::from_secs(30)).await;
+impl Pair {
+    /// Returns one pair for each release, each on a server of its own.
+    async fn per_release() -> Vec<Self> {
+        let mut pairs = Vec::new();
+        for snapshot in Snapshot::all() {
+            let server = Server::own().await;
+            let old = OldClient::connect(&server, snapshot).await;
+            let new = connect(&server).await;
+            pairs.push(Self { old, new, server });
+        }
+        pairs
     }
 }
 
-/// Part of a release: see docs/contributing.md.
-#[test]
-#[ignore = "writes the scripts of this version into this folder"]
-fn record() {
-    Set::today().save();
+async fn connect(server: &Server) -> Client {
+    leasehold_tests::options(server).command_timeout(TIMEOUT).connect().await.unwrap()
+}
+
+/// Spawns `waiter` and returns once it has joined the queue of `resource`.
+async fn spawn_waiter<T: Send + 'static>(
+    old: &mut OldClient,
+    resource: &Resource,
+    waiter: impl Future<Output = T> + Send + 'static,
+) -> JoinHandle<T> {
+    let before = old.inspect(resource).await.waiters;
+    let task = tokio::spawn(waiter);
+    eventually("the new waiter is queued", TIMEOUT, async || old.inspect(resource).await.waiters > before)
+        .await;
+    task
+}
+
+async fn finish<F: Future>(what: &str, future: F) -> F::Output {
+    let result = tokio::time::timeout(patience(TIMEOUT), future).await;
+    result.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
+}
+
+async fn join<T>(waiter: JoinHandle<T>) -> T {
+    finish("the new waiter", waiter).await.unwrap()
+}
+
+/// Replaces the guard's token with one above `floor`, as after a store has refused it.
+async fn raise(guard: &Guard, floor: u64) -> u64 {
+    guard.reissue(&guard.token(), Mark::new(floor, [0; 16])).await.unwrap().sequence()
 }

@@ -1,0 +1,197 @@
+//! The read-write lock, the semaphore, the latch and the barrier.
+
+use leasehold::{ErrorKind, Evicted, Outcome};
+use leasehold_tests::take;
+
+use crate::old::{Resource, Taken, WRITER};
+use crate::{HOUR, Pair, finish, join, raise, spawn_waiter};
+
+#[tokio::test]
+async fn readers_share_and_writers_exclude() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (read, write, lock) =
+            (Resource::reader("rw"), Resource::writer("rw"), new.rw_lock("rw").unwrap());
+        let (reader, token) = old.acquire(&read).await;
+        assert!(lock.try_write().await.unwrap().is_busy());
+        let guard = lock.try_read().await.unwrap().acquired().unwrap();
+        guard.confirm().await.unwrap();
+        assert_eq!(old.renew(&reader).await, Some(token));
+        assert_eq!(lock.inspect().await.unwrap().holds().len(), 2);
+        assert_eq!(old.inspect(&read).await.holders.len(), 2);
+        assert!(old.release(&reader).await);
+        assert_eq!(old.try_acquire(&write).await, Taken::Busy);
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+
+        let (writer, _) = old.acquire(&write).await;
+        assert!(lock.try_read().await.unwrap().is_busy());
+        assert!(lock.inspect().await.unwrap().is_written());
+        assert!(old.release(&writer).await);
+
+        let _guard = lock.try_write().await.unwrap().acquired().unwrap();
+        assert_eq!(old.try_acquire(&read).await, Taken::Busy);
+    }
+}
+
+#[tokio::test]
+async fn queued_writer_blocks_later_readers_of_the_other_version() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (read, write, lock) =
+            (Resource::reader("rw"), Resource::writer("rw"), new.rw_lock("rw").unwrap());
+        let guard = lock.read().await.unwrap();
+        let writer = old.enqueue(&write).await;
+        assert!(lock.try_read().await.unwrap().is_busy());
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+        assert!(old.claim(&writer).await.is_some());
+        assert!(old.release(&writer).await);
+
+        let (reader, token) = old.acquire(&read).await;
+        let waiter = spawn_waiter(&mut old, &read, async move { lock.write().await.unwrap() }).await;
+        assert_eq!(old.try_acquire(&read).await, Taken::Busy);
+        assert!(old.release(&reader).await);
+        assert!(join(waiter).await.token().sequence() > token);
+    }
+}
+
+#[tokio::test]
+async fn upgrade_and_downgrade_account_for_the_other_version() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (read, lock) = (Resource::reader("rw"), new.rw_lock("rw").unwrap());
+        let (owner, _) = old.acquire(&Resource::writer("rw")).await;
+        assert!(old.change_share(&owner, 1, 1).await);
+        let guard = lock.try_read().await.unwrap().acquired().unwrap();
+        assert_eq!(lock.inspect().await.unwrap().holds().len(), 2);
+        assert!(!old.change_share(&owner, WRITER, 2).await);
+        assert!(!guard.upgrade().await.unwrap());
+
+        assert!(old.release(&owner).await);
+        assert!(guard.upgrade().await.unwrap());
+        assert_eq!(old.inspect(&read).await.used, WRITER);
+        let waiter = old.enqueue(&read).await;
+        guard.downgrade().await.unwrap();
+        assert!(old.claim(&waiter).await.is_some());
+    }
+}
+
+#[tokio::test]
+async fn semaphore_counts_permits_of_both_versions() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let permits = |count| Resource::permits("pool", count, 5);
+        let semaphore = new.semaphore("pool", 5).unwrap();
+        let (owner, token) = old.acquire(&permits(2)).await;
+        assert!(semaphore.try_acquire_many(4).await.unwrap().is_busy());
+        let guard = semaphore.try_acquire_many(3).await.unwrap().acquired().unwrap();
+        assert_eq!(old.try_acquire(&permits(1)).await, Taken::Busy);
+        assert_eq!(old.inspect(&permits(1)).await.used, 5);
+
+        let seen = semaphore.inspect().await.unwrap();
+        let hold = seen.holds().iter().find(|hold| hold.holder().owner() == owner.id).unwrap();
+        assert_eq!((hold.permits(), hold.holder().token()), (2, token));
+        assert_eq!(semaphore.force_release(hold).await.unwrap(), Evicted::Freed);
+        assert_eq!(old.renew(&owner).await, None);
+
+        let holder = old.inspect(&permits(1)).await.holders.remove(0);
+        assert_eq!(holder.owner, guard.owner_id());
+        assert!(old.force_release(&permits(1), &holder).await);
+        assert!(guard.confirm().await.is_err());
+        assert_eq!(semaphore.available().await.unwrap(), 5);
+    }
+}
+
+#[tokio::test]
+async fn semaphore_size_applies_to_both_versions() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (permit, semaphore) = (Resource::permits("pool", 1, 1), new.semaphore("pool", 1).unwrap());
+        old.acquire(&permit).await;
+        old.resize(&permit, 2).await;
+        let _guard = semaphore.try_acquire().await.unwrap().acquired().unwrap();
+
+        let waiter = old.enqueue(&permit).await;
+        semaphore.resize(4).await.unwrap();
+        assert!(old.claim(&waiter).await.is_some());
+        old.acquire(&permit).await;
+        assert_eq!(old.try_acquire(&permit).await, Taken::Busy);
+    }
+}
+
+#[tokio::test]
+async fn raised_counter_applies_to_both_versions() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (permit, semaphore) = (Resource::permits("pool", 1, 3), new.semaphore("pool", 3).unwrap());
+        let (owner, token) = old.acquire(&permit).await;
+        let raised = old.raise(&owner, token + HOUR).await.unwrap();
+        assert!(raised > token + HOUR);
+
+        let guard = semaphore.acquire().await.unwrap();
+        assert!(guard.token().sequence() > raised);
+        let raised = raise(&guard, raised + HOUR).await;
+        assert!(old.inspect(&permit).await.holders.iter().any(|holder| holder.token == raised));
+        assert!(old.acquire(&permit).await.1 > raised);
+    }
+}
+
+#[tokio::test]
+async fn old_count_down_opens_latch_for_new_waiter() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (ready, latch) = (Resource::latch("ready"), new.latch("ready").unwrap());
+        assert!(latch.close(2).await.unwrap());
+        assert!(!old.close_latch(&ready, 5).await);
+        assert_eq!(old.inspect(&ready).await.used, 2);
+        assert_eq!(latch.count_down().await.unwrap(), 1);
+
+        let waiter = spawn_waiter(&mut old, &ready, async move { latch.wait().await.unwrap() }).await;
+        assert_eq!(old.count_down(&ready).await, 0);
+        assert_eq!(old.inspect(&ready).await.waiters, 0);
+        join(waiter).await;
+    }
+}
+
+#[tokio::test]
+async fn new_count_down_opens_latch_for_old_waiter() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (ready, latch) = (Resource::latch("ready"), new.latch("ready").unwrap());
+        assert!(old.close_latch(&ready, 2).await);
+        assert!(!latch.close(5).await.unwrap());
+        assert_eq!(old.count_down(&ready).await, 1);
+        assert_eq!(latch.count().await.unwrap(), 1);
+
+        let waiter = old.enqueue(&ready).await;
+        assert_eq!(latch.count_down().await.unwrap(), 0);
+        let message = old.message().await;
+        assert_eq!((&*message.kind, message.owner, message.key), ("gl", waiter.id, old.key(&ready)));
+    }
+}
+
+#[tokio::test]
+async fn barrier_opens_whichever_version_arrives_last() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (start, barrier) = (Resource::barrier("start", 2), new.barrier("start", 2).unwrap());
+        let first = old.enqueue(&start).await;
+        finish("the barrier to open", barrier.wait()).await.unwrap();
+        let message = old.message().await;
+        assert_eq!((&*message.kind, &message.owner, message.key), ("gb", &first.id, old.key(&start)));
+        // A waiter that missed the message must not be counted again in the next round.
+        assert_eq!(old.take(&first, "wait").await, Taken::Held(0));
+
+        let waiter = spawn_waiter(&mut old, &start, async move { barrier.wait().await.unwrap() }).await;
+        let last = old.owner(&start);
+        assert_eq!(old.take(&last, "wait").await, Taken::Held(0));
+        join(waiter).await;
+    }
+}
+
+#[tokio::test]
+async fn name_in_use_by_another_kind_is_refused() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        old.acquire(&Resource::lock("old-lock")).await;
+        old.acquire(&Resource::reader("old-rw")).await;
+        let error = new.rw_lock("old-lock").unwrap().try_read().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::WrongKind);
+        let error = new.lock("old-rw").unwrap().try_acquire().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::WrongKind);
+
+        let _lock = take(&new.lock("new-lock").unwrap()).await;
+        let _reader = new.rw_lock("new-rw").unwrap().read().await.unwrap();
+        assert_eq!(old.try_acquire(&Resource::reader("new-lock")).await, Taken::WrongKind("x".to_owned()));
+        assert_eq!(old.try_acquire(&Resource::lock("new-rw")).await, Taken::WrongKind("r".to_owned()));
+    }
+}
