@@ -80,7 +80,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     drop(guards);
     client.close_within(Duration::from_secs(30)).await;
     let left = (info(&mut admin).await.memory - memory) / held;
-    let more = format!("{left:.0} of them are the counter's, which stays for a day");
+    let more = format!("{left:.0} of them are the counter's, which stays for a minute");
     sheet.row("the same on the server", full / held, " bytes", Bound::Most(500.0, ""), &more);
     say_growth(sheet, "held", &costs);
     sheet.plots.push(Plot {

@@ -29,6 +29,8 @@ mod promises;
 #[cfg(test)]
 mod refused;
 #[cfg(test)]
+mod retention;
+#[cfg(test)]
 mod support;
 #[cfg(test)]
 mod tokens;

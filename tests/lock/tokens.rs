@@ -155,12 +155,12 @@ async fn conf_4_plain_tokens_are_one_two_three_by_every_way_of_acquiring() {
 }
 
 #[tokio::test]
-async fn case_e7_a_counter_lives_a_day_after_its_last_token_or_as_long_as_was_asked() {
+async fn case_e7_a_counter_lives_a_minute_after_its_last_token_or_as_long_as_was_asked() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let day = client(&server).await;
+    let default = client(&server).await;
     let hour = options(&server).keep_counters(Duration::from_secs(3_600)).connect().await.unwrap();
-    for (client, seconds) in [(day, 86_400), (hour, 3_600)] {
+    for (client, seconds) in [(default, 60), (hour, 3_600)] {
         let name = format!("kept-{seconds}");
         drop(take(&client.lock(&name).unwrap()).await);
         let left = admin.call(&["PTTL", &fence(&server, &name)]).await.int();

@@ -5,8 +5,9 @@
 --   leaves  token (a number), or token = nil and fault: the error to answer. It begins with COUNTER
 --           and the key where the counter itself is broken; else it is the server's own.
 -- INCR comes first: it is what a full or read-only server refuses, and nothing has happened then.
--- The counter may expire: every later token is above it by the clock. Above 2^53 - 2 a Lua number
--- is not exact any more, so such a counter is broken, whoever wrote it.
+-- The counter expires fence_ttl after the server's clock reaches the token, so the clock is above
+-- every earlier token once the counter is gone. Above 2^53 - 2 a Lua number is not exact any more, so
+-- such a counter is broken, whoever wrote it.
 local fault
 local token = redis.pcall('INCR', fence)
 if type(token) == 'table' then
@@ -18,10 +19,10 @@ if type(token) == 'table' then
 elseif token > 9007199254740990 or token < 1 then
   token, fault = nil, {err = 'COUNTER ' .. fence .. ' is out of range'}
 elseif fence_ttl ~= '0' then
-  if token < now then
-    token = now
-    redis.call('SET', fence, string.format('%.0f', token), 'PX', fence_ttl)
-  else
-    redis.call('PEXPIRE', fence, fence_ttl)
-  end
+  token = math.max(token, now)
+  redis.call('SET', fence, string.format('%.0f', token),
+    'PXAT', string.format('%.0f', math.ceil(token / 1000) + fence_ttl))
+elseif redis.pcall('PTTL', fence) ~= -1 then
+  -- Plain numbering restarts at 1 without its counter, so remove an expiry that another client set.
+  redis.call('SET', fence, string.format('%.0f', token))
 end

@@ -95,7 +95,8 @@ mod readme {}
 pub mod lua {
     /// Issues one token: `INCR`, raised to the server's clock. Reads the locals `fence` (key), `now`
     /// (microseconds) and `fence_ttl` (milliseconds as text, `'0'` for plain numbering); leaves
-    /// `token`, or `nil` and the error in `fault`.
+    /// `token`, or `nil` and the error in `fault`. The counter expires `fence_ttl` after the server's clock
+    /// reaches the token.
     pub const ISSUE: &str = include_str!("issue.lua");
 
     /// Raises the counter to a number that a store has seen. Reads the same locals and `least`, the

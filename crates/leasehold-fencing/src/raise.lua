@@ -22,10 +22,12 @@ else
       .. ': it is ten years ahead of the fence counter and of the server\'s clock'}
   elseif count < tonumber(least) then
     count = tonumber(least)
-    if fence_ttl == '0' then
+    -- A counter without an expiry belongs to clients with plain numbering and must not get one.
+    if fence_ttl == '0' or redis.pcall('PTTL', fence) == -1 then
       redis.call('SET', fence, least)
     else
-      redis.call('SET', fence, least, 'PX', fence_ttl)
+      redis.call('SET', fence, least,
+        'PXAT', string.format('%.0f', math.ceil(math.max(count, now) / 1000) + fence_ttl))
     end
   end
 end

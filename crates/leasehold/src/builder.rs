@@ -207,10 +207,14 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    /// How long a lock's fence counter outlives its last token. A counter that is gone comes back at the
-    /// server's clock, above every earlier token, as long as that clock was not set back by more than
-    /// this. A million names that were locked once cost 90 MB for so long. 1 min to 10 years; without effect
-    /// beside [`plain_tokens`](Self::plain_tokens). Default: 24 h.
+    /// Sets how long a lock's fence counter is kept after the server's clock has passed its last token.
+    ///
+    /// Once the counter has expired, the next token is the server's clock. Tokens therefore keep rising as
+    /// long as that clock is never set back by more than `keep`, including by a failover to a replica whose
+    /// clock is behind. `keep` does not have to cover the lease. Each name costs the server about 170 bytes
+    /// for this long.
+    ///
+    /// 1 min to 10 years. Has no effect with [`plain_tokens`](Self::plain_tokens). Default: 1 min.
     pub fn keep_counters(mut self, keep: Duration) -> Self {
         self.keep_counters = self.keep_counters.map(|_| keep);
         self

@@ -95,9 +95,9 @@ use crate::lease::{MAX_LEASE, MIN_LEASE};
 /// The default lease of a renewed hold: renewed every 10 s, so that two renewals can be lost.
 pub(crate) const LEASE: Duration = Duration::from_secs(30);
 
-/// Longer than any lease, and than any clock is wrong by; short enough that names that were locked once
-/// do not stay (90 bytes each).
-pub(crate) const KEEP_COUNTERS: Duration = Duration::from_secs(24 * 3600);
+/// How long a fence counter is kept after the server's clock has passed its last token. At about 170 bytes
+/// a counter, 1,000 new names a second take about 10 MB.
+pub(crate) const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 
 /// Why a lease is refused, if it is.
 pub(crate) fn check_lease(lease: Duration) -> Result<(), String> {

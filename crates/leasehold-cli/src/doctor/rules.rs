@@ -9,6 +9,9 @@ const NEAR_MS: f64 = 100.0;
 /// A clock that is so far off has no time service.
 const FAR_MS: f64 = 1_000.0;
 
+/// The default retention of fence counters. Setting a clock back by more can make tokens fall.
+const KEEP_COUNTERS_MS: f64 = 60_000.0;
+
 pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
     let mut findings = vec![version(facts), role(facts), eviction(facts), persistence(facts)];
     findings.extend(replicas(facts));
@@ -118,6 +121,12 @@ fn replicas(facts: &Facts) -> Vec<Finding> {
         let found = format!("{address} is {}", ahead(*clock));
         findings.push(if clock.ms.abs() <= NEAR_MS + clock.error_ms {
             Finding::ok("its clock", found)
+        } else if clock.ms < -KEEP_COUNTERS_MS {
+            Finding::fail(
+                "its clock",
+                found,
+                "after a failover, locks expire by it and fencing tokens can fall: run a time service on both",
+            )
         } else {
             Finding::fail("its clock", found, "locks end by it after a fail-over: run a time service on both")
         });
@@ -131,6 +140,13 @@ fn clock(facts: &Facts) -> Option<Finding> {
     let found = format!("the server is {} of this machine", ahead(clock));
     Some(if clock.ms.abs() <= FAR_MS + clock.error_ms {
         Finding::ok("clock", found)
+    } else if clock.ms > KEEP_COUNTERS_MS {
+        Finding::warn(
+            "clock",
+            found,
+            "if the server's clock is wrong, correct it gradually: fencing tokens can fall when it is set \
+             back by more than keep_counters (1 min by default)",
+        )
     } else {
         Finding::warn("clock", found, "locks do not mind, people who compare logs do: run a time service")
     })

@@ -4,6 +4,7 @@
 mod dead;
 mod doctor;
 mod exit;
+mod fence;
 mod help;
 mod hold;
 mod job;

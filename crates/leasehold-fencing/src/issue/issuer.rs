@@ -18,7 +18,8 @@ static ISSUE: LazyLock<Script> =
 static RAISE: LazyLock<Script> =
     LazyLock::new(|| Script::new(include_str!("raise_one.lua").replace("--@raise", lua::RAISE)));
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
+/// The same default as a lock's, which shares the counter.
+const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 
 /// Issues tokens from a counter on Redis or Valkey, for those who have another way than a lock to know
 /// that they are alone: a leader by election elsewhere, a batch that is started once.
@@ -43,7 +44,7 @@ impl Issuer {
     /// An issuer on a connected client of a primary.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self { client, timeout: Duration::from_secs(1), keep: Some(DAY) }
+        Self { client, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS) }
     }
 
     /// Plain numbering: 1, 2, 3 …, without an expiry.
@@ -53,8 +54,10 @@ impl Issuer {
         self
     }
 
-    /// How long a counter lives after its last use, in floored numbering. It must be longer than any
-    /// clock can be wrong; at least a second. Default: 24 h. Without effect in plain numbering.
+    /// Sets how long a counter is kept after the server's clock has passed its last token.
+    ///
+    /// Tokens keep rising as long as that clock is never set back by more than `keep`. At least a second.
+    /// Has no effect in plain numbering. Default: 1 min.
     #[must_use]
     pub fn keep_counters(mut self, keep: Duration) -> Self {
         self.keep = self.keep.map(|_| keep.max(Duration::from_secs(1)));
@@ -89,7 +92,7 @@ impl Issuer {
     }
 
     /// Raises the counter to at least this number, never lowers it, and says where it is then: what an
-    /// operator does with a store's mark after state was lost.
+    /// operator does with a store's mark after state was lost. A counter without an expiry does not get one.
     ///
     /// # Errors
     ///
@@ -109,7 +112,7 @@ impl Issuer {
     }
 
     /// The last number issued, if the counter is there: for looking at. It is not a token, and one above
-    /// it is not the next.
+    /// it is not the next. Returns `None` once the counter has [expired](Self::keep_counters).
     ///
     /// # Errors
     ///

@@ -261,6 +261,22 @@ async fn an_absurd_mark_does_not_poison_the_counter() {
     assert_eq!(plain.raise("plain", 41).await.unwrap(), 41);
     assert_eq!(plain.issue("plain", [1; 16]).await.unwrap().sequence(), 42);
     assert_eq!(admin.call(&["PTTL", "{plain}:fence"]).await.int(), -1);
-    let left = admin.call(&["PTTL", "{job}:fence"]).await.int();
-    assert!((86_000_000..=86_400_000).contains(&left), "a day: {left}");
+    let expires = u64::try_from(admin.call(&["PEXPIRETIME", "{job}:fence"]).await.int()).unwrap();
+    assert_eq!(expires, (now + decade - HOUR_MICROS).div_ceil(1_000) + 60_000, "a minute after the mark");
+}
+
+#[tokio::test]
+async fn a_counter_expires_a_minute_after_the_clock_passes_it() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let issuer = Issuer::new(client(&server).await);
+    let mut assert_expiry = async |sequence: u64| {
+        let expires = admin.call(&["PEXPIRETIME", "{job}:fence"]).await.int();
+        let margin = expires - i64::try_from(sequence / 1_000).unwrap();
+        assert!((60_000..=61_000).contains(&margin), "expires {margin} ms after {sequence}");
+    };
+    let first = issuer.issue("job", [1; 16]).await.unwrap().sequence();
+    assert_expiry(first).await;
+    assert_expiry(issuer.raise("job", first + 48 * HOUR_MICROS).await.unwrap()).await;
+    assert_expiry(issuer.issue("job", [1; 16]).await.unwrap().sequence()).await;
 }

@@ -30,7 +30,12 @@ end
 -- Or a later token than the given one: a raise may have been under way when the giver handed off.
 local latest = tonumber(string.match(facts, '^t(%d+)') or -1)
 if kind == 'ours' and whose == giver and not buried and latest >= tonumber(given) then
-  --@splice issue
+  -- The hold may have outlasted its counter, so its token is a floor as well as the clock.
+  local function issue(now)
+    --@splice issue
+    return token, fault
+  end
+  local token, fault = issue(math.max(now, latest + 1))
   if not token then
     return fault
   end

@@ -1,11 +1,13 @@
--- Shared by take, gather and give: the daily way to a token, the server's clock, where the counter is behind it. All is
--- text of 16 digits, which compares as its numbers do: to format a number costs as much as a short command.
---   reads   fence, fence_ttl (not '0'), stamp (TIME in microseconds, text)
---   leaves  clocked: the token is stamp; or false, with the counter's value as it was: issue.lua says what is wrong
--- SET comes first in take and gather: a full, read-only or cut-off server refuses it.
-local last = redis.pcall('SET', fence, stamp, 'PX', fence_ttl, 'GET')
-local clocked = not last
-  or (type(last) == 'string' and #last == #stamp and last < stamp and string.find(last, '^[1-9]%d*$') == 1)
-if not clocked and type(last) == 'string' then
-  redis.call('SET', fence, last, 'PX', fence_ttl)
+-- Shared by take, gather and give: the fast path to a token. The token is the server's clock if the counter is behind it.
+--   reads   fence, fence_ttl (not '0'), stamp (TIME in microseconds, a string)
+--   leaves  clocked: true if the token is stamp; false if the caller must use issue.lua, with the counter unchanged
+-- INCR is the first write in take and gather: a full, read-only or cut-off server refuses it. Unlike GET, it rejects a
+-- long foreign string without copying it.
+local count = redis.pcall('INCR', fence)
+local clocked = type(count) == 'number' and count > 0 and count <= tonumber(stamp)
+if clocked then
+  redis.call('SET', fence, stamp, 'PX', fence_ttl)
+elseif type(count) == 'number' and math.abs(count) < 2 ^ 53 then
+  -- Undo the increment. Beyond 2^53 that would not be exact, and issue.lua rejects the counter anyway.
+  redis.call('SET', fence, string.format('%.0f', count - 1), 'KEEPTTL')
 end

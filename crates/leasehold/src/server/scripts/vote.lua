@@ -26,16 +26,15 @@ if type(first) == 'string' and redis.call('EXISTS', name, waiters) == 0 then
   local us = time[1] .. string.sub('00000' .. time[2], -6)
   if #us == #least and us < least and fence_ttl ~= '0' then
     -- First write. Refused by a full, read-only or cut-off server, before any effect.
-    local last = redis.pcall('SET', fence, least, 'PX', fence_ttl, 'GET')
-    if not last or type(last) == 'string' and #last == #least and last < least and string.find(last, '^[1-9]%d*$') then
-      local facts = 't' .. least .. ' s' .. us .. ' l' .. lease
-      redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', facts, 'who', who)
-      redis.call('PEXPIRE', name, lease)
-      return facts .. ' b' .. first
-    elseif type(last) == 'string' then
-      -- The counter is ahead of all clocks, or is none: it stays, for the long way.
-      redis.call('SET', fence, last, 'PX', fence_ttl)
+    local now = tonumber(least)
+    --@splice issue
+    if not token then
+      return fault
     end
+    local facts = 't' .. (token == now and least or string.format('%.0f', token)) .. ' s' .. us .. ' l' .. lease
+    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', facts, 'who', who)
+    redis.call('PEXPIRE', name, lease)
+    return facts .. ' b' .. first
   end
 end
 

@@ -1,0 +1,54 @@
+//! The commands that depend on how long a fence counter is kept.
+
+use std::time::Duration;
+
+use leasehold_testkit::Server;
+
+use crate::support::{client, leasehold, told};
+
+fn counter(server: &Server) -> String {
+    format!("{{{}orders}}:fence", server.prefix())
+}
+
+#[tokio::test]
+async fn show_prints_the_token_of_a_hold_that_outlasted_its_counter() {
+    let server = Server::start().await;
+    let guard = client(&server).await.lock("orders").unwrap().acquire().await.unwrap();
+    server.admin().await.call(&["DEL", &counter(&server)]).await;
+    let shown = told(&mut leasehold(&server, &["fence", "show", "orders"])).await;
+    assert_eq!((shown.code, shown.out.trim()), (Some(0), &*guard.token().sequence().to_string()));
+}
+
+/// The command cannot know that the clients use plain tokens, which have no clock to fall back on.
+#[tokio::test]
+async fn raise_keeps_a_new_counter_for_a_day_and_a_plain_one_for_ever() {
+    let server = Server::start().await;
+    let (mut admin, counter) = (server.admin().await, counter(&server));
+    let raise = async || {
+        let raised = told(&mut leasehold(&server, &["fence", "raise", "orders", "--at-least", "500"])).await;
+        assert_eq!((raised.code, raised.out.trim()), (Some(0), "500"));
+    };
+    raise().await;
+    assert!(admin.call(&["PTTL", &counter]).await.int() > 86_000_000);
+    admin.call(&["SET", &counter, "7"]).await;
+    raise().await;
+    assert_eq!(admin.call(&["PTTL", &counter]).await.int(), -1);
+}
+
+#[tokio::test]
+async fn doctor_warns_against_setting_a_fast_clock_back_at_once() {
+    let Some((server, clock)) = Server::builder().with_clock().await else { return };
+    clock.ahead(&server, Duration::from_secs(600)).await;
+    let report = told(&mut leasehold(&server, &["doctor"])).await;
+    assert!(report.out.contains("fencing tokens can fall"), "{report:?}");
+}
+
+#[tokio::test]
+async fn doctor_warns_that_a_replica_far_behind_can_issue_lower_tokens() {
+    let Some((_other, clock)) = Server::builder().with_clock().await else { return };
+    let primary = Server::own().await;
+    let replica = primary.replica_by(&clock).await;
+    clock.behind(&replica, Duration::from_secs(600)).await;
+    let report = told(&mut leasehold(&primary, &["doctor"])).await;
+    assert_eq!((report.code, report.out.contains("fencing tokens can fall")), (Some(1), true), "{report:?}");
+}
