@@ -120,7 +120,9 @@ async fn must_10_each_permission_alone_is_named_or_done_without() {
     // waits looks by itself.
     let optional = ["+client|setname", "+client|id", "+info", "+pubsub|numsub", "+select", "+publish"];
     let watching = ["+client|tracking", "+client|caching"];
-    let optional = [&optional[..], &watching, &["+subscribe", "+ping", "&<prefix>push:*"]].concat();
+    let large_values = ["+strlen", "+getrange", "+hstrlen", "+memory|usage", "+unlink"];
+    let optional =
+        [&optional[..], &watching, &large_values, &["+subscribe", "+ping", "&<prefix>push:*"]].concat();
     for (n, word) in RULE.split_whitespace().enumerate() {
         let rule = RULE.split_whitespace().filter(|other| *other != word).collect::<Vec<_>>().join(" ");
         // An earlier user's scripts would do without EVAL.

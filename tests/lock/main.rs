@@ -15,6 +15,8 @@ mod hand_off;
 #[cfg(test)]
 mod inspect;
 #[cfg(test)]
+mod large_values;
+#[cfg(test)]
 mod lease;
 #[cfg(test)]
 mod metrics;

@@ -35,7 +35,8 @@ async fn raise(guard: &Guard, mark: u64) -> u64 {
 async fn assert_outlives(admin: &mut Admin, counter: &str, token: u64, step: &str) {
     let expires = admin.call(&["PEXPIRETIME", counter]).await.int();
     let margin = expires - i64::try_from(token / 1_000).unwrap();
-    assert!((60_000..=61_000).contains(&margin), "{step}: expires {margin} ms after its token");
+    // A relative expiry counts from the start of its script, a moment before the token is issued.
+    assert!((55_000..=61_000).contains(&margin), "{step}: expires {margin} ms after its token");
 }
 
 async fn used_memory(admin: &mut Admin) -> i64 {
@@ -61,8 +62,8 @@ async fn a_thousand_new_names_a_second_level_off_under_25_mb() {
         assert_ne!(left, -1, "{key} never expires");
         longest_ms = longest_ms.max(left);
     }
-    // One name per millisecond. Redis lets about a tenth of its keys stay in memory after they expire.
-    let steady_state = bytes_per_name * longest_ms * 11 / 10;
+    // One name per millisecond. Expired keys that Redis has not removed yet add up to a third.
+    let steady_state = bytes_per_name * longest_ms * 4 / 3;
     assert!(bytes_per_name > 50, "the measurement missed the counters: {bytes_per_name} bytes per name");
     assert!(steady_state < 25_000_000, "{bytes_per_name} bytes per name for {longest_ms} ms");
 }

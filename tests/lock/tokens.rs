@@ -155,7 +155,7 @@ async fn conf_4_plain_tokens_are_one_two_three_by_every_way_of_acquiring() {
 }
 
 #[tokio::test]
-async fn case_e7_a_counter_lives_a_minute_after_its_last_token_or_as_long_as_was_asked() {
+async fn a_counter_expires_after_a_minute_or_the_configured_retention() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let default = client(&server).await;

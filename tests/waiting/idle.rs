@@ -54,6 +54,7 @@ async fn trap_f28_idle_waiting_sends_nothing_but_its_checks() {
         "pttl",
         "hmget",
         "hexists",
+        "hstrlen",
         "zscore",
         "zcard",
         "zrank",

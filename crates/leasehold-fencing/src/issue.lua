@@ -7,7 +7,7 @@
 -- INCR comes first: it is what a full or read-only server refuses, and nothing has happened then.
 -- The counter expires fence_ttl after the server's clock reaches the token, so the clock is above
 -- every earlier token once the counter is gone. Above 2^53 - 2 a Lua number is not exact any more, so
--- such a counter is broken, whoever wrote it.
+-- such a counter is rejected as broken.
 local fault
 local token = redis.pcall('INCR', fence)
 if type(token) == 'table' then

@@ -6,7 +6,13 @@
 -- following it would carry the fault into each later token, up to the end of the numbers.
 -- SET is the first write: a full or read-only server refuses it, and nothing has happened then.
 local fault
-local count = redis.pcall('GET', fence) or '0'
+-- GET would copy a long foreign string, so check the length first if the ACL allows it.
+local count
+do
+  local known, allowed = pcall(redis.acl_check_cmd, 'STRLEN', fence)
+  local length = known and allowed and redis.pcall('STRLEN', fence)
+  count = type(length) == 'number' and length > 16 and 'too long' or redis.pcall('GET', fence) or '0'
+end
 if type(count) == 'table' then
   count, fault = nil, count
   if string.find(fault.err, '^%-?WRONGTYPE ') then

@@ -55,10 +55,16 @@ async fn send(
     client.with_options(&once(within)).custom(command, words).await
 }
 
-/// fred's own `get` is behind a feature that would be everybody's.
+/// Sends a command whose only argument is `key`. fred's own `get` needs a feature that this crate
+/// would then enable for all its users.
 #[cfg(feature = "issue")]
-pub(crate) async fn get(client: &Client, within: Duration, key: &str) -> Result<Value, Error> {
-    let command = CustomCommand::new_static("GET", ClusterHash::FirstKey, false);
+pub(crate) async fn read(
+    client: &Client,
+    within: Duration,
+    command: &'static str,
+    key: &str,
+) -> Result<Value, Error> {
+    let command = CustomCommand::new_static(command, ClusterHash::FirstKey, false);
     client.with_options(&once(within)).custom(command, vec![key]).await
 }
 

@@ -20,7 +20,8 @@ pub const RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
     +incr +set +get \
     +hset +hget +hmget +hgetall +hexists +hlen +hdel \
     +zadd +zrem +zrange +zrank +zscore +zcard \
-    +publish +pubsub|numsub";
+    +publish +pubsub|numsub \
+    +strlen +getrange +hstrlen +memory|usage +unlink";
 
 /// The key prefix on a server of one's own.
 pub(crate) const PREFIX: &str = "t:";

@@ -104,6 +104,16 @@ impl SeenHold {
 }
 
 /// A record that this library did not write.
+///
+/// [`Lock::force_release`](crate::Lock::force_release) removes it only if it is unchanged, as far as a check
+/// of bounded cost can tell:
+///
+/// | Value | Compared |
+/// |---|---|
+/// | A string of up to 32 KiB, or a hash of up to 256 fields and 32 KiB | Every byte |
+/// | A longer string | Its length and its first and last 4 KiB |
+/// | A larger hash | The number of its fields |
+/// | Any other type | Its type |
 #[derive(Debug, Clone)]
 pub struct SeenForeign {
     kind: String,
@@ -120,7 +130,9 @@ impl SeenForeign {
         &self.kind
     }
 
-    /// The beginning of its value, for people.
+    /// Returns the beginning of the value, for display.
+    ///
+    /// It is empty for a hash of more than 16 fields or 32 KiB, and for types other than string and hash.
     #[must_use]
     pub fn value(&self) -> &str {
         &self.shown

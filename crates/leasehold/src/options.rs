@@ -96,7 +96,7 @@ use crate::lease::{MAX_LEASE, MIN_LEASE};
 pub(crate) const LEASE: Duration = Duration::from_secs(30);
 
 /// How long a fence counter is kept after the server's clock has passed its last token. At about 170 bytes
-/// a counter, 1,000 new names a second take about 10 MB.
+/// a counter, 1,000 new names a second take about 13 MB.
 pub(crate) const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 
 /// Why a lease is refused, if it is.

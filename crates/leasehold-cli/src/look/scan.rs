@@ -16,6 +16,12 @@ const STEP: &str = "500";
 /// Fields of this library's hashes besides the owners': a lock's, and from `kind` on those of the other kinds.
 const FACTS: [&str; 8] = ["owner", "f", "who", "resting", "kind", "used", "first", "born"];
 
+/// A hash with more fields is not a lock, though it may be a semaphore or a read-write lock.
+const MAX_LOCK_FIELDS: u64 = 16;
+
+/// No field name is fetched from a hash that takes more memory than this many bytes.
+const MAX_LOCK_BYTES: u64 = 64 * 1024;
+
 /// One walk over all keys.
 pub(crate) struct Scan {
     /// What is still to be walked over, the present one first.
@@ -63,23 +69,48 @@ impl Scan {
     }
 }
 
-/// Of many hashes those that may be locks. One field of each tells, whichever it is: a lock has no others,
-/// and the cost does not grow with the hash.
+/// Returns the hashes that may be locks, without copying a large value.
+///
+/// One field name identifies a small hash, because a lock has no unknown fields. A large hash can only be a
+/// shared kind, which always has the field `used`. A hash that the user may not measure counts as small.
 async fn with_lock_fields(server: &Server, keys: Vec<String>) -> Result<Vec<String>, Failure> {
+    let within = |limit| move |reply: &Value| reply.as_u64().is_none_or(|size| size <= limit);
+    let (short, mut large) = partition(server, keys, &["HLEN"], &[], within(MAX_LOCK_FIELDS)).await?;
+    let (small, bulky) =
+        partition(server, short, &["MEMORY", "USAGE"], &["SAMPLES", "0"], within(MAX_LOCK_BYTES)).await?;
+    large.extend(bulky);
+
+    let is_lock_field =
+        |reply: &Value| reply.as_str().is_some_and(|field| is_owner(&field) || FACTS.contains(&&*field));
+    let (mut locks, _) = partition(server, small, &["HRANDFIELD"], &[], is_lock_field).await?;
+    let (shared, _) =
+        partition(server, large, &["HEXISTS"], &["used"], |reply| reply.as_u64() == Some(1)).await?;
+    locks.extend(shared);
+    Ok(locks)
+}
+
+/// Sends `command key arguments` for every key in one pipeline. Returns the keys whose reply passes `test`,
+/// and the others. An error reply is tested as null.
+async fn partition(
+    server: &Server,
+    keys: Vec<String>,
+    command: &[&'static str],
+    arguments: &[&str],
+    test: impl Fn(&Value) -> bool,
+) -> Result<(Vec<String>, Vec<String>), Failure> {
+    let (mut passed, mut failed) = (Vec::new(), Vec::new());
     if keys.is_empty() {
-        return Ok(keys);
+        return Ok((passed, failed));
     }
     let pipeline = server.client().pipeline();
     for key in &keys {
-        let command = CustomCommand::new_static("HRANDFIELD", ClusterHash::FirstKey, false);
-        let _: () = pipeline.custom(command, vec![key.as_str()]).await?;
+        let name = CustomCommand::new_static(command[0], ClusterHash::Offset(command.len() - 1), false);
+        let _: () = pipeline.custom(name, [&command[1..], &[key.as_str()], arguments].concat()).await?;
     }
-    let fields = pipeline.try_all::<Value>().await;
-    let is_lock = |field: Result<Value, _>| {
-        let field: Option<String> = field.ok().and_then(|field| field.as_string());
-        field.is_some_and(|field| is_owner(&field) || FACTS.contains(&field.as_str()))
-    };
-    Ok(keys.into_iter().zip(fields).filter(|(_, field)| is_lock(field.clone())).map(|(key, _)| key).collect())
+    for (key, reply) in keys.into_iter().zip(pipeline.try_all::<Value>().await) {
+        if test(&reply.unwrap_or(Value::Null)) { passed.push(key) } else { failed.push(key) }
+    }
+    Ok((passed, failed))
 }
 
 /// A text that matches itself alone.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use leasehold::{Client, Guard, Outcome};
-use leasehold_testkit::{Admin, Server, stats};
+use leasehold_testkit::{Admin, RULE, Server, stats};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -194,4 +194,38 @@ async fn list_shows_all_locks_that_rest() {
     let all = rows(&told(&mut open(&server, &["list", "--json"])).await);
     assert_eq!(all.len(), 30);
     assert!(all.values().all(|row| row["state"] == "resting"), "{all:?}");
+}
+
+#[tokio::test]
+async fn list_and_show_do_not_read_large_values() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let key = |name: &str| format!("{}{name}", server.prefix());
+    let large = "x".repeat(1 << 20);
+    let fill = "for i = 1, 20000 do redis.call('HSET', KEYS[1], ARGV[1] .. i, '1') end";
+    admin.call(&["SET", &key("string-lock"), &large]).await;
+    admin.call(&["HSET", &key("long-name"), &large, "1"]).await;
+    admin.call(&["HSET", &key("long-owner"), "owner", &large]).await;
+    admin.call(&["EVAL", fill, "1", &key("many"), REDISSON]).await;
+
+    let before = stats(&mut admin).await;
+    let locks = rows(&told(&mut open(&server, &["list", "--json"])).await);
+    assert_eq!(locks.keys().collect::<Vec<_>>(), ["string-lock"]);
+    assert_eq!(rows(&told(&mut open(&server, &["list", "--json", "*"])).await).len(), 4);
+    for name in ["string-lock", "long-name", "long-owner", "many"] {
+        assert_eq!(told(&mut leasehold(&server, &["show", name])).await.code, Some(0));
+    }
+    let ran = stats(&mut admin).await - before;
+    assert_eq!(["get", "hgetall", "hrandfield"].map(|command| ran.of(command)), [0, 0, 0]);
+}
+
+#[tokio::test]
+async fn list_works_for_a_user_who_may_not_measure_values() {
+    let rule = format!("{RULE} +scan +hrandfield -strlen -getrange -hstrlen -memory -unlink");
+    let server = Server::builder().acl(&rule).own().start().await;
+    let _guard = fill(&server, &mut server.admin().await).await;
+    let restricted = rows(&told(&mut leasehold(&server, &["list", "--json"])).await);
+    assert_eq!(restricted.len(), 5, "{restricted:?}");
+    assert_eq!(restricted["java"]["state"], "redisson");
+    assert_eq!(restricted["my-lock"]["owner"], "string: me");
 }

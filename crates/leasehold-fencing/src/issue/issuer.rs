@@ -21,6 +21,9 @@ static RAISE: LazyLock<Script> =
 /// The same default as a lock's, which shares the counter.
 const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 
+/// The length of the largest `u64` in decimal.
+const MAX_DIGITS: i64 = 20;
+
 /// Issues tokens from a counter on Redis or Valkey, for those who have another way than a lock to know
 /// that they are alone: a leader by election elsewhere, a batch that is started once.
 ///
@@ -119,10 +122,18 @@ impl Issuer {
     /// [`BrokenCounter`](IssueError::BrokenCounter), and the server's.
     pub async fn current(&self, resource: &str) -> Result<Option<u64>, IssueError> {
         let key = counter_key(resource)?;
-        let value = script::get(&self.client, self.timeout, &key).await.map_err(IssueError::server)?;
+        let broken = || IssueError::BrokenCounter(format!("{key} is not a number"));
+        // GET would copy a long foreign string. The ACL does not have to allow STRLEN.
+        match script::read(&self.client, self.timeout, "STRLEN", &key).await {
+            Ok(Value::Integer(length)) if length > MAX_DIGITS => return Err(broken()),
+            Err(error) if !error.details().starts_with("NOPERM") => return Err(IssueError::server(error)),
+            _ => {}
+        }
+        let value =
+            script::read(&self.client, self.timeout, "GET", &key).await.map_err(IssueError::server)?;
         // Where another crate asks fred for it, nothing is an empty text as well.
         let Some(text) = value.as_string().filter(|_| !value.is_null()) else { return Ok(None) };
-        text.parse().map(Some).map_err(|_| IssueError::BrokenCounter(format!("{key} is not a number")))
+        text.parse().map(Some).map_err(|_| broken())
     }
 
     fn life(&self) -> String {

@@ -7,6 +7,11 @@
 -- in Lua; a larger one can only be a broken mark, and compares as larger whatever it is rounded to. No
 -- number is ever made into text here.
 -- Answers: {'ok', reply, id of the claim} · {'refused', sequence, holder} · {'forgotten'} · {'other'} · {'broken'}
+-- GET would copy a long foreign string, so check the length first if the ACL allows it.
+local known, allowed = pcall(redis.acl_check_cmd, 'STRLEN', KEYS[1])
+if known and allowed and redis.call('STRLEN', KEYS[1]) > #ARGV[3] + 65536 then
+  return {'broken'}
+end
 local mark = redis.call('GET', KEYS[1])
 local newer, id = true, ARGV[6]
 if mark then

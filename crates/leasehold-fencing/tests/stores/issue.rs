@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, IssueError, Issuer, Memory, RepairError, Token, claim_repairing};
-use leasehold_testkit::{Admin, Server, eventually};
+use leasehold_testkit::{Admin, Server, eventually, stats};
 
-use crate::support::redis::client;
+use crate::support::redis::{client, client_at};
 use crate::support::tokens::token;
 
 const HOUR_MICROS: u64 = 3600 * 1_000_000;
@@ -279,4 +279,27 @@ async fn a_counter_expires_a_minute_after_the_clock_passes_it() {
     assert_expiry(first).await;
     assert_expiry(issuer.raise("job", first + 48 * HOUR_MICROS).await.unwrap()).await;
     assert_expiry(issuer.issue("job", [1; 16]).await.unwrap().sequence()).await;
+}
+
+#[tokio::test]
+async fn a_large_string_at_the_counter_is_not_read() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let issuer = Issuer::new(client(&server).await);
+    admin.call(&["SET", "{job}:fence", &"7".repeat(1 << 20)]).await;
+    assert!(matches!(issuer.current("job").await, Err(IssueError::BrokenCounter(_))));
+    assert!(matches!(issuer.raise("job", 5).await, Err(IssueError::BrokenCounter(_))));
+    assert!(matches!(issuer.issue("job", [1; 16]).await, Err(IssueError::BrokenCounter(_))));
+    assert_eq!(stats(&mut admin).await.of("get"), 0);
+}
+
+#[tokio::test]
+async fn an_issuer_needs_no_permission_to_measure_the_counter() {
+    let server = Server::builder().acl("~* +@all -strlen -pttl").own().start().await;
+    let issuer = Issuer::new(client_at(&server.url()).await);
+    assert_eq!(issuer.current("job").await.unwrap(), None);
+    let first = issuer.issue("job", [1; 16]).await.unwrap().sequence();
+    assert_eq!(issuer.raise("job", first + 5).await.unwrap(), first + 5);
+    assert_eq!(issuer.clone().plain().issue("job", [1; 16]).await.unwrap().sequence(), first + 6);
+    assert_eq!(issuer.current("job").await.unwrap(), Some(first + 6));
 }

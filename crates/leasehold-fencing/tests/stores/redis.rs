@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token, conformance};
-use leasehold_testkit::{Direction, Relay, Server, eventually};
+use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
 
 use crate::support::redis::{client, client_at};
 use crate::support::redis_shelf::RedisShelf;
@@ -154,4 +154,15 @@ async fn a_call_whose_reply_was_lost_is_not_sent_again() {
     eventually("the client is back", Duration::from_secs(5), async || claim.call(get("count")).await.is_ok())
         .await;
     assert_eq!(claim.call(get("count")).await.unwrap().as_u64(), Some(1));
+}
+
+#[tokio::test]
+async fn a_large_string_at_the_mark_is_not_read() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let fence = RedisFence::new(client(&server).await, "stock");
+    admin.call(&["SET", "mark", &"x".repeat(1 << 20)]).await;
+    let outcome = fence.claim(&token("stock:1", 7, 1), "mark").await;
+    assert!(matches!(outcome, Err(FenceError::Store(_))), "{outcome:?}");
+    assert_eq!(stats(&mut admin).await.of("get"), 0);
 }

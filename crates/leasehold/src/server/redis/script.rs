@@ -68,9 +68,10 @@ pub(super) static SCRIPTS: LazyLock<Scripts> = LazyLock::new(|| Scripts {
 });
 
 /// What a line `--@splice <name>` stands for.
-const FRAGMENTS: [(&str, &str); 16] = [
+const FRAGMENTS: [(&str, &str); 17] = [
     ("issue", ISSUE),
     ("raise_counter", RAISE),
+    ("bounded", include_str!("../scripts/bounded.lua")),
     ("clocked", include_str!("../scripts/clocked.lua")),
     ("occupy", include_str!("../scripts/occupy.lua")),
     ("mine", include_str!("../scripts/mine.lua")),

@@ -19,14 +19,8 @@ local buried = redis.pcall('HGET', waiters, 'v:' .. owner)
 if type(buried) == 'table' then
   return refused(waiters, 'hash', buried)
 end
-local mine = redis.pcall('HMGET', name, 'owner', 'f')
-if mine.err and not string.find(mine.err, 'WRONGTYPE', 1, true) then
-  return mine
-end
-local kind, whose, facts = 'foreign', '', ''
-if not mine.err then
-  kind, whose, facts = holder(mine[1], mine[2])
-end
+local mine = read_holder(name)
+local kind, whose, facts = holder(mine[1], mine[2])
 -- Or a later token than the given one: a raise may have been under way when the giver handed off.
 local latest = tonumber(string.match(facts, '^t(%d+)') or -1)
 if kind == 'ours' and whose == giver and not buried and latest >= tonumber(given) then

@@ -11,7 +11,7 @@ local now = time[1] * 1000000 + time[2]
 --@splice mine
 local ttl = lease
 if ARGV[3] == 'fixed' then
-  local since = tonumber(string.match(mine[2] or '', ' s(%d+)')) or now
+  local since = tonumber(string.match(stored, ' s(%d+)')) or now
   -- Rounded up; never 0, which would delete the key.
   ttl = math.max(1, math.min(tonumber(lease), math.ceil((since - now) / 1000) + lease))
 end
@@ -29,4 +29,4 @@ if ARGV[4] ~= '' then
 end
 -- Last, and by pcall: W is not this script's to judge. Whatever g names, it is not unclaimed now.
 redis.pcall('HDEL', waiters, 'g')
-return {'yes', now, mine[2] or '', remaining}
+return {'yes', now, stored, remaining}

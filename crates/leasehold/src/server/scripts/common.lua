@@ -1,5 +1,6 @@
 -- Shared by take and pass: what both must do alike with Q and W. Expects the keys name, fence,
 -- queue, waiters, and now, client, fence_ttl.
+--@splice bounded
 
 local function number(n)
   return string.format('%.0f', n)
@@ -56,15 +57,34 @@ local function blame(grant)
   redis.call('HDEL', waiters, 'g')
 end
 
+-- Returns whether W, with `size` fields, may be read whole, and when its next sweep is due. Our own W gets the field z
+-- while it is not much larger than the queue. A large hash without that field is foreign.
+local function may_read_waiters(size, queued)
+  local due = tonumber(short_field(waiters, 'z') or '')
+  if due and due > 1e15 then
+    return true, due
+  end
+  return size <= 2 * queued + 4096 and not hash_exceeds(waiters, 65536 + size * (MAX_LENGTH + #name)), 0
+end
+
 -- Tombstones and letters past their end, and the signs of clients that wait for nothing any more.
 local function sweep()
   -- By pcall: a release comes here too, and goes through whatever Q is.
   local queued = redis.pcall('ZCARD', queue)
-  if type(queued) == 'table' or redis.call('HLEN', waiters) <= 2 * queued + 64 then
+  if type(queued) == 'table' then
     return
   end
-  local due = redis.call('HGET', waiters, 'z')
-  if due and tonumber(due) > now then
+  local size = redis.call('HLEN', waiters)
+  local needed = size > 2 * queued + 64
+  if not needed and (size <= 1024 or has_field(waiters, 'z')) then
+    return
+  end
+  local readable, due = may_read_waiters(size, queued)
+  if not readable or due > now then
+    return
+  elseif not needed then
+    -- Mark W as ours now: it stays large when its long queue has drained.
+    redis.call('HSET', waiters, 'z', number(now))
     return
   end
   -- First of all z: should the rest empty W, z keeps it and its expiry.

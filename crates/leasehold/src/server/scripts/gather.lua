@@ -11,6 +11,7 @@ local releases = (#KEYS - 4 * takes) / 3
 local fences, asks = 3 * takes + 2 * releases, 2 + takes + releases
 local time = redis.call('TIME')
 local stamp = time[1] .. string.sub('00000' .. time[2], -6)
+local now = tonumber(stamp)
 -- One look at all: nearly always nothing is there.
 local quiet = redis.call('EXISTS', unpack(KEYS, 1, fences)) == 0
 local answers, taken = {stamp}, {}

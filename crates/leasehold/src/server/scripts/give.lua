@@ -1,6 +1,6 @@
 -- Shared by pass and hand_over: writes a lock that nobody holds for its next waiter. Runs behind a first write.
---   reads   the keys name, fence, queue, waiters; stamp (TIME in microseconds, text), fence_ttl; winner, and the lease
---           and claim of its wish; noted: fields and values to write into W by the way
+--   reads   the keys name, fence, queue, waiters; stamp (TIME in microseconds, text), now, fence_ttl; winner, and the
+--           lease and claim of its wish; noted: fields and values to write into W by the way
 --   leaves  issued (the token, text), facts, ttl (ms, text), and the message that tells the winner; or issued = nil and
 --           trouble (the error), with nothing written
 -- The next holder waits for every line of this, on a server that may have slept: so as few commands as can be, and
@@ -11,7 +11,6 @@ if fence_ttl ~= '0' then
   issued = clocked and stamp
 end
 if not issued then
-  local now = tonumber(stamp)
   --@splice issue
   issued, trouble = token and string.format('%.0f', token), fault
 end

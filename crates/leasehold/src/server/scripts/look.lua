@@ -4,6 +4,7 @@
 --   ->    us remaining waiters kind owner facts who       (kind ours, or resting: who was the last)
 --         us remaining waiters kind shown fingerprint ''  (kind '': nobody; else a foreign type)
 local name, queue = KEYS[1], KEYS[2]
+--@splice bounded
 --@splice fingerprint
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
@@ -15,14 +16,11 @@ if type(waiters) == 'table' then
   end
   waiters = 0
 end
-local facts = redis.pcall('HMGET', name, 'owner', 'f', 'who', 'resting')
-if facts.err and not string.find(facts.err, 'WRONGTYPE', 1, true) then
-  return facts
-end
-if not facts.err and facts[1] then
+local facts = read_holder(name)
+if facts[1] then
   local owner = string.sub(facts[1], 2)
   local held = redis.call('HEXISTS', name, owner) == 1
-  if held or facts[4] then
+  if held or has_field(name, 'resting') then
     return {now, remaining, waiters, held and 'ours' or 'resting', owner, facts[2] or '', facts[3] or ''}
   end
 end
@@ -30,15 +28,5 @@ local kind = redis.call('TYPE', name).ok
 if kind == 'none' then
   return {now, remaining, waiters, '', '', '', ''}
 end
--- Enough for a person to know whose it is.
-local shown = ''
-if kind == 'string' then
-  shown = string.sub(redis.call('GET', name), 1, 64)
-elseif kind == 'hash' and redis.call('HLEN', name) <= 16 then
-  local all = redis.call('HGETALL', name)
-  for i = 1, #all, 2 do
-    shown = shown .. (i > 1 and ' ' or '') .. string.sub(all[i], 1, 64) .. '=' .. string.sub(all[i + 1], 1, 64)
-  end
-  shown = string.sub(shown, 1, 256)
-end
-return {now, remaining, waiters, kind, shown, fingerprint(kind), ''}
+local digest, shown = fingerprint(kind)
+return {now, remaining, waiters, kind, shown, digest, ''}

@@ -42,6 +42,7 @@ if standing == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
   return stamp
 end
 
+local now = tonumber(stamp)
 -- '0' and not 0: to format a number for a command costs as much as a short command.
 local winner = daily and redis.pcall('ZRANGE', queue, '0', '0')[1]
 local whose = winner and string.sub(winner, 1, 36)
@@ -71,19 +72,13 @@ if whose then
   end
 end
 
-local now = tonumber(stamp)
-local mine = redis.pcall('HMGET', name, 'owner', 'f')
-if mine.err and not string.find(mine.err, 'WRONGTYPE', 1, true) then
-  return mine
-end
 --@splice common
 --@splice hand_over
 --@splice fingerprint
+local mine = read_holder(name)
 
 local function found()
-  if mine.err then
-    return 'foreign'
-  elseif mine[1] and redis.call('HEXISTS', name, string.sub(mine[1], 2)) == 1 then
+  if mine[1] and redis.call('HEXISTS', name, string.sub(mine[1], 2)) == 1 then
     return 'other'
   end
   return redis.call('EXISTS', name) == 0 and 'absent' or 'foreign'
@@ -158,7 +153,7 @@ elseif target == 'seen' then
   hit = ours and string.match(mine[2] or '', '^t(%d+)') == ARGV[6]
 else
   local kind = redis.call('TYPE', name).ok
-  local letter = kind == 'hash' and string.match(redis.call('HGET', name, 'kind') or '', '^leasehold:(%a)$')
+  local letter = read_kind(name)
   if letter then
     -- All holds of another kind of this library's. A look at the lock cannot have shown them.
     return {'kind', now, letter}
@@ -174,6 +169,8 @@ if hit then
     redis.call('HDEL', name, owner)
     redis.call('HSET', name, 'resting', 'r' .. number(now))
     redis.call('PEXPIRE', name, rest)
+  elseif target == 'foreign' then
+    unlink(name)
   else
     rest = 0
     redis.call('DEL', name)
@@ -224,23 +221,24 @@ if target ~= 'own' then
   return {'not', now, found(), 0, 0, '', '', 0}
 end
 
-local told = redis.pcall('HMGET', waiters, 'prev', 'g')
-if told.err then
-  return refused(waiters, 'hash', told)
+local has_prev = redis.pcall('HEXISTS', waiters, 'prev')
+if type(has_prev) == 'table' then
+  return refused(waiters, 'hash', has_prev)
 end
+local prev = has_prev == 1 and short_field(waiters, 'prev')
 -- First write: ZREM, allowed on a full server.
 local queued = redis.pcall('ZREM', queue, owner)
 if type(queued) == 'table' then
   return refused(queue, 'sorted set', queued)
 end
 -- A record whose owner has no field rests, and that owner released it.
-local before = (told[1] == owner or mine[1] == 'o' .. owner) and 1 or 0
+local before = (prev == owner or mine[1] == 'o' .. owner) and 1 or 0
 redis.call('HDEL', waiters, 'w:' .. owner)
 bury()
 local state = found()
 local grant
 if state == 'absent' and redis.call('EXISTS', queue) == 1 then
-  blame(told[2])
+  blame(short_field(waiters, 'g'))
   grant = hand_over()
   tell(grant)
 end

@@ -11,10 +11,10 @@ local owner, fence_ttl, least = ARGV[1], ARGV[2], ARGV[3]
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
 --@splice mine
-local issued, rest = string.match(mine[2] or '', '^t(%d+)(.*)$')
+local issued, rest = string.match(stored, '^t(%d+)(.*)$')
 if issued and tonumber(issued) > tonumber(least) then
   redis.call('PEXPIRE', name, 1, 'GT')
-  return {'yes', now, mine[2], redis.call('PTTL', name)}
+  return {'yes', now, stored, redis.call('PTTL', name)}
 end
 -- First write: SET or INCR. Refused by a full, read-only or cut-off server, before any effect.
 --@splice raise_counter

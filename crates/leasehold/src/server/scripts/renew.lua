@@ -13,14 +13,16 @@ local answers, i, alike = {}, 0, true
 for number in string.gmatch(ARGV[2], '%d+') do
   i = i + 1
   local name, owner, lease = KEYS[i], client .. number, ARGV[2 + i] or ARGV[3]
-  local mine = redis.pcall('HMGET', name, owner, 'f')
+  -- Checked before f is read: a foreign hash may have a field f of any size.
+  local owned = redis.pcall('HEXISTS', name, owner)
   local done = false
-  if mine[1] then
+  if owned == 1 then
+    local facts = redis.call('HGET', name, 'f') or ''
     -- First write: PEXPIRE, which a full server serves. 0: longer already, or no expiry at all.
     done = redis.pcall('PEXPIRE', name, lease, 'GT')
     if done == 1 then
       -- The daily answer, and the short one: a table for each name would cost both sides more.
-      answers[i] = mine[2] or ''
+      answers[i] = facts
       alike = alike and not string.find(answers[i], '\n', 1, true)
     elseif done == 0 then
       local remaining = redis.call('PTTL', name)
@@ -28,20 +30,19 @@ for number in string.gmatch(ARGV[2], '%d+') do
         redis.call('PEXPIRE', name, lease)
         remaining = lease
       end
-      answers[i] = {'yes', mine[2] or '', remaining, 0}
+      answers[i] = {'yes', facts, remaining, 0}
     else
       answers[i] = {'err', done.err}
     end
-  elseif mine.err and not string.find(mine.err, 'WRONGTYPE', 1, true) then
-    answers[i] = {'err', mine.err}
+  elseif owned ~= 0 and not string.find(owned.err, 'WRONGTYPE', 1, true) then
+    answers[i] = {'err', owned.err}
   else
+    --@splice bounded
     -- A write without effect: only a server that takes writes may say no, which is final.
     local written = redis.pcall('PEXPIRE', name, 1, 'GT')
-    local whose = not mine.err and redis.call('HGET', name, 'owner')
+    local whose = read_holder(name)[1]
     if type(written) == 'table' then
       answers[i] = {'err', written.err}
-    elseif mine.err then
-      answers[i] = {'no', 'foreign'}
     elseif whose and redis.call('HEXISTS', name, string.sub(whose, 2)) == 1 then
       answers[i] = {'no', 'other'}
     else

@@ -15,14 +15,14 @@ local name, fence, queue, waiters = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local owner, lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
 local time = redis.call('TIME')
 local stamp = time[1] .. string.sub('00000' .. time[2], -6)
+local now = tonumber(stamp)
 
 -- The daily path, before anything else is even defined: nobody holds, nobody waits.
 local standing = fence_ttl ~= '0' and redis.call('EXISTS', name, queue, waiters)
 local free = standing == 0
 if standing == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
   -- It outlives the last waiter by a minute. Only a tombstone in it, or a grant that was never claimed, means anything here.
-  local left = redis.call('HMGET', waiters, 'v:' .. owner, 'g')
-  free = not left[1] and not left[2]
+  free = redis.call('HEXISTS', waiters, 'v:' .. owner) == 0 and redis.call('HEXISTS', waiters, 'g') == 0
 end
 if free then
   --@splice clocked
@@ -33,18 +33,17 @@ if free then
   end
 end
 
-local now = tonumber(stamp)
 local claim, mode, ticket, check_max, most, client, reach, channel =
   string.match(ARGV[5], '^(%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (.*)$')
 --@splice common
 --@splice hand_over
 --@splice crowd
 
-local told = redis.pcall('HMGET', waiters, 'v:' .. owner, 'g', 'w:' .. owner)
+local told = redis.pcall('HMGET', waiters, 'v:' .. owner, 'w:' .. owner)
 if told.err then
   return refused(waiters, 'hash', told)
 end
-local granted, old_wish = told[2], told[3]
+local old_wish = told[2]
 if told[1] then
   return {'void', now}
 end
@@ -52,23 +51,24 @@ end
 local remaining = redis.call('PTTL', name)
 local absent = remaining == -2
 
+local granted = absent and short_field(waiters, 'g')
+
 local mine
 if not absent then
-  mine = redis.pcall('HMGET', name, owner, 'owner', 'f', 'who')
-  if mine[1] then
+  mine = read_holder(name)
+  if has_field(name, owner) then
     -- Without a write a replica that lags would answer this. GT: no effect on any kind of key.
     redis.call('PEXPIRE', name, 1, 'GT')
-    local issued = string.match(mine[3] or '', '^t(%d+)') or '0'
-    local unclaimed = granted == owner .. ' ' .. issued and 1 or 0
+    local issued = string.match(mine[2] or '', '^t(%d+)') or '0'
+    local unclaimed = short_field(waiters, 'g') == owner .. ' ' .. issued and 1 or 0
     return {'held', now, issued, remaining, unclaimed}
   end
-  local kind = not mine.err and not mine[2] and redis.call('HGET', name, 'kind')
-  local letter = kind and string.match(kind, '^leasehold:(%a)$')
+  local letter = not mine[1] and read_kind(name)
   if letter then
     return {'kind', now, letter}
   end
   if mode == 'try' then
-    return {'busy', now, remaining, holder(mine[2], mine[3], mine[4])}
+    return {'busy', now, remaining, holder(mine[1], mine[2], mine[3])}
   end
 end
 
@@ -103,7 +103,7 @@ end
 -- Whoever has a place, or had one, keeps it.
 if mode == 'wait' and not absent and not score and ticket == '0' and most ~= '0'
   and crowded(tonumber(most)) then
-  return {'full', now, remaining, holder(mine[2], mine[3], mine[4])}
+  return {'full', now, remaining, holder(mine[1], mine[2], mine[3])}
 end
 
 -- Longer than this client's promise by a minute, whatever remains of the hold.
@@ -137,7 +137,7 @@ if absent then
     remaining, kind, whose, facts, by = -2, '', '', '', ''
   end
 else
-  kind, whose, facts, by = holder(mine[2], mine[3], mine[4])
+  kind, whose, facts, by = holder(mine[1], mine[2], mine[3])
 end
 
 if mode == 'wait' then

@@ -8,6 +8,7 @@
 local lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3]
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
+--@splice bounded
 local answer = {'held', now}
 local held = 0
 for i = 1, #KEYS / 4 do
@@ -21,20 +22,17 @@ for i = 1, #KEYS / 4 do
   elseif buried then
     return {'void', now}
   end
-  local mine = redis.pcall('HMGET', name, owner, 'owner', 'f', 'who', 'kind')
-  if mine.err and not string.find(mine.err, 'WRONGTYPE', 1, true) then
-    return mine
-  end
-  local letter = string.match(not mine.err and mine[5] or '', '^leasehold:(%a)$')
+  local taken = redis.call('EXISTS', name, queue) > 0
+  local mine, letter = taken and read_holder(name), taken and read_kind(name)
   if letter then
     return {'kind', now, letter, i - 1}
-  elseif mine[1] then
+  elseif taken and has_field(name, owner) then
     held = held + 1
-    answer[2 * i + 1] = string.match(mine[3] or '', '^t(%d+)') or '0'
+    answer[2 * i + 1] = string.match(mine[2] or '', '^t(%d+)') or '0'
     answer[2 * i + 2] = redis.call('PTTL', name)
-  elseif redis.call('EXISTS', name, queue) > 0 then
+  elseif taken then
     -- Somebody has it, had it, or has come before. Who it is, where it is one of ours.
-    local whose, kind = mine[2] and string.sub(mine[2], 2), nil
+    local whose, kind = mine[1] and string.sub(mine[1], 2), nil
     if whose and redis.call('HEXISTS', name, whose) == 1 then
       kind = 'ours'
     elseif whose and redis.call('HEXISTS', name, 'resting') == 1 then
@@ -42,7 +40,7 @@ for i = 1, #KEYS / 4 do
     end
     local remaining = redis.call('PTTL', name)
     if kind then
-      return {'busy', now, remaining, kind, whose, mine[3] or '', mine[4] or '', i - 1}
+      return {'busy', now, remaining, kind, whose, mine[2] or '', mine[3] or '', i - 1}
     end
     kind = redis.call('TYPE', name).ok
     return {'busy', now, remaining, kind == 'none' and '' or kind, '', '', '', i - 1}

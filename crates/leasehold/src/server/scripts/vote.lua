@@ -14,9 +14,16 @@ local time = redis.call('TIME')
 -- restart or a fail-over brings back may be older than the last votes. The server is asked which one it is, and not the
 -- client: its request may have been written for the process before this one. Who does not say is new at every vote.
 local process = string.match(redis.call('INFO', 'server'), 'run_id:(%w+)')
-local first = redis.pcall('GET', born)
+-- GET would copy all of a long foreign string.
+local known, allowed = pcall(redis.acl_check_cmd, 'GETRANGE', born, '0', '127')
+local first
+if known and allowed then
+  first = redis.pcall('GETRANGE', born, '0', '127')
+else
+  first = redis.pcall('GET', born)
+end
 if type(first) == 'string' then
-  local whose, since = string.match(first, '^(%w+) (%d+)$')
+  local whose, since = string.match(string.sub(first, 1, 128), '^(%w+) (%d+)$')
   first = whose == process and since
 end
 
@@ -26,18 +33,20 @@ if type(first) == 'string' and redis.call('EXISTS', name, waiters) == 0 then
   local us = time[1] .. string.sub('00000' .. time[2], -6)
   if #us == #least and us < least and fence_ttl ~= '0' then
     -- First write. Refused by a full, read-only or cut-off server, before any effect.
-    local now = tonumber(least)
-    --@splice issue
-    if not token then
-      return fault
+    -- The token is ahead of this server's clock, and the counter must live until the clock has passed it.
+    local stamp, now = least, tonumber(least)
+    local fence_ttl = string.format('%.0f', fence_ttl + math.ceil((now - us) / 1000))
+    --@splice clocked
+    if clocked then
+      local facts = 't' .. least .. ' s' .. us .. ' l' .. lease
+      redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', facts, 'who', who)
+      redis.call('PEXPIRE', name, lease)
+      return facts .. ' b' .. first
     end
-    local facts = 't' .. (token == now and least or string.format('%.0f', token)) .. ' s' .. us .. ' l' .. lease
-    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', facts, 'who', who)
-    redis.call('PEXPIRE', name, lease)
-    return facts .. ' b' .. first
   end
 end
 
+--@splice bounded
 local at = time[1] * 1000000 + time[2]
 if type(first) == 'table' then
   return first
@@ -51,24 +60,20 @@ if type(buried) == 'table' then
 elseif buried then
   return {'void', at}
 end
-local mine = redis.pcall('HMGET', name, owner, 'owner', 'f', 'who', 'kind')
-if mine.err and not string.find(mine.err, 'WRONGTYPE', 1, true) then
-  return mine
-end
-local letter = string.match(not mine.err and mine[5] or '', '^leasehold:(%a)$')
+local mine, letter = read_holder(name), read_kind(name)
 if letter then
   return {'kind', at, letter}
-elseif mine[1] then
+elseif has_field(name, owner) then
   -- Without a write a replica that lags would answer this. GT: no effect.
   redis.call('PEXPIRE', name, 1, 'GT')
-  return {'yes', at, string.match(mine[3] or '', '^t(%d+)') or '0', redis.call('PTTL', name), first}
+  return {'yes', at, string.match(mine[2] or '', '^t(%d+)') or '0', redis.call('PTTL', name), first}
 elseif redis.call('EXISTS', name) == 1 then
-  local whose = mine[2] and string.sub(mine[2], 2)
+  local whose = mine[1] and string.sub(mine[1], 2)
   local kind = whose and (redis.call('HEXISTS', name, whose) == 1 and 'ours'
     or redis.call('HEXISTS', name, 'resting') == 1 and 'resting') or redis.call('TYPE', name).ok
   local ours = kind == 'ours' or kind == 'resting'
   return {
-    'busy', at, redis.call('PTTL', name), kind, ours and whose or '', ours and mine[3] or '', ours and mine[4] or '',
+    'busy', at, redis.call('PTTL', name), kind, ours and whose or '', ours and mine[2] or '', ours and mine[3] or '',
   }
 end
 -- Ahead of this server's clock where another's is: the token is one for all of them.

@@ -70,9 +70,14 @@ elseif what == 'size' and told then
   return answer('yes', 0)
 elseif what == 'size' then
   if ARGV[5] == '' then
-    redis.call('DEL', sized)
+    unlink(sized)
     set = false
   else
+    local existing = redis.call('TYPE', sized).ok
+    if existing ~= 'none' and existing ~= 'string' then
+      -- SET would free a foreign collection element by element.
+      unlink(sized)
+    end
     redis.call('SET', sized, ARGV[5])
     set = tonumber(ARGV[5])
   end

@@ -2,7 +2,7 @@
 --   ->  {yes facts remaining} | {no found} | {err text}
 -- A hold that is over is never revived, also while its record still stands: what it had may be somebody else's.
 local function lengthen(name, owner, ttl, fixed, by)
-  local value = redis.pcall('HMGET', name, owner, 'kind')
+  local value = redis.pcall('HMGET', name, owner)
   if value.err and not string.find(value.err, 'WRONGTYPE', 1, true) then
     return {'err', value.err}
   end
@@ -14,7 +14,8 @@ local function lengthen(name, owner, ttl, fixed, by)
     if type(done) == 'table' then
       return {'err', done.err}
     end
-    local ours = not value.err and (string.find(value[2] or '', '^leasehold:') or redis.call('EXISTS', name) == 0)
+    --@splice bounded
+    local ours = read_kind(name) or redis.call('EXISTS', name) == 0
     return {'no', ours and 'absent' or 'foreign'}
   end
   if fixed then

@@ -22,10 +22,7 @@ local function bury()
   end
 end
 
-local refusal = read()
-if refusal and refusal.err then
-  return refusal
-end
+local refusal = read(has_field(name, owner))
 local _, share, _, issued = parse(not refusal and redis.call('HGET', name, owner) or '')
 local found = refusal and 'foreign' or 'absent'
 
@@ -73,10 +70,11 @@ if target ~= 'own' then
   return {'not', now, 0, '', found, 0, 0}
 end
 
-local prev = redis.pcall('HGET', waiters, 'prev')
-if type(prev) == 'table' then
-  return refused(waiters, 'hash', prev)
+local has_prev = redis.pcall('HEXISTS', waiters, 'prev')
+if type(has_prev) == 'table' then
+  return refused(waiters, 'hash', has_prev)
 end
+local prev = has_prev == 1 and short_field(waiters, 'prev')
 -- First write: ZREM, allowed on a full server.
 local queued = redis.pcall('ZREM', queue, owner)
 if type(queued) == 'table' then

@@ -52,7 +52,7 @@ local function serve(self)
   local verdicts, channels, judged = {[client] = 'fit'}, {}, 0
   local done = {blocked = false, more = false, cut = false, channels = channels}
   local late, drop, gone, met = {}, {}, {}, {}
-  local left = kind == 'b' and redis.call('HGET', waiters, 'party')
+  local left = kind == 'b' and short_field(waiters, 'party')
   local party = tonumber(left or 0)
 
   -- False when the walk is over.
@@ -90,7 +90,7 @@ local function serve(self)
     clients, far = math.huge, math.huge
   end
   -- The first alone, then many at once: nearly always it does not fit.
-  local from, width, walking = 0, 1, true
+  local from, width, walking, strays = 0, 1, true, 0
   while walking do
     local owners = redis.call('ZRANGE', queue, from, from + width - 1)
     if #owners == 0 then
@@ -114,6 +114,8 @@ local function serve(self)
           fresh[#fresh + 1] = whose
           verdicts[whose] = false
         end
+      elseif not wishes[i] then
+        strays = strays + 1
       end
     end
     if kind == 'b' and from == 0 and all[1] and redis.call('ZCARD', queue) < tonumber(all[1].of)
@@ -151,6 +153,9 @@ local function serve(self)
     width = 64
     if walking and from >= far then
       done.cut, walking = redis.call('ZCARD', queue) > from, false
+    elseif walking and strays >= 4096 then
+      -- A barrier has no limit on its own waiters, but these members are foreign. The next script continues.
+      done.more, walking = true, false
     end
   end
   if #met > 0 then

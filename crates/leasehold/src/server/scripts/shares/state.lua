@@ -61,24 +61,20 @@ local function few(most)
 end
 
 -- Whose name it is. Answers what the script is to answer if it is not this kind's.
-local function read()
-  local fact = redis.pcall('HMGET', name, 'kind', 'used', 'first', 'born')
-  if fact.err and not string.find(fact.err, 'WRONGTYPE', 1, true) then
-    return fact
-  end
-  if not fact.err and fact[1] == 'leasehold:' .. kind then
+-- `held`: the caller's owner has a field in the record, so the record is ours and needs no size check.
+local function read(held)
+  local letter = not held and read_kind(name)
+  local fact = (held or letter == kind) and redis.call('HMGET', name, 'kind', 'used', 'first', 'born')
+  if fact and fact[1] == 'leasehold:' .. kind then
     used = tonumber(string.sub(fact[2] or '', 2)) or 0
     first = tonumber(string.sub(fact[3] or '', 2))
     born = tonumber(string.sub(fact[4] or '', 2)) or 0
     if first and first <= now then
       census()
     end
-  elseif fact.err or redis.call('EXISTS', name) == 1 then
-    local letter = string.match(not fact.err and fact[1] or '', '^leasehold:(%a)$')
-    if not letter and not fact.err then
-      -- The lock's own record has an `owner` fact, held or resting.
-      letter = string.sub(redis.call('HGET', name, 'owner') or '', 1, 1) == 'o' and 'x'
-    end
+  elseif redis.call('EXISTS', name) == 1 then
+    -- The lock's own record has an `owner` fact, held or resting.
+    letter = letter or read_kind(name) or string.sub(read_holder(name)[1] or '', 1, 1) == 'o' and 'x'
     return {'kind', now, letter or redis.call('TYPE', name).ok}
   else
     -- Nobody holds anything, but somebody may wait: for the same thing?
@@ -96,7 +92,7 @@ end
 local set
 local function size_for(of)
   if set == nil then
-    set = kind == 's' and redis.pcall('GET', sized)
+    set = kind == 's' and short_string(sized)
     set = type(set) == 'string' and tonumber(set)
   end
   return set or tonumber(of)

@@ -30,9 +30,6 @@ if type(score) == 'table' and score.err then
   return refused(queue, 'sorted set', score)
 end
 local refusal = read()
-if refusal and refusal.err then
-  return refusal
-end
 -- What this client was granted while it did not look. It is said again a few times: an answer may be lost.
 local mail, let_go = '', false
 if told[3] then
@@ -66,7 +63,8 @@ if told[3] then
 end
 if told[4] then
   -- What told it so told others of its client, and they have not heard it either.
-  local all, words = redis.call('HGETALL', waiters), {mail}
+  local readable = may_read_waiters(redis.call('HLEN', waiters), redis.call('ZCARD', queue))
+  local all, words = readable and redis.call('HGETALL', waiters) or {}, {mail}
   for i = 1, #all, 2 do
     local one = string.match(all[i], '^o:(.*)$')
     if one and one ~= owner and string.sub(one, 1, #client + 1) == client .. ':' then
