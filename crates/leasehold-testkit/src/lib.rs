@@ -54,7 +54,7 @@ pub use history::{Event, History, Hold, Line, Recorder, Write};
 pub use look::{Stats, keys, stats};
 pub use patience::{eventually, patience};
 pub use power::Synced;
-pub use proxy::{Fault, Proxy, Push, PushFault, Request, Seen};
+pub use proxy::{Fault, Proxy, Push, PushFault, Request, Seen, ShardingProxy};
 pub use relay::{Conn, Direction, Relay};
 pub use reply::Reply;
 pub use server::Server;

@@ -4,6 +4,7 @@ mod conn;
 mod fault;
 mod frame;
 mod plan;
+mod sharding;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use self::conn::carry;
 pub use self::fault::{Fault, PushFault};
 use self::plan::Plan;
 pub use self::plan::{Push, Request, Seen};
+pub use self::sharding::ShardingProxy;
 use crate::keeper::keep;
 use crate::port::listen;
 use crate::server::Server;

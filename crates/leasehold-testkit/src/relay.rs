@@ -117,6 +117,12 @@ impl Relay {
         self.each(|gate| gate.pace = pace);
     }
 
+    /// Delays every byte in that direction, on open and later connections, as a long cable would. Order and
+    /// throughput are kept. With [`Direction::Both`] the round trip grows by twice the delay.
+    pub fn delay(&self, direction: Direction, delay: std::time::Duration) {
+        self.each(|gate| gate.set_delay(direction, delay));
+    }
+
     /// Passes bytes again, in both directions and on every connection.
     pub fn let_go(&self) {
         self.turn(Direction::Both, false);

@@ -1,15 +1,17 @@
 //! One connection through a relay, and the gate that its bytes pass.
 
+use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 
 /// Which bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,9 +32,24 @@ pub(super) struct Gate {
     closed: bool,
     /// Bytes a second.
     pub(super) pace: Option<NonZeroU32>,
+    to_server_delay: Duration,
+    to_client_delay: Duration,
 }
 
 impl Gate {
+    pub(super) fn set_delay(&mut self, direction: Direction, delay: Duration) {
+        if direction != Direction::ToClient {
+            self.to_server_delay = delay;
+        }
+        if direction != Direction::ToServer {
+            self.to_client_delay = delay;
+        }
+    }
+
+    fn delay(self, direction: Direction) -> Duration {
+        if direction == Direction::ToServer { self.to_server_delay } else { self.to_client_delay }
+    }
+
     pub(super) fn turn(&mut self, direction: Direction, held: bool) {
         if direction != Direction::ToClient {
             self.to_server_held = held;
@@ -60,6 +77,8 @@ pub struct Conn {
     gate: Arc<watch::Sender<Gate>>,
     to_server: Arc<AtomicU64>,
     to_client: Arc<AtomicU64>,
+    round_trips: Arc<AtomicU64>,
+    awaits_reply: Arc<AtomicBool>,
 }
 
 impl Conn {
@@ -71,6 +90,8 @@ impl Conn {
             gate: Arc::new(watch::Sender::new(gate)),
             to_server: Arc::default(),
             to_client: Arc::default(),
+            round_trips: Arc::default(),
+            awaits_reply: Arc::default(),
         }
     }
 
@@ -108,6 +129,17 @@ impl Conn {
     #[must_use]
     pub fn to_client(&self) -> u64 {
         self.to_client.load(Ordering::Relaxed)
+    }
+
+    /// How often the client has sent something after a reply, or for the first time. Pipelined requests count once.
+    #[must_use]
+    pub fn round_trips(&self) -> u64 {
+        self.round_trips.load(Ordering::Relaxed)
+    }
+
+    /// Delays the bytes of this connection. See [`Relay::delay`](crate::Relay::delay).
+    pub fn delay(&self, direction: Direction, delay: Duration) {
+        self.change(|gate| gate.set_delay(direction, delay));
     }
 
     /// Closes it, now.
@@ -171,22 +203,39 @@ async fn pump(
 ) -> io::Result<()> {
     let mut gate = conn.gate.subscribe();
     let mut bytes = vec![0; 16 * 1024];
+    // Chunks that were read, and when each is due. An empty chunk is the end of the stream.
+    let mut in_transit: VecDeque<(Instant, Vec<u8>)> = VecDeque::new();
     loop {
         opened(&mut gate, direction).await;
-        let count = tokio::select! {
-            count = from.read(&mut bytes) => count?,
-            _ = gate.wait_for(|gate| gate.holds(direction)) => continue,
-        };
+        let due = in_transit.front().map(|(due, _)| *due);
+        if due.is_none_or(|due| due > Instant::now()) {
+            let ended = in_transit.back().is_some_and(|(_, chunk)| chunk.is_empty());
+            tokio::select! {
+                count = from.read(&mut bytes), if !ended => {
+                    let (count, delay) = (count?, conn.gate.borrow().delay(direction));
+                    in_transit.push_back((Instant::now() + delay, bytes[..count].to_vec()));
+                    if direction == Direction::ToServer && !conn.awaits_reply.swap(true, Ordering::Relaxed) {
+                        conn.round_trips.fetch_add(1, Ordering::Relaxed);
+                    }
+                }
+                () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+                _ = gate.wait_for(|gate| gate.holds(direction)) => {}
+            }
+            continue;
+        }
+        let chunk = in_transit.pop_front().map(|(_, chunk)| chunk).unwrap_or_default();
+        let count = chunk.len();
         if count == 0 {
             return to.shutdown().await;
         }
-        // The gate may have closed between the read and here.
-        opened(&mut gate, direction).await;
+        if direction == Direction::ToClient {
+            conn.awaits_reply.store(false, Ordering::Relaxed);
+        }
         let pace = gate.borrow().pace;
         // A tenth of a second's worth at a time: slow, and not in lumps.
         let most =
             pace.map_or(count, |pace| usize::try_from(pace.get() / 10).map_or(count, |most| most.max(1)));
-        for part in bytes[..count].chunks(most) {
+        for part in chunk.chunks(most) {
             to.write_all(part).await?;
             passed.fetch_add(u64::try_from(part.len()).unwrap_or(0), Ordering::Relaxed);
             if let (Some(pace), Ok(length)) = (pace, u32::try_from(part.len())) {
