@@ -117,7 +117,7 @@ async fn must_3_after_the_last_drop_no_subscription_no_connection_and_no_task() 
 
 /// A client for a whole program, connected by the first of several runtimes.
 #[test]
-fn when_a_clients_runtime_has_ended_others_are_told() {
+fn a_waiter_on_another_runtime_is_served_after_the_clients_runtime_has_ended() {
     let runtime =
         || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (first, second) = (runtime(), runtime());
@@ -128,14 +128,13 @@ fn when_a_clients_runtime_has_ended_others_are_told() {
     });
     let waiting = second.spawn({
         let lock = lock.clone();
-        async move { lock.acquire().await.map(drop).unwrap_err() }
+        async move { lock.acquire().await.map(|guard| guard.token()) }
     });
     let mut eye = second.block_on(Eye::on(&server));
     second.block_on(eye.queue_is("a", 1));
     drop(first);
-    let waited = second.block_on(async { tokio::time::timeout(SOON, waiting).await.expect("woken") });
-    assert_eq!(waited.unwrap().kind(), ErrorKind::Closed);
-    let asked = second.block_on(async { tokio::time::timeout(SOON, lock.acquire()).await.expect("told") });
-    assert_eq!(asked.map(drop).unwrap_err().kind(), ErrorKind::Closed);
+    let token = guard.token();
     drop(guard);
+    let waited = second.block_on(async { tokio::time::timeout(SOON, waiting).await.expect("it is served") });
+    assert!(waited.unwrap().unwrap() > token);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, ErrorKind, Lock, LostReason, Outcome};
 use leasehold_testkit::{Direction, Server, eventually};
 use leasehold_tests::eye::Eye;
-use leasehold_tests::{client, take};
+use leasehold_tests::{client, command_connections, take};
 
 use crate::{SOON, relayed};
 
@@ -132,18 +132,19 @@ async fn case_x5_a_timed_out_acquire_is_unknown_and_undone() {
     let (relay, waiting) = relayed(&server, Duration::from_millis(300)).await;
     drop(take(&waiting.lock("warm").unwrap()).await);
     eye.nothing_left(SOON).await;
-    // This connection only: it is given up as silent, and the undo goes over the next one.
-    relay.conn(0).hold(Direction::ToClient);
+    relay.hold(Direction::ToClient);
     let error = waiting.lock("a").unwrap().try_acquire().await.unwrap_err();
     println!("{error}");
     assert_eq!(error.kind(), ErrorKind::TimedOut, "{error}");
     assert!(error.may_have_changed_server(), "{error}");
     assert!(error.to_string().contains("may have changed"), "{error}");
+    // The cleanup goes over a new connection.
+    relay.cut();
+    relay.let_go();
     eventually("its own hold is undone", SOON, async || eye.holder("a").await.is_none()).await;
-    // Late replies, and the undo sent again and again: none of it touches this.
+    // A repeated cleanup does not touch this hold.
     let guard = take(&other.lock("a").unwrap()).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    relay.let_go();
     let _ = take(&waiting.lock("b").unwrap()).await.release().await.unwrap();
     assert_eq!(eye.holder("a").await, Some(guard.owner_id()));
     assert!(guard.confirm().await.is_ok());
@@ -186,10 +187,12 @@ async fn a_release_by_force_whose_answer_was_lost_is_not_said_to_have_changed_no
     let (relay, operator) = relayed(&server, Duration::from_secs(5)).await;
     let lock = operator.lock("a").unwrap();
     let seen = lock.inspect().await.unwrap();
-    relay.conn(0).hold(Direction::ToClient);
+    for connection in command_connections(&relay) {
+        connection.hold(Direction::ToClient);
+    }
     let force = tokio::spawn(async move { lock.force_release(&seen).await });
     eventually("the holder is evicted", SOON, async || eye.holder("a").await.is_none()).await;
-    relay.conn(0).cut();
+    relay.cut();
     let error = force.await.unwrap().unwrap_err();
     assert!(error.may_have_changed_server(), "{error}");
     assert!(matches!(guard.lost().await, LostReason::Taken | LostReason::Gone));

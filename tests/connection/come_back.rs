@@ -17,7 +17,7 @@ async fn a_cut_idle_connection_is_made_again_by_itself() {
     drop(take(&lock).await);
     for round in 1..=5 {
         relay.cut();
-        eventually("a new connection", SOON, async || relay.accepted() > round).await;
+        eventually("new connections", SOON, async || relay.conns().len() == 2).await;
         let guard = until_taken(&lock).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released, "round {round}");
     }
@@ -55,7 +55,7 @@ async fn a_waiter_keeps_its_place_when_its_connections_are_cut() {
     until_waiting(&watch, 2).await;
     let before = relay.accepted();
     relay.cut();
-    eventually("both connections are new", SOON, async || relay.accepted() >= before + 2).await;
+    eventually("all connections are new", SOON, async || relay.accepted() >= before + 3).await;
     // It is confirmed before it counts; then it is reachable again.
     let channel = async || watch.inspect().await.unwrap().held().unwrap().waiters();
     assert_eq!(channel().await, 2);

@@ -30,13 +30,13 @@ async fn wait_once(client: &Client) {
 }
 
 #[tokio::test]
-async fn both_connections_are_named_in_client_list() {
+async fn all_connections_are_named_in_client_list() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let client = options(&server).label("web-3").connect().await.unwrap();
-    assert_eq!(names(&mut admin).await, ["leasehold-web-3"]);
+    assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 2]);
     wait_once(&client).await;
-    assert_eq!(names(&mut admin).await, ["leasehold-web-3", "leasehold-web-3"]);
+    assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 3]);
     client.close_within(SOON).await;
     eventually("they are gone", SOON, async || names(&mut admin).await.is_empty()).await;
 }
@@ -46,7 +46,7 @@ async fn a_label_that_the_server_would_refuse_is_made_plain() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let _spaced = options(&server).label("night job é").connect().await.unwrap();
-    assert_eq!(names(&mut admin).await, ["leasehold-night-job--"]);
+    assert_eq!(names(&mut admin).await, ["leasehold-night-job--"; 2]);
 }
 
 #[tokio::test]
@@ -54,7 +54,8 @@ async fn clients_without_a_label_have_names_that_differ() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let clients = [client(&server).await, client(&server).await];
-    let names = names(&mut admin).await;
+    let mut names = names(&mut admin).await;
+    names.dedup();
     assert!(names.iter().all(|name| name.starts_with("leasehold-")), "{names:?}");
     assert!(names.len() == 2 && names[0] != names[1], "{names:?}");
     // The name leads to the owner ids.
@@ -72,8 +73,8 @@ async fn a_new_connection_is_named_again() {
     admin.call(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
     admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
     drop(until_taken(&client.lock("a").unwrap()).await);
-    eventually("both are back under their name", SOON, async || {
-        names(&mut admin).await == ["leasehold-web-3", "leasehold-web-3"]
+    eventually("all are back under their name", SOON, async || {
+        names(&mut admin).await == ["leasehold-web-3"; 3]
     })
     .await;
 }

@@ -204,7 +204,7 @@ async fn case_p6_a_configured_fred_client_is_read_and_left_alone() {
     let client = Client::builder_from_fred(&fred).prefix(server.prefix()).connect().await.unwrap();
     works(&client).await;
     assert_eq!(client.address(), relay.address());
-    assert_eq!(relay.accepted(), 2, "for commands and for pushes: our own; theirs need not be connected");
+    assert_eq!(relay.accepted(), 3, "two for commands and one for push, all our own");
     client.close_within(SOON).await;
     assert!(!matches!(fred::interfaces::ClientLike::state(&fred), fred::types::ClientState::Connected));
 

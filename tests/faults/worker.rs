@@ -207,8 +207,8 @@ async fn held(mut hold: Turn, dice: &mut Dice) {
                 hold.look();
             }
         }
-        // Its runtime is blocked, for longer than a renewal may take.
-        1 => std::thread::sleep(LEASE * u32::try_from(dice.below(3)).unwrap() / 2),
+        // Synchronous work that blocks a worker thread, for up to two leases.
+        1 => std::thread::sleep(LEASE * u32::try_from(dice.below(3) * dice.below(3)).unwrap() / 2),
         _ => sleep(Duration::from_micros(dice.below(2_000))).await,
     }
     hold.look();

@@ -75,7 +75,6 @@ async fn a_statement_does_not_go_on_when_its_task_was_frozen_beyond_the_deadline
     let mut polls = 0;
     let work = poll_fn(|context| {
         polls += 1;
-        // The runtime's only thread: the client's tasks stand still as well.
         std::thread::sleep(Duration::from_millis(500));
         context.waker().wake_by_ref();
         if polls == 1 { Poll::Pending } else { Poll::Ready(()) }

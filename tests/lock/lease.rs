@@ -200,7 +200,6 @@ async fn max_hold_is_not_moved_by_an_extension_nor_by_re_entry() {
     assert_eq!(inner.remaining(), Duration::ZERO);
 }
 
-/// Nothing of the client runs meanwhile.
 #[tokio::test]
 async fn max_hold_is_seen_at_the_first_look_behind_it() {
     let server = Server::start().await;

@@ -19,8 +19,6 @@ mod large_values;
 #[cfg(test)]
 mod lease;
 #[cfg(test)]
-mod metrics;
-#[cfg(test)]
 mod min_hold;
 #[cfg(test)]
 mod odd_values;

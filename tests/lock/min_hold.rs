@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Attempt, Client, Evicted, Holder, LostReason, Outcome, Remaining, Seen};
 use leasehold_testkit::{Direction, Relay, Server};
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{client, options, push_connection, take};
 
 use crate::support::{SOON, busy, ms, until_waiting};
 
@@ -78,7 +78,7 @@ async fn nobody_sleeps_on_behind_a_lock_that_rests() {
         let second = waits(&three);
         until_waiting(&lock, 2).await;
         if !leaves {
-            relay.conn(1).hold(Direction::ToClient);
+            push_connection(&relay).hold(Direction::ToClient);
         }
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         if leaves {

@@ -87,7 +87,6 @@ async fn must_9_durations_and_labels_out_of_bounds_are_refused_before_any_comman
         refused(&lock.clone().fixed(bad).unwrap_err(), "the longest is");
         refused(&guard.extend_to(bad).await.unwrap_err(), "the longest is");
     }
-    refused(&lock.acquire_within(Duration::ZERO).await.unwrap_err(), "try_acquire");
     refused(&lock.clone().label(&"x".repeat(33)).unwrap_err(), "at most 32");
     refused(&lock.clone().label("two\nlines").unwrap_err(), "control character");
     let error = lock.clone().renewed(ms(1)).unwrap_err();

@@ -84,6 +84,8 @@ async fn what_is_left_of_a_lost_hold_keeps_others_out_for_as_long_as_was_promise
     let client = client.connect().await.unwrap();
     servers[2].kill().await;
     let held = client.lock("a").unwrap().acquire().await.unwrap();
+    // The vote for the dead server waits one command timeout for a connection.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     servers[2].restart().await;
     servers[1].restart().await;
     eventually("it is told", SOON, async || {

@@ -14,9 +14,17 @@ const CONTENDERS: usize = 20;
 fn case_m2_twenty_contenders_are_served_in_the_order_of_their_arrival() {
     let recorder = DebuggingRecorder::new();
     let calls = recorder.snapshotter();
-    // The recorder is that of this thread, so everything runs on it.
+    // The recorder sees the calls of this thread, which include the claims.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     metrics::with_local_recorder(&recorder, || runtime.block_on(rounds(&calls)));
+}
+
+async fn script_calls(servers: &[leasehold_testkit::Server]) -> u64 {
+    let mut calls = 0;
+    for server in servers {
+        calls += Eye::on(server).await.stats().await.scripts();
+    }
+    calls
 }
 
 async fn rounds(calls: &Snapshotter) {
@@ -30,6 +38,7 @@ async fn rounds(calls: &Snapshotter) {
     let mut queue = Eye::on(first).await;
     let mut holder = clients[0].lock("a").unwrap().acquire().await.unwrap();
     let _begun = calls.snapshot();
+    let calls_before = script_calls(&servers).await;
     let mut overtaken = 0;
     for _ in 0..rounds {
         let served = Arc::new(Mutex::new(Vec::new()));
@@ -56,12 +65,11 @@ async fn rounds(calls: &Snapshotter) {
         holder = last.expect("the last one holds");
         overtaken += served.lock().unwrap().windows(2).filter(|pair| pair[1] != pair[0] + 1).count();
     }
-    let mut all = 0;
+    let all = script_calls(&servers).await - calls_before;
     let mut claims = 0;
     for (key, _, _, value) in calls.snapshot().into_vec() {
         let DebugValue::Counter(count) = value else { continue };
         if key.key().name() == "leasehold_script_calls_total" {
-            all += count;
             let claim = key.key().labels().any(|label| label.value() == "claim");
             claims += if claim { count } else { 0 };
         }

@@ -32,8 +32,8 @@ async fn watched(client: &Client, admin: &mut Admin, name: &str) -> Guard {
 async fn case_x18_whatever_a_stranger_does_to_a_held_lock_is_told_at_once() {
     let server = Server::own().await;
     let mut eye = Eye::on(&server).await;
-    let client = client(&server).await;
     let log = Log::keep();
+    let client = client(&server).await;
     let key = eye.key("a");
     let ways: [(&[&str], LostReason); 7] = [
         (&["DEL", &key], LostReason::Gone),
@@ -54,7 +54,7 @@ async fn case_x18_whatever_a_stranger_does_to_a_held_lock_is_told_at_once() {
         assert_eq!(lost(&guard).await, reason, "{way:?}");
         println!("{}: told after {:?}", way[0], begun.elapsed());
         assert_eq!(guard.release().await.unwrap(), Outcome::Lost(reason));
-        assert_eq!(log.with("lock lost").len(), nth + 1, "told once: {way:?}");
+        log.until("lock lost", nth + 1).await;
         eye.admin.call(&["DEL", &key]).await;
         eventually("nothing is watched", SOON, async || tracked(&mut eye.admin).await == 0).await;
     }

@@ -54,8 +54,8 @@ async fn case_l1_case_x19_case_x21_an_unreachable_server_is_seen_as_risk_then_to
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
-    let client = options_through(&server, &relay).connect().await.unwrap();
     let log = Log::keep();
+    let client = options_through(&server, &relay).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(LONG).unwrap();
     let guard = take(&lock).await;
     let (seen, cancelled) = (watch(&guard), guard.cancellation_token());
@@ -87,7 +87,7 @@ async fn case_l1_case_x19_case_x21_an_unreachable_server_is_seen_as_risk_then_to
         ),
         "{seen:?}"
     );
-    assert_eq!(log.with("lock lost").len(), 1, "told once");
+    log.until("lock lost", 1).await;
     assert_eq!(log.with("at risk").len(), 1, "warned once");
 }
 

@@ -13,7 +13,7 @@ pub mod told;
 use std::time::Duration;
 
 use leasehold::{Attempt, Busy, Client, ClientBuilder, Guard, Lock};
-use leasehold_testkit::Server;
+use leasehold_testkit::{Conn, Relay, Server};
 
 /// Options of a client of `server`, as its restricted user and behind that user's prefix.
 pub fn options(server: &Server) -> ClientBuilder {
@@ -36,6 +36,18 @@ pub async fn client(server: &Server) -> Client {
 /// When it cannot connect.
 pub async fn holder(server: &Server) -> Client {
     options(server).without_push().connect().await.unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// The two command connections of the only client of `relay`, before any reconnect. Their order is not defined.
+#[must_use]
+pub fn command_connections(relay: &Relay) -> [Conn; 2] {
+    [relay.conn(0), relay.conn(1)]
+}
+
+/// The first push connection of the only client of `relay`.
+#[must_use]
+pub fn push_connection(relay: &Relay) -> Conn {
+    relay.conn(2)
 }
 
 /// Whether everything is to be played that is left out for time.

@@ -3,19 +3,21 @@
 use std::cell::RefCell;
 use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::time::Duration;
 
+use leasehold_testkit::eventually;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
-use tracing::subscriber::Interest;
+use tracing::subscriber::{DefaultGuard, Interest};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// What this thread's code has logged at info and above, since the log was kept. With a runtime of one
-/// thread, that is all of the client's tasks too.
+/// The events at info level and above of this thread, and of the background tasks of clients that it creates
+/// afterwards.
 #[derive(Clone, Default)]
 pub struct Log(Arc<Mutex<Vec<(Level, String)>>>);
 
 thread_local! {
-    static LOG: RefCell<Option<Log>> = const { RefCell::new(None) };
+    static DEFAULT: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
 }
 
 impl Log {
@@ -26,15 +28,15 @@ impl Log {
     /// When something else of the process listens to events already.
     #[must_use]
     pub fn keep() -> Self {
-        // One subscriber for all threads: tracing may take the word of a thread that has none for all
-        // of them.
+        // With only one subscriber in the process, tracing lets a thread that has none disable a call site for all.
         static ONCE: Once = Once::new();
         ONCE.call_once(|| {
-            tracing::subscriber::set_global_default(ByThread).expect("no other subscriber");
+            tracing::subscriber::set_global_default(Collector(None)).expect("no other subscriber");
             tracing::callsite::rebuild_interest_cache();
         });
         let log = Self::default();
-        LOG.set(Some(log.clone()));
+        drop(DEFAULT.take());
+        DEFAULT.set(Some(tracing::subscriber::set_default(Collector(Some(log.clone())))));
         log
     }
 
@@ -43,6 +45,16 @@ impl Log {
     pub fn with(&self, text: &str) -> Vec<String> {
         let lines = self.lines();
         lines.iter().filter(|(_, line)| line.contains(text)).map(|(_, line)| line.clone()).collect()
+    }
+
+    /// Waits until exactly `count` lines contain `text`. The background thread logs a loss after it has reported it.
+    ///
+    /// # Panics
+    ///
+    /// If the count is different after 20 s.
+    pub async fn until(&self, text: &str, count: usize) {
+        let what = format!("{count} lines contain {text:?}");
+        eventually(&what, Duration::from_secs(20), async || self.with(text).len() == count).await;
     }
 
     /// The lines at error level.
@@ -57,15 +69,15 @@ impl Log {
     }
 }
 
-struct ByThread;
+struct Collector(Option<Log>);
 
-impl Subscriber for ByThread {
+impl Subscriber for Collector {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         if *metadata.level() <= Level::INFO { Interest::sometimes() } else { Interest::never() }
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        *metadata.level() <= Level::INFO && LOG.with_borrow(Option::is_some)
+        *metadata.level() <= Level::INFO && self.0.is_some()
     }
 
     fn new_span(&self, _: &Attributes<'_>) -> Id {
@@ -79,11 +91,9 @@ impl Subscriber for ByThread {
     fn event(&self, event: &Event<'_>) {
         let mut line = Line(String::new());
         event.record(&mut line);
-        LOG.with_borrow(|log| {
-            if let Some(log) = log {
-                log.lines().push((*event.metadata().level(), line.0));
-            }
-        });
+        if let Some(log) = &self.0 {
+            log.lines().push((*event.metadata().level(), line.0));
+        }
     }
 
     fn enter(&self, _: &Id) {}

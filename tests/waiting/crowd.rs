@@ -77,6 +77,7 @@ async fn conf_2_a_try_succeeds_as_soon_as_the_lock_is_free_behind_a_waiter_that_
     let guard = take(&one.lock("a").unwrap()).await;
     let gives_up = two.lock("a").unwrap().acquire_within(Duration::from_millis(200)).await.unwrap();
     assert!(gives_up.is_busy());
+    Eye::on(&server).await.queue_is("a", 0).await;
     assert!(three.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert_eq!(take(&three.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);

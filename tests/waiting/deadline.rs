@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Attempt, Client, ErrorKind, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::eye::Eye;
-use leasehold_tests::{client, take};
+use leasehold_tests::{client, command_connections, take};
 
 use crate::{LONG, line_up, within};
 
@@ -46,9 +46,10 @@ async fn case_x37_case_x42_case_x47_a_limit_holds_in_every_phase() {
     relay.let_go();
 
     // The first command is answered; the push connection is the next to be made, and silent.
-    let commands = relay.conn(0);
     relay.hold(Direction::ToClient);
-    commands.let_go();
+    for connection in command_connections(&relay) {
+        connection.let_go();
+    }
     let error = limited("subscribe", &waiting).await;
     // Busy is as true: the first answer has told who holds.
     if let Err(error) = error {

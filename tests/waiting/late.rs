@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Proxy, PushFault, Relay, Server, eventually};
 use leasehold_tests::eye::Eye;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{client, command_connections, holder, push_connection, take};
 use tokio::task::JoinSet;
 
 use crate::{LONG, line_up, within};
@@ -33,13 +33,14 @@ async fn trap_f34_a_grant_that_overtakes_the_enqueues_answer_is_taken() {
     let mut eye = Eye::on(&server).await;
     let (relay, waiting) = warm(&server, &mut eye).await;
     let guard = take(&client(&server).await.lock("a").unwrap()).await;
-    let commands = relay.conn(0);
-    commands.hold(Direction::ToClient);
+    for connection in command_connections(&relay) {
+        connection.hold(Direction::ToClient);
+    }
     let waiter = line_up(&mut eye, "a", &waiting.lock("a").unwrap(), 1).await;
-    let pushed = relay.conn(1).to_client();
+    let pushed = push_connection(&relay).to_client();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    eventually("the grant has passed", LONG, async || relay.conn(1).to_client() > pushed).await;
-    commands.let_go();
+    eventually("the grant has passed", LONG, async || push_connection(&relay).to_client() > pushed).await;
+    relay.let_go();
     let guard = within("it is taken", BEFORE_ITS_CHECK, waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     eye.nothing_left(LONG).await;
@@ -58,7 +59,7 @@ async fn trap_f31_a_push_connection_to_another_server_is_built_anew() {
     let replica = server.replica().await;
     let mut there = Eye::on(&replica).await;
     relay.lead_to(&replica);
-    relay.conn(1).cut();
+    push_connection(&relay).cut();
     eventually("it listens elsewhere", LONG, async || there.channels().await.len() == 1).await;
     relay.lead_to(&server);
     let guard = take(&holder(&server).await.lock("a").unwrap()).await;

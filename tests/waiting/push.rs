@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::eye::Eye;
-use leasehold_tests::{client, holder, options, take};
+use leasehold_tests::{client, command_connections, holder, options, push_connection, take};
 use tokio::task::JoinSet;
 
 use crate::{LONG, line_up, within};
@@ -48,7 +48,7 @@ async fn case_p11_the_message_is_lost_with_its_connection() {
     let two = Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap();
     let guard = take(&one.lock("a").unwrap()).await;
     let waiter = line_up(&mut eye, "a", &two.lock("a").unwrap(), 1).await;
-    let push = relay.conn(1);
+    let push = push_connection(&relay);
     push.hold(Direction::ToClient);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(eye.holder("a").await.is_some(), "it was handed over");
@@ -72,7 +72,7 @@ async fn case_p11_the_message_never_comes() {
     let lock = |client: &Client| client.lock("a").unwrap().renewed(lease).unwrap();
     let guard = take(&lock(&one)).await;
     let waiter = line_up(&mut eye, "a", &lock(&two), 1).await;
-    relay.conn(1).hold(Direction::ToClient);
+    push_connection(&relay).hold(Direction::ToClient);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(!waiter.is_finished());
     // Sooner than the probe of a silent connection, which comes every 5 s and takes a time-out.
@@ -99,8 +99,10 @@ async fn must_5_a_push_that_is_missed_behind_an_older_answer_is_repaired() {
     eye.nothing_left(LONG).await;
 
     let guard = take(&one.lock("a").unwrap()).await;
-    let (commands, push) = (relay.conn(0), relay.conn(1));
-    commands.hold(Direction::ToClient);
+    let push = push_connection(&relay);
+    for connection in command_connections(&relay) {
+        connection.hold(Direction::ToClient);
+    }
     let waiter = line_up(&mut eye, "a", &two.lock("a").unwrap(), 1).await;
     push.cut();
     eventually("nobody listens", LONG, async || eye.channels().await.is_empty()).await;
@@ -108,7 +110,7 @@ async fn must_5_a_push_that_is_missed_behind_an_older_answer_is_repaired() {
     eventually("it listens again", LONG, async || eye.channels().await.len() == 1).await;
     // And has told the client so: nothing outside shows when.
     tokio::time::sleep(Duration::from_millis(200)).await;
-    commands.let_go();
+    relay.let_go();
     let guard = within("the waiter goes on", Duration::from_secs(15), waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     eye.nothing_left(LONG).await;
@@ -142,7 +144,7 @@ async fn must_5_a_push_connection_that_breaks_again_and_again_starves_no_lock() 
         eye.queue_is(&name, 1).await;
     }
     relay.refuse();
-    relay.conn(1).cut();
+    push_connection(&relay).cut();
     eventually("nobody listens", LONG, async || eye.channels().await.is_empty()).await;
     drop(held);
     eventually("all are free", LONG, async || {
@@ -154,7 +156,7 @@ async fn must_5_a_push_connection_that_breaks_again_and_again_starves_no_lock() 
     let breaks = async {
         loop {
             tokio::time::sleep(Duration::from_millis(300)).await;
-            relay.conns().into_iter().filter(|conn| conn.number() > 1).for_each(|conn| conn.cut());
+            relay.conns().into_iter().filter(|conn| conn.number() > 2).for_each(|conn| conn.cut());
         }
     };
     tokio::select! {
@@ -164,10 +166,9 @@ async fn must_5_a_push_connection_that_breaks_again_and_again_starves_no_lock() 
     assert!(in_vain.try_join_next().is_none() && kept.iter().all(|guard| guard.is_held()));
 }
 
-/// The server takes no more connections, so that no push channel can be opened: the waiter tries the
-/// lock itself, now and then.
+/// The server accepts no more connections, so the waiter queues without a push connection and polls.
 #[tokio::test]
-async fn a_waiter_without_a_push_connection_gets_a_lock_that_is_free() {
+async fn a_waiter_without_a_push_connection_keeps_its_place_and_is_served() {
     let server = Server::own().await;
     let mut eye = Eye::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -177,9 +178,8 @@ async fn a_waiter_without_a_push_connection_gets_a_lock_that_is_free() {
     assert_eq!(set.error(), None);
     let lock = two.lock("a").unwrap();
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    assert!(!waiter.is_finished());
-    assert_eq!(eye.queued("a").await, 0);
+    eye.queue_is("a", 1).await;
+    assert!(!waiter.is_finished() && eye.channels().await.is_empty());
     let _ = guard.release().await.unwrap();
     let guard = within("the waiter gets it", LONG, waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);

@@ -17,7 +17,7 @@ use crate::lock::Lock;
 use crate::metrics::Acquisition;
 use crate::outcome::{HoldState, LostReason};
 use crate::run::{Done, while_held};
-use crate::{options, scope};
+use crate::scope;
 
 /// So many locks at a time: they are taken by one script.
 const MOST: usize = 64;
@@ -166,7 +166,10 @@ impl AllLocks {
 
     // Acquiring.
 
-    /// Takes all of them if all are free, and says who has one otherwise. One command.
+    /// Takes all of them if all are free, and says who has one otherwise.
+    ///
+    /// This is one command, except behind a proxy when the names have different hash tags. The locks are then tried
+    /// in order, and released again at the first one that is busy.
     ///
     /// # Errors
     ///
@@ -205,17 +208,23 @@ impl AllLocks {
             }
         }
         let hold = |record| Guard::new(core.clone(), record);
-        match hold::attempt_all(&core.shared, &specs).await? {
-            TriedAll::Held(records) => guards.extend(records.into_iter().map(hold)),
-            TriedAll::Busy(busy) if busy.holder().is_some() => return Ok(AllAttempt::Busy(*busy)),
-            // Nobody has it, but somebody waits: maybe only the dead, whom the lock's own try passes over.
-            TriedAll::Busy(_) => {
-                for spec in &specs {
-                    match hold::attempt(&core.shared, spec).await? {
-                        Tried::Held(record) => guards.push(hold(record)),
-                        Tried::Busy(busy) => return Ok(AllAttempt::Busy(busy)),
-                    }
+        let one_script = core.shared.server.can_mix_hash_tags()
+            || specs.windows(2).all(|pair| pair[0].keys.hash_tag() == pair[1].keys.hash_tag());
+        if one_script {
+            match hold::attempt_all(&core.shared, &specs).await? {
+                TriedAll::Held(records) => {
+                    guards.extend(records.into_iter().map(hold));
+                    return Ok(AllAttempt::Acquired(AllGuard::new(guards)));
                 }
+                TriedAll::Busy(busy) if busy.holder().is_some() => return Ok(AllAttempt::Busy(*busy)),
+                // It has no holder but has waiters. They may be dead, and a try of that one lock skips those.
+                TriedAll::Busy(_) => {}
+            }
+        }
+        for spec in &specs {
+            match hold::attempt(&core.shared, spec).await? {
+                Tried::Held(record) => guards.push(hold(record)),
+                Tried::Busy(busy) => return Ok(AllAttempt::Busy(busy)),
             }
         }
         Ok(AllAttempt::Acquired(AllGuard::new(guards)))
@@ -239,7 +248,8 @@ impl AllLocks {
         }
     }
 
-    /// As [`acquire`](Self::acquire), but `within` this time at the most, for all together.
+    /// As [`acquire`](Self::acquire), but `within` this time at the most, for all together. With
+    /// [`Duration::ZERO`] it makes one try.
     ///
     /// # Errors
     ///
@@ -250,7 +260,9 @@ impl AllLocks {
     /// As [`acquire`](Self::acquire).
     #[tracing::instrument(level = "debug", skip_all, fields(locks = ?self, ?within))]
     pub async fn acquire_within(&self, within: Duration) -> Result<AllAttempt, Error> {
-        options::check_wait(within).map_err(|text| self.locks[0].invalid(text))?;
+        if within.is_zero() {
+            return self.try_acquire().await;
+        }
         self.wait(Some(clock::now() + within)).await
     }
 
@@ -296,7 +308,7 @@ impl AllLocks {
             let next = match end {
                 None => lock.acquire().await?,
                 Some(end) => {
-                    // The least that is a wait: whoever is late by now is told who is in the way.
+                    // Not zero: that would be a try, which a silent server can stretch to three timeouts.
                     let left = end.since(clock::now()).max(Duration::from_millis(1));
                     match lock.acquire_within(left).await? {
                         Attempt::Acquired(guard) => guard,

@@ -5,40 +5,52 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::warn;
+use tokio::runtime::Handle;
+use tracing::{debug, warn};
 use uuid::Uuid;
 
-use crate::backoff::Backoff;
+use crate::background::Background;
+use crate::backoff::{Backoff, Chance};
 use crate::client::{Client, Defaults};
 use crate::clock::{self, Moment};
 use crate::error::{Error, Phase};
 use crate::hold::{Core, Settings};
 use crate::quorum::QuorumClient;
-use crate::server::{self, BadEndpoint, Endpoint, Fault, Pushes, Quorum, Server, Tuning};
+use crate::server::{BadEndpoint, Connector, Endpoint, Fault, Pushes, Quorum, Server, Tuning};
 use crate::{options, who};
 
 /// Options of a [`Client`], from [`Client::builder`]; or of a [`QuorumClient`], from [`QuorumClient::builder`]. All are
 /// checked by `connect`, before anything is sent.
 ///
-/// A URL is `redis://[user:password@]host[:port][/database]`, or `valkey://` with the same meaning;
-/// `rediss://` and `valkeys://` with TLS (feature `tls`); `redis+unix:///path` or a bare path for a
-/// Unix socket (feature `unix-sockets`). Cluster and Sentinel URLs are refused: not supported yet.
+/// A URL is `redis://[user:password@]host[:port][/database]`, `rediss://…` for TLS (feature `tls`), or
+/// `redis+unix:///path` for a Unix socket (feature `unix-sockets`). The parameters `db` and `ssl` are honoured;
+/// unsupported or contradictory parameters are errors. See [`ConnectionInfo`](crate::ConnectionInfo) for the
+/// full syntax.
 #[must_use = "options do nothing until `connect`"]
 pub struct ClientBuilder<C = Client> {
+    options: Options,
+    client: PhantomData<fn() -> C>,
+}
+
+#[derive(Debug)]
+struct Options {
     endpoints: Vec<Result<Endpoint, BadEndpoint>>,
     prefix: String,
     label: String,
     lease: Duration,
     margin: Duration,
-    connect_timeout: Duration,
+    /// `None`: the default, which allows for a slow link.
+    connect_timeout: Option<Duration>,
     command_timeout: Duration,
+    /// The command timeout is the default, which grows with the round trip.
+    adaptive: bool,
+    wait_for_server: Duration,
     retry: Backoff,
     /// `None`: plain numbering.
     keep_counters: Option<Duration>,
     push: bool,
     /// Of a quorum: how long a server without data has no vote.
     settle: Duration,
-    client: PhantomData<fn() -> C>,
 }
 
 impl ClientBuilder {
@@ -50,7 +62,10 @@ impl ClientBuilder {
         Self::new(vec![Endpoint::from_client(client)])
     }
 
-    /// Connects. Must be called within a tokio runtime, which then runs the client's tasks.
+    /// Connects. Must be called within a tokio runtime.
+    ///
+    /// The client opens one connection on that runtime and one on the background thread, and works as long as
+    /// either is open. It can be used from any runtime, also after this one has shut down.
     ///
     /// # Errors
     ///
@@ -63,12 +78,34 @@ impl ClientBuilder {
     /// Safe: a dropped future leaves nothing behind.
     pub async fn connect(mut self) -> Result<Client, Error> {
         let endpoint = self.checked()?.remove(0);
-        let id = Uuid::new_v4();
-        let began = clock::now();
-        let address = endpoint.address().to_owned();
-        let pushes = Pushes::default();
-        let connected = server::connect(endpoint, self.tuning(), id, &self.prefix, pushes.clone()).await;
-        self.start(id, connected, &pushes, &address, began)
+        let (connector, began) = (self.connector()?, clock::now());
+        let connected = self.retrying(|| connector.connect(&endpoint)).await;
+        self.start(connector, connected, endpoint.address(), began)
+    }
+
+    /// Creates the client without waiting for the server, and connects in the background. Needs no runtime, so it
+    /// can initialize a `static`.
+    ///
+    /// Until the server is reached, calls behave as in an outage: [`acquire`](crate::Lock::acquire) keeps waiting,
+    /// and [`try_acquire`](crate::Lock::try_acquire) fails after three command timeouts. A refused login or an
+    /// unsupported server is reported by each call.
+    ///
+    /// ```no_run
+    /// use std::sync::LazyLock;
+    ///
+    /// static LOCKS: LazyLock<leasehold::Client> = LazyLock::new(|| {
+    ///     leasehold::Client::builder("redis://127.0.0.1").connect_lazy().expect("a valid URL")
+    /// });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) names the option that is out of bounds.
+    pub fn connect_lazy(mut self) -> Result<Client, Error> {
+        let endpoint = self.checked()?.remove(0);
+        let connector = self.connector()?;
+        let server = connector.connect_lazy(&endpoint);
+        self.start(connector, server, endpoint.address(), clock::now())
     }
 }
 
@@ -76,19 +113,21 @@ impl ClientBuilder<QuorumClient> {
     pub(crate) fn of_many<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> Self {
         let endpoints = urls.into_iter().map(|url| Endpoint::from_url(url.as_ref())).collect();
         // A server that does not answer holds up every ballot that has no majority without it.
-        Self::new(endpoints).command_timeout(Duration::from_millis(300))
+        let mut builder = Self::new(endpoints);
+        builder.options.command_timeout = Duration::from_millis(300);
+        builder
     }
 
     /// How long a server that is new, was restarted or has lost its data counts as a no: what it may have forgotten
     /// must be over by then. At least the longest lease of any client. Zero, once, for servers that have never been
     /// used: nothing can be held there. Default: 30 s, or the [lease](Self::lease) if that is longer.
     pub fn settle(mut self, settle: Duration) -> Self {
-        self.settle = settle;
+        self.options.settle = settle;
         self
     }
 
     /// Connects to the servers. A minority of them can be out of reach: they are tried again in the background. Must
-    /// be called within a tokio runtime, which then runs the client's tasks.
+    /// be called within a tokio runtime.
     ///
     /// # Errors
     ///
@@ -115,25 +154,29 @@ impl ClientBuilder<QuorumClient> {
             );
         }
         let address = addresses.join(", ");
-        let id = Uuid::new_v4();
-        let began = clock::now();
-        let settle = if self.settle.is_zero() { self.settle } else { self.settle.max(self.lease) };
-        let pushes = Pushes::default();
-        let connected = Quorum::connect(endpoints, &self.tuning(), id, &self.prefix, settle, &pushes).await;
-        self.start(id, connected, &pushes, &address, began).map(QuorumClient::new)
+        let (connector, began) = (self.connector()?, clock::now());
+        let settle = if self.options.settle.is_zero() {
+            self.options.settle
+        } else {
+            self.options.settle.max(self.options.lease)
+        };
+        let connected = self.retrying(|| Quorum::connect(endpoints.clone(), &connector, settle)).await;
+        self.start(connector, connected, &address, began).map(QuorumClient::new)
     }
 }
 
 impl<C> ClientBuilder<C> {
     fn new(endpoints: Vec<Result<Endpoint, BadEndpoint>>) -> Self {
-        Self {
+        let options = Options {
             endpoints,
             prefix: String::new(),
             label: String::new(),
             lease: options::LEASE,
             margin: Duration::from_millis(50),
-            connect_timeout: Duration::from_secs(2),
+            connect_timeout: None,
             command_timeout: Duration::from_secs(1),
+            adaptive: true,
+            wait_for_server: Duration::ZERO,
             retry: Backoff {
                 first: Duration::from_millis(20),
                 cap: Duration::from_secs(1),
@@ -142,8 +185,14 @@ impl<C> ClientBuilder<C> {
             keep_counters: Some(options::KEEP_COUNTERS),
             push: true,
             settle: options::LEASE,
-            client: PhantomData,
-        }
+        };
+        Self { options, client: PhantomData }
+    }
+
+    /// The same options for another type of client.
+    #[cfg(feature = "blocking")]
+    pub(crate) fn cast<D>(self) -> ClientBuilder<D> {
+        ClientBuilder { options: self.options, client: PhantomData }
     }
 
     /// User and password, instead of those of the URL. An empty user is the server's default user.
@@ -162,20 +211,20 @@ impl<C> ClientBuilder<C> {
     /// What every key and the push channel begin with. An ACL needs two key patterns and a channel:
     /// `~app:* ~{app:* &app:push:*`. Default: none.
     pub fn prefix(mut self, prefix: &str) -> Self {
-        prefix.clone_into(&mut self.prefix);
+        prefix.clone_into(&mut self.options.prefix);
         self
     }
 
     /// A few words for others to see beside this client's holds, and in `CLIENT LIST`. At most 32
     /// bytes. Default: none.
     pub fn label(mut self, label: &str) -> Self {
-        label.clone_into(&mut self.label);
+        label.clone_into(&mut self.options.label);
         self
     }
 
     /// The lease of locks that are not told another. 200 ms to 24 h. Default: 30 s.
     pub fn lease(mut self, lease: Duration) -> Self {
-        self.lease = lease;
+        self.options.lease = lease;
         self
     }
 
@@ -183,27 +232,39 @@ impl<C> ClientBuilder<C> {
     /// timers are seen to run late, and never more than a tenth of the lease. A tenth is taken off
     /// besides, for clocks that run at different rates. At most 10 s. Default: 50 ms.
     pub fn margin(mut self, margin: Duration) -> Self {
-        self.margin = margin;
+        self.options.margin = margin;
         self
     }
 
-    /// For one attempt to connect, which takes up to eight ways to the server and back. 10 ms to 60 s. Default: 2 s.
+    /// The limit for one attempt to connect, which takes five round trips, or seven with TLS. 10 ms to 60 s.
+    ///
+    /// By default an attempt may take 10 s, and another one starts beside it every 2 s.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
-        self.connect_timeout = timeout;
+        self.options.connect_timeout = Some(timeout);
         self
     }
 
-    /// For the reply to one command. Renewals wait for a tenth of their lease at most. 10 ms to 60 s.
-    /// Default: 1 s.
+    /// Makes `connect` keep trying for this long while the server cannot be reached or is still loading, for a
+    /// service that may start before its server. An attempt that has begun is finished. A refused login fails at
+    /// once. [`Duration::MAX`] waits forever. Default: zero, which makes one attempt.
+    pub fn wait_for_server(mut self, limit: Duration) -> Self {
+        self.options.wait_for_server = limit;
+        self
+    }
+
+    /// The limit for the reply to one command. 10 ms to 60 s. Renewals are not bound by it: a late reply to one
+    /// still counts while the hold lasts.
+    ///
+    /// Default: 1 s (300 ms for a quorum) plus twice the measured round trip. A value set here is used as it is.
     pub fn command_timeout(mut self, timeout: Duration) -> Self {
-        self.command_timeout = timeout;
+        (self.options.command_timeout, self.options.adaptive) = (timeout, false);
         self
     }
 
     /// The delay before the first retry, of a command or a connection; doubled for each further one
     /// up to `cap`; with up to `jitter` added. Zero is allowed. Default: 20 ms, 1 s, 20 ms.
     pub fn retry(mut self, delay: Duration, cap: Duration, jitter: Duration) -> Self {
-        self.retry = Backoff { first: delay, cap, jitter };
+        self.options.retry = Backoff { first: delay, cap, jitter };
         self
     }
 
@@ -216,7 +277,7 @@ impl<C> ClientBuilder<C> {
     ///
     /// 1 min to 10 years. Has no effect with [`plain_tokens`](Self::plain_tokens). Default: 1 min.
     pub fn keep_counters(mut self, keep: Duration) -> Self {
-        self.keep_counters = self.keep_counters.map(|_| keep);
+        self.options.keep_counters = self.options.keep_counters.map(|_| keep);
         self
     }
 
@@ -225,7 +286,7 @@ impl<C> ClientBuilder<C> {
     /// `claim_repairing` in `leasehold-fencing`). All clients of a lock should agree. Default: the server's
     /// clock in microseconds, or one more than the last token if that is larger.
     pub fn plain_tokens(mut self) -> Self {
-        self.keep_counters = None;
+        self.options.keep_counters = None;
         self
     }
 
@@ -235,77 +296,112 @@ impl<C> ClientBuilder<C> {
     /// renewal, and not at once. A client whose subscription is refused does so by
     /// itself, after a warning.
     pub fn without_push(mut self) -> Self {
-        self.push = false;
+        self.options.push = false;
         self
     }
 
     fn each(mut self, change: impl Fn(Endpoint) -> Result<Endpoint, BadEndpoint>) -> Self {
-        let endpoints = std::mem::take(&mut self.endpoints);
-        self.endpoints = endpoints.into_iter().map(|endpoint| endpoint.and_then(&change)).collect();
+        let endpoints = std::mem::take(&mut self.options.endpoints);
+        self.options.endpoints = endpoints.into_iter().map(|endpoint| endpoint.and_then(&change)).collect();
         self
     }
 
     /// The addresses, if every option is within bounds.
     fn checked(&mut self) -> Result<Vec<Endpoint>, Error> {
         self.check().map_err(Error::invalid)?;
-        let endpoints = std::mem::take(&mut self.endpoints).into_iter().collect::<Result<Vec<_>, _>>();
+        let endpoints =
+            std::mem::take(&mut self.options.endpoints).into_iter().collect::<Result<Vec<_>, _>>();
         endpoints.map_err(|bad| Error::invalid(bad.to_string()))
+    }
+
+    fn connector(&self) -> Result<Connector, Error> {
+        let background = Background::start().map_err(|error| Error::no_thread(&error))?;
+        // The blocking API runs in the context of the background thread, which has a connection already.
+        let foreground =
+            Handle::try_current().ok().filter(|current| current.id() != background.runtime().id());
+        Ok(Connector {
+            tuning: self.tuning(),
+            client: Uuid::new_v4(),
+            prefix: self.options.prefix.clone(),
+            pushes: Pushes::default(),
+            background,
+            foreground,
+        })
+    }
+
+    /// Repeats `attempt` for as long as [`wait_for_server`](Self::wait_for_server) allows.
+    async fn retrying<T, F: Future<Output = Result<T, Fault>>>(
+        &self,
+        attempt: impl Fn() -> F,
+    ) -> Result<T, Fault> {
+        let end = clock::now() + self.options.wait_for_server;
+        let chance = Chance::new(Uuid::new_v4().as_u64_pair().1);
+        let mut retry = 0_u32;
+        loop {
+            match attempt().await {
+                Err(fault) if fault.is_temporary() && clock::now() < end => {
+                    debug!(%fault, "waiting for the server");
+                    let delay = self.options.retry.delay(retry, &chance).max(Duration::from_millis(1));
+                    tokio::time::sleep(delay.min(end.since(clock::now()))).await;
+                    retry = retry.saturating_add(1);
+                }
+                outcome => return outcome,
+            }
+        }
     }
 
     fn tuning(&self) -> Tuning {
         Tuning {
-            connect_timeout: self.connect_timeout,
-            command_timeout: self.command_timeout,
-            retry_delay: self.retry.first,
-            retry_cap: self.retry.cap,
-            retry_jitter: self.retry.jitter,
-            label: (!self.label.is_empty()).then(|| self.label.clone()),
-            fence_ttl: self.keep_counters.unwrap_or(Duration::ZERO),
-            push: self.push,
+            connect_timeout: self.options.connect_timeout.unwrap_or(Duration::from_secs(2)),
+            slow_connect_timeout: self.options.connect_timeout.is_none().then_some(Duration::from_secs(10)),
+            command_timeout: self.options.command_timeout,
+            adaptive: self.options.adaptive,
+            retry_delay: self.options.retry.first,
+            retry_cap: self.options.retry.cap,
+            retry_jitter: self.options.retry.jitter,
+            label: (!self.options.label.is_empty()).then(|| self.options.label.clone()),
+            fence_ttl: self.options.keep_counters.unwrap_or(Duration::ZERO),
+            push: self.options.push,
             ..Tuning::default()
         }
     }
 
     fn start(
         self,
-        id: Uuid,
+        connector: Connector,
         connected: Result<Arc<dyn Server>, Fault>,
-        pushes: &Pushes,
         address: &str,
         began: Moment,
     ) -> Result<Client, Error> {
         let server = connected
             .map_err(|fault| Error::from(fault).at(Phase::Connect, address, clock::now().since(began)))?;
-        let settings =
-            Settings { command_timeout: self.command_timeout, backoff: self.retry, margin: self.margin };
-        let core = Core::start(server, pushes, id, settings);
-        Ok(Client::new(core, Defaults { prefix: self.prefix, label: self.label, lease: self.lease }))
+        let settings = Settings {
+            command_timeout: self.options.command_timeout,
+            backoff: self.options.retry,
+            margin: self.options.margin,
+        };
+        let core = Core::start(server, &connector.pushes, connector.client, settings, connector.background);
+        Ok(Client::new(
+            core,
+            Defaults { prefix: self.options.prefix, label: self.options.label, lease: self.options.lease },
+        ))
     }
 
     fn check(&self) -> Result<(), String> {
-        options::check_lease(self.lease)?;
-        options::check_margin(self.margin)?;
-        options::check_timeout("connect time-out", self.connect_timeout)?;
-        options::check_timeout("command time-out", self.command_timeout)?;
-        options::check_retry(self.retry.first, self.retry.cap, self.retry.jitter)?;
-        self.keep_counters.map_or(Ok(()), options::check_keep)?;
-        who::check_label(&self.label)
+        options::check_lease(self.options.lease)?;
+        options::check_margin(self.options.margin)?;
+        self.options
+            .connect_timeout
+            .map_or(Ok(()), |timeout| options::check_timeout("connect time-out", timeout))?;
+        options::check_timeout("command time-out", self.options.command_timeout)?;
+        options::check_retry(self.options.retry.first, self.options.retry.cap, self.options.retry.jitter)?;
+        self.options.keep_counters.map_or(Ok(()), options::check_keep)?;
+        who::check_label(&self.options.label)
     }
 }
 
 impl<C> fmt::Debug for ClientBuilder<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ClientBuilder")
-            .field("endpoints", &self.endpoints)
-            .field("prefix", &self.prefix)
-            .field("label", &self.label)
-            .field("lease", &self.lease)
-            .field("margin", &self.margin)
-            .field("connect_timeout", &self.connect_timeout)
-            .field("command_timeout", &self.command_timeout)
-            .field("retry", &self.retry)
-            .field("keep_counters", &self.keep_counters)
-            .field("push", &self.push)
-            .finish_non_exhaustive()
+        f.debug_tuple("ClientBuilder").field(&self.options).finish()
     }
 }

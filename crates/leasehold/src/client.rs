@@ -1,4 +1,4 @@
-//! A client: two connections, three tasks, and the locks made from it.
+//! The client, from which all locks are made.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,8 +18,12 @@ use crate::semaphore::Semaphore;
 
 /// A client of one Redis or Valkey server. Cheap to clone; all clones share connections and tasks.
 ///
-/// When the last clone, lock and guard is dropped, what is under way is finished in the background
-/// and the connections end. To wait for that, call [`close_within`](Self::close_within).
+/// Renewals, deadlines and cleanup run on a background thread that all clients of the process share, so a hold does
+/// not depend on the caller's runtime. A client can be used from any tokio runtime, and can outlive the one that
+/// connected it.
+///
+/// When the last clone, lock and guard is dropped, pending releases are sent in the background and the connections
+/// are closed. To wait for that, call [`close_within`](Self::close_within).
 #[derive(Clone)]
 pub struct Client {
     core: Arc<Core>,
@@ -61,8 +65,6 @@ impl Client {
     /// Options for a client of the server that a user's own fred client is configured for: its
     /// address, login, TLS and database are read, and nothing else. The connections are this
     /// library's own, so that neither delays the other; the given client need not be connected.
-    ///
-    /// The one place of this API that names a type of fred's.
     pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
         ClientBuilder::from_fred(client)
     }

@@ -169,6 +169,10 @@ impl Error {
         Self::new(ErrorKind::Closed, "the client is closed")
     }
 
+    pub(crate) fn no_thread(cause: &std::io::Error) -> Self {
+        Self::new(ErrorKind::Unavailable, format!("cannot start the background thread: {cause}"))
+    }
+
     pub(crate) fn foreign(text: impl Into<String>) -> Self {
         Self::new(ErrorKind::Foreign, text)
     }

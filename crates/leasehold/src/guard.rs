@@ -94,8 +94,7 @@ impl Held {
     /// For an expiry it ends before anybody else can hold the lock. For force, deletion, eviction and
     /// failover it ends at a push notice or at the next renewal, a third of the lease later at most.
     ///
-    /// It is told by the client's tasks: while the runtime that the client was connected in is blocked
-    /// or gone, only [`is_held`](Self::is_held) and its like tell.
+    /// The background thread reports the loss, so a blocked runtime delays only the task that awaits this future.
     ///
     /// # Cancel safety
     ///
@@ -134,9 +133,12 @@ impl fmt::Debug for Held {
 
 /// A lock that is held. Renewed until it is released or dropped, or fixed to its time.
 ///
-/// Dropping it releases in the background and returns at once; it never blocks, never panics and
-/// needs no runtime. When the client's runtime is gone, the lease ends the hold. Prefer
-/// [`release`](Self::release): it says whether the hold was whole.
+/// The background thread renews it, whatever the caller's runtime is doing. A task that hangs therefore keeps its
+/// lock; [`max_hold`](crate::Lock::max_hold) sets a limit.
+///
+/// Dropping it releases in the background and returns at once; it never blocks, never panics and needs no runtime.
+/// A runtime that shuts down waits up to 2 s for such releases, so a guard that is alive when `main` returns is
+/// released. Prefer [`release`](Self::release), which reports whether the lock was held to the end.
 #[must_use = "a guard that is dropped releases the lock at once"]
 pub struct Guard {
     held: Held,

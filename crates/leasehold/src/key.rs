@@ -154,7 +154,12 @@ impl Keys {
         &self.name
     }
 
-    /// The same, shared: every token of the lock carries it.
+    /// The part of the name by which a cluster or a sharding proxy places all keys of the lock.
+    pub(crate) fn hash_tag(&self) -> &str {
+        hash_tag(&self.name).unwrap_or(&self.name)
+    }
+
+    /// The name, shared: every token of the lock carries it.
     pub(crate) fn shared_name(&self) -> Arc<str> {
         self.name.clone()
     }

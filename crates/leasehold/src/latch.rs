@@ -6,7 +6,6 @@ use std::time::Duration;
 use crate::error::Error;
 use crate::hold;
 use crate::lock::Lock;
-use crate::options;
 use crate::server::{Changed, Share, What};
 
 /// A latch: closed with a count, it opens when that was counted down. Cheap to clone; no command is sent when it is
@@ -128,7 +127,8 @@ impl Latch {
 
     /// As [`wait`](Self::wait), but `within` this time at the most: `false` when it is closed still.
     ///
-    /// At the end of that time it looks once more, which takes as long as the server does.
+    /// At the end of that time it looks once more, which takes as long as the server does. With
+    /// [`Duration::ZERO`] it only checks once.
     ///
     /// # Errors
     ///
@@ -138,7 +138,6 @@ impl Latch {
     ///
     /// As [`wait`](Self::wait).
     pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
-        options::check_wait(within).map_err(|text| self.lock.invalid(text))?;
         wait(&self.lock, Some(within)).await
     }
 
@@ -199,7 +198,7 @@ impl Barrier {
     /// As [`wait`](Self::wait), but `within` this time at the most: `false` when somebody is missing still.
     ///
     /// At the end of that time it looks once more, which takes as long as the server does. Who comes behind that look may
-    /// still have counted this waiter, and left.
+    /// still have counted this waiter, and left. With [`Duration::ZERO`] it passes only if it is the last party to arrive.
     ///
     /// # Errors
     ///
@@ -209,7 +208,6 @@ impl Barrier {
     ///
     /// As [`wait`](Self::wait).
     pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
-        options::check_wait(within).map_err(|text| self.lock.invalid(text))?;
         wait(&self.lock, Some(within)).await
     }
 }

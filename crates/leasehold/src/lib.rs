@@ -36,6 +36,10 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+#[cfg(feature = "blocking")]
+#[cfg_attr(docsrs, doc(cfg(feature = "blocking")))]
+pub mod blocking;
+
 mod attempt;
 mod builder;
 mod busy;
@@ -65,6 +69,7 @@ mod hold;
 mod lease;
 mod server;
 
+mod background;
 mod backoff;
 mod clock;
 mod key;

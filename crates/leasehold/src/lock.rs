@@ -18,7 +18,7 @@ use crate::inspect::{Evicted, Seen};
 use crate::key::Keys;
 use crate::metrics::Acquisition;
 use crate::server::Share;
-use crate::{options, scope, who};
+use crate::{scope, who};
 
 /// A lock: a name plus options. Cheap to clone; no command is sent when it is made.
 ///
@@ -125,18 +125,21 @@ impl Lock {
     /// [`Busy`](crate::Busy) says who had it, and which place in the queue had been reached, when the server was last
     /// asked for this waiter: where others of this client stand before it, that may be when it came.
     ///
+    /// With [`Duration::ZERO`] it makes one try, like [`try_acquire`](Self::try_acquire).
+    ///
     /// # Errors
     ///
     /// As [`acquire`](Self::acquire); and when the server could not be asked when the time was over,
-    /// with the phase that the time-out struck in. [`ErrorKind::Invalid`](crate::ErrorKind::Invalid)
-    /// for a time of zero.
+    /// with the phase that the time-out struck in.
     ///
     /// # Cancel safety
     ///
     /// As [`acquire`](Self::acquire).
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), ?within))]
     pub async fn acquire_within(&self, within: Duration) -> Result<Attempt, Error> {
-        options::check_wait(within).map_err(|text| self.invalid(text))?;
+        if within.is_zero() {
+            return self.enter_or_try().await;
+        }
         if let Some(entered) = scope::enter(&self.core, &self.spec) {
             return entered.map(Attempt::Acquired);
         }
@@ -236,7 +239,8 @@ impl Lock {
     /// Ends exactly the hold, or removes exactly the foreign record, that was seen; if it is another
     /// by now, nothing changes. The next waiter is served. The holder that is evicted is told at once if its hold is
     /// older than a second, or its client has waited in the last minute; else, and where the server cannot tell, at its
-    /// next renewal. A foreign value is deleted, whatever it is.
+    /// next renewal. A foreign value is deleted, whatever it is; [`SeenForeign`](crate::SeenForeign) says how a
+    /// large one is compared.
     ///
     /// The evicted holder's work may still be running: only a fencing token stops its writes.
     ///

@@ -110,11 +110,6 @@ pub(crate) fn check_lease(lease: Duration) -> Result<(), String> {
     }
 }
 
-/// Why a time to wait is refused, if it is.
-pub(crate) fn check_wait(within: Duration) -> Result<(), String> {
-    if within.is_zero() { Err("a wait of zero never waits; use `try_acquire`".to_owned()) } else { Ok(()) }
-}
-
 /// Why a longest hold is refused, if it is.
 pub(crate) fn check_max_hold(limit: Duration) -> Result<(), String> {
     if limit < MIN_LEASE {

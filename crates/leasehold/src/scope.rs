@@ -40,9 +40,19 @@ impl Held {
 
 /// Runs `work` in the scope of these holds, and of those that the task is in already.
 pub(crate) async fn within<F: Future>(holds: &[Held], work: F) -> F::Output {
+    HELD.scope(extended_by(holds), work).await
+}
+
+/// Runs synchronous `work` in the scope of these holds, and of those that the thread is in already.
+#[cfg(feature = "blocking")]
+pub(crate) fn within_sync<T>(holds: &[Held], work: impl FnOnce() -> T) -> T {
+    HELD.sync_scope(extended_by(holds), work)
+}
+
+fn extended_by(holds: &[Held]) -> Vec<Held> {
     let mut held = HELD.try_with(Clone::clone).unwrap_or_default();
     held.extend_from_slice(holds);
-    HELD.scope(held, work).await
+    held
 }
 
 /// One more guard, if the task is in a scope of this client's hold of what is asked for.

@@ -18,7 +18,6 @@ async fn conf_5_6_8_a_limited_wait_ends_and_leaves_nothing() {
         assert!(began.elapsed() >= within, "{:?}", began.elapsed());
         set.eye.queue_is(&set.kind.waits_at("a"), 0).await;
         assert!(theirs.confirm().await.is_ok());
-        assert_eq!(set.handle().acquire_within(Duration::ZERO).await.unwrap_err().kind(), ErrorKind::Invalid);
     })
     .await;
 }

@@ -24,13 +24,14 @@ pub(crate) struct Row {
     clocked: bool,
     excused: Vec<ErrorKind>,
     forgets: bool,
+    keeps_long_holds: bool,
 }
 
 impl Row {
     /// On such a server.
     pub(crate) fn on(server: Builder) -> Self {
         let excused = vec![ErrorKind::Unavailable, ErrorKind::TimedOut];
-        Self { server: server.own(), clocked: false, excused, forgets: false }
+        Self { server: server.own(), clocked: false, excused, forgets: false, keeps_long_holds: false }
     }
 
     /// Calls may fail so, too.
@@ -42,6 +43,12 @@ impl Row {
     /// Keys are lost, or the clock jumps ahead: two may hold one lock, and only tokens tell them apart.
     pub(crate) fn forgets(mut self) -> Self {
         self.forgets = true;
+        self
+    }
+
+    /// The holds of [`Phase::Holding`] must survive the fault.
+    pub(crate) fn keeps_long_holds(mut self) -> Self {
+        self.keeps_long_holds = true;
         self
     }
 
@@ -188,6 +195,10 @@ impl Stage {
         }
         let history = self.crew.recorder.history();
         must_hold(&history, &rules);
+        if row.keeps_long_holds && phases.contains(&Phase::Holding) {
+            let long_holds = history.holds().iter().filter(|hold| hold.lock.contains("Holding")).count();
+            assert_eq!(long_holds, Phase::Holding.cast().locks, "a long hold was lost and acquired again");
+        }
         tally(
             &format!("{} {phases:?}", std::thread::current().name().unwrap_or("?")),
             1,

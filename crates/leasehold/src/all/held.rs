@@ -107,6 +107,12 @@ impl AllGuard {
         Self { guards, held }
     }
 
+    /// The client of these holds. There is always at least one hold.
+    #[cfg(feature = "blocking")]
+    pub(crate) fn core(&self) -> &std::sync::Arc<crate::hold::Core> {
+        &self.guards[0].core
+    }
+
     /// A view of the holds for code that only looks.
     #[must_use]
     pub fn held(&self) -> AllHeld {

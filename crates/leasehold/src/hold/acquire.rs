@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::server::Fault;
 
 /// Transmissions of one try before its caller is told.
-const TRIES: u32 = 3;
+pub(super) const TRIES: u32 = 3;
 
 pub(crate) enum Tried {
     Held(Arc<Record>),
@@ -23,6 +23,7 @@ pub(crate) enum Tried {
 /// Takes the lock or says who has it. Never waits for a turn.
 pub(crate) async fn attempt(shared: &Arc<Shared>, spec: &Arc<Spec>) -> Result<Tried, Error> {
     let mut seat = Seat::enter(shared, spec, false)?;
+    shared.earlier_releases(&spec.keys).await;
     seat.take().await;
     if let Some(record) = seat.hold_if_won()? {
         return Ok(Tried::Held(record));

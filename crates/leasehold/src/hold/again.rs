@@ -16,6 +16,7 @@ pub(crate) async fn again<'a, T>(
     call: impl Fn() -> Call<'a, T>,
 ) -> Result<T, Error> {
     let began = clock::now();
+    shared.earlier_releases(keys).await;
     let (mut retry, mut may_have_run) = (0, false);
     loop {
         let answer = call().await;

@@ -29,6 +29,9 @@ pub(crate) enum TriedAll {
 /// To everything that may go wrong this is a `take` for each of them: the undo is the seats'.
 pub(crate) async fn attempt_all(shared: &Arc<Shared>, specs: &[Arc<Spec>]) -> Result<TriedAll, Error> {
     let Some(first) = specs.first() else { return Ok(TriedAll::Held(Vec::new())) };
+    for spec in specs {
+        shared.earlier_releases(&spec.keys).await;
+    }
     let (mut retry, mut earlier) = (0, Trace::None);
     'again: loop {
         let seats: Result<Vec<Seat>, Error> =

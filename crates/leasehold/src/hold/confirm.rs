@@ -86,7 +86,7 @@ async fn ask(shared: &Shared, record: &Arc<Record>, lengthen: Option<Duration>) 
     let Some((lease, watch)) = asked else { return Err(Refusal::Lost(record.expiry())) };
     let batch = [Renew { keys: record.keys.clone(), owner: record.owner, lease, watch }];
     let answers =
-        shared.server.renew(&batch, shared.settings.command_timeout).await.map_err(Refusal::Fault)?;
+        shared.server.renew(&batch, shared.settings.command_timeout.into()).await.map_err(Refusal::Fault)?;
     let answer = answers.into_iter().next().unwrap_or_else(|| Err(Fault::garbled("renew")));
     match answer.map_err(Refusal::Fault)? {
         Mine::Yes { token, remaining } => {

@@ -110,7 +110,9 @@ impl Seat {
         }
         let now = clock::now();
         let (claim, margin) = (lease::claim_time(self.spec.lease), self.shared.margin(now));
-        self.shared.table().waited.anchors(&self.spec.keys)?.start(hold, claim, now, margin)
+        let early = self.shared.table().waited.anchors(&self.spec.keys)?.start(hold, claim, now, margin)?;
+        // The reply to the claim must have time to arrive, or the work would start only to be stopped.
+        (early.deadline.since(early.claim_at.max(now)) > self.shared.server.round_trip() * 3).then_some(early)
     }
 
     /// Claims the hold that was written for this owner, until about `until`.
@@ -121,7 +123,13 @@ impl Seat {
         loop {
             let spec = &*self.spec;
             let within = self.shared.settings.command_timeout;
-            match self.shared.server.claim(spec.claim(self.owner), within).await.map(|reply| reply.body) {
+            match self
+                .shared
+                .server
+                .claim(spec.claim(self.owner), within.into())
+                .await
+                .map(|reply| reply.body)
+            {
                 Ok(Mine::Yes { token, remaining }) => return self.hold(sent, token, remaining),
                 Ok(Mine::No(found)) => {
                     debug!(lock = spec.keys.name(), owner = %self.owner, ?found, "a grant came too late");

@@ -110,13 +110,18 @@ pub(crate) async fn janitor(
 }
 
 /// One job, tried until it is answered or pointless. False: the client ends, and it was not answered.
-async fn perform(shared: &Shared, job: Job, stop: &CancellationToken) -> bool {
+async fn perform(shared: &Shared, mut job: Job, stop: &CancellationToken) -> bool {
     let _done = Done(shared, job.owner.count);
     if clock::now() < job.after && stop.run_until_cancelled(clock::sleep_until(job.after)).await.is_none() {
         return true;
     }
     for attempt in 0.. {
-        match pass(shared, &job.keys, job.owner, job.tombstone || attempt > 0, job.min_hold).await {
+        let reply = pass(shared, &job.keys, job.owner, job.tombstone || attempt > 0, job.min_hold).await;
+        // A connection that turned out to be dead gets one more try before waiting callers go ahead.
+        if attempt > 0 {
+            job.pending = None;
+        }
+        match reply {
             Ok(passed) => {
                 if let (0, Some((class, deadline))) = (attempt, &job.whole)
                     && clock::now() < *deadline
@@ -129,7 +134,7 @@ async fn perform(shared: &Shared, job: Job, stop: &CancellationToken) -> bool {
             Err(fault) => {
                 debug!(lock = job.keys.name(), owner = %job.owner, %fault, attempt, "a background pass failed");
                 let delay = shared.settings.backoff.delay(attempt, &shared.chance);
-                if fault.is_temporary() && stop.is_cancelled() {
+                if fault.is_temporary() && stop.is_cancelled() && attempt > 0 {
                     return false;
                 }
                 if !fault.is_temporary() {

@@ -19,6 +19,8 @@ impl Shared {
     /// Needs no runtime: a look at a hold past its deadline ends here too, on any thread.
     #[cold]
     pub(crate) fn lose(&self, record: &Arc<Record>, reason: LostReason) {
+        // Before the loss is visible, so that an acquisition that reacts to it waits for the release below.
+        let pending = self.releases.register(&record.keys);
         if !record.latch(reason) {
             return;
         }
@@ -27,7 +29,12 @@ impl Shared {
         if held {
             let by_server = matches!(reason, LostReason::Gone | LostReason::Taken);
             let remains = by_server && self.server.servers() > 1;
-            self.pass_later(if remains { Job::of_remains(record) } else { Job::of_hold(record) });
+            let job = if remains {
+                Job::of_remains(record)
+            } else {
+                Job { pending: Some(pending), ..Job::of_hold(record) }
+            };
+            self.pass_later(job);
         }
         // Last: whoever listens to events may panic.
         metrics::lost(&record.class, reason);

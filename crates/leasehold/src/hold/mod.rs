@@ -35,6 +35,10 @@
 //! | `janitor.rs` | every pass that nobody waits for                           | task `janitor`     |
 //! | `close.rs`   | the end of a client: waiters leave, holds are released     | the caller's task  |
 //!
+//! The tasks `watchdog`, `waits` and `janitor`, and the server's own, run on the background thread. `pending.rs`
+//! tracks the janitor's releases for new acquisitions and for `shutdown.rs`. `holders.rs` detects a task that waits
+//! for its own lock.
+//!
 //! `again.rs` repeats what may run twice. `shared.rs` is what all of them are handed. Behind it, `table.rs` is the one map
 //! of a client's owners, with `waited.rs` for the locks that are waited for, and `timetable.rs` for when to look at which
 //! hold; `ordered.rs` is their kind of map. One mutex, never held across an await.
@@ -61,17 +65,20 @@ mod close;
 mod confirm;
 mod grant;
 mod hand_off;
+mod holders;
 mod janitor;
 mod lost;
 mod onlookers;
 mod ordered;
 mod pace;
+mod pending;
 mod push;
 mod record;
 mod release;
 mod renew;
 mod seat;
 mod shared;
+mod shutdown;
 mod table;
 mod take;
 #[cfg(test)]
@@ -91,4 +98,6 @@ pub(crate) use hand_off::{adopt, hand_off};
 pub(crate) use record::Record;
 pub(crate) use release::release;
 pub(crate) use shared::{Core, Settings, Shared};
+#[cfg(feature = "blocking")]
+pub(crate) use shutdown::SHUTDOWN_WAIT;
 pub(crate) use wait::{Tell, Waited, until_free, wait};

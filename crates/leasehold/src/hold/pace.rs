@@ -16,6 +16,9 @@ const CHECK_MAX: Duration = Duration::from_secs(30);
 /// The shortest: however short the leases of others are, no loop spins.
 pub(super) const CHECK_MIN: Duration = Duration::from_millis(50);
 
+/// The time between two checks while a slow push connection is being opened.
+const CHECK_SUBSCRIBING: Duration = Duration::from_millis(100);
+
 /// Spreads the checks of many clients that were told the same time.
 const CHECK_JITTER: Duration = Duration::from_millis(150);
 
@@ -31,6 +34,8 @@ pub(crate) enum Pace {
     /// Nothing can be pushed to it. Whatever it is granted has to be found and claimed within this time, the
     /// shortest of its waiters there.
     Polls(Duration),
+    /// Like `Polls`, but only until the push connection has opened, and so more often.
+    Subscribing(Duration),
 }
 
 impl Pace {
@@ -38,7 +43,7 @@ impl Pace {
     pub(crate) fn promise(self) -> Duration {
         match self {
             Self::Told => CHECK_MAX,
-            Self::Polls(claim) => claim,
+            Self::Polls(claim) | Self::Subscribing(claim) => claim,
         }
     }
 
@@ -53,6 +58,7 @@ impl Pace {
         let longest = match self {
             Self::Told => CHECK_MAX,
             Self::Polls(claim) => claim / 4 + chance.below(claim / 12),
+            Self::Subscribing(claim) => CHECK_SUBSCRIBING.min(claim / 4),
         };
         span.min(longest).max(CHECK_MIN)
     }
@@ -62,7 +68,13 @@ impl Shared {
     #[inline]
     pub(crate) fn pace(&self, table: &Table, keys: &Keys) -> Pace {
         match table.waited.shortest_claim(keys) {
-            Some(claim) if self.server.polls() => Pace::Polls(claim),
+            Some(claim) if self.server.polls() => {
+                if self.server.is_subscribing() {
+                    Pace::Subscribing(claim)
+                } else {
+                    Pace::Polls(claim)
+                }
+            }
             _ => Pace::Told,
         }
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use leasehold_fencing::{MalformedToken, Token};
 
+use super::holders::HolderKey;
 use super::onlookers::Onlookers;
 use super::table::Place;
 use crate::clock::Moment;
@@ -44,6 +45,7 @@ pub(crate) struct Record {
     pub(crate) unsure: bool,
     pub(crate) class: Class,
     pub(crate) since: Moment,
+    pub(super) holder: HolderKey,
     /// The token's number.
     sequence: AtomicU64,
     deadline: AtomicU64,
@@ -99,6 +101,7 @@ impl Record {
             return Err(MalformedToken::SequenceTooLarge(sequence));
         }
         Ok(Self {
+            holder: HolderKey::current(&keys),
             keys,
             owner,
             unsure: false,

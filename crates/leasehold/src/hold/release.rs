@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tracing::{debug, trace, warn};
 
+use super::pending::PendingRelease;
 use super::record::Record;
 use super::shared::{Shared, survived};
 use crate::clock::{self, Moment};
@@ -35,6 +36,8 @@ pub(crate) struct Job {
     pub(super) whole: Option<(Class, Moment)>,
     /// It is not passed before.
     pub(super) after: Moment,
+    /// Held until the release is answered or has failed twice.
+    pub(super) pending: Option<PendingRelease>,
 }
 
 impl Job {
@@ -49,6 +52,7 @@ impl Job {
             min_hold: if ended { Duration::ZERO } else { record.min_hold() },
             whole: None,
             after: Moment::default(),
+            pending: None,
         }
     }
 
@@ -62,7 +66,15 @@ impl Job {
     pub(crate) fn of_owner(keys: &Keys, owner: OwnerId, tombstone: bool) -> Self {
         // Nothing was done under it: whoever is next need not wait.
         let min_hold = Duration::ZERO;
-        Self { keys: keys.clone(), owner, tombstone, min_hold, whole: None, after: Moment::default() }
+        Self {
+            keys: keys.clone(),
+            owner,
+            tombstone,
+            min_hold,
+            whole: None,
+            after: Moment::default(),
+            pending: None,
+        }
     }
 }
 

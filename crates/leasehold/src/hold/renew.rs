@@ -22,7 +22,7 @@ use crate::key::Kind;
 use crate::lease::{self, Margin};
 use crate::metrics;
 use crate::outcome::LostReason;
-use crate::server::{Fault, Found, Mine, Renew, Why};
+use crate::server::{Call, Fault, Found, Mine, Renew, Timeout, Why};
 
 /// Names in one script call: some 10 µs of the server's time each, so that a batch stalls nobody for long. With fewer
 /// the stalls are shorter and as many more, and each call costs this side some 50 µs.
@@ -31,11 +31,14 @@ pub(super) const BATCH: usize = 256;
 /// What is due within this span, or on the same page of the timetable, is renewed with what is due now.
 const HORIZON: Duration = Duration::from_millis(10);
 
-/// The shortest time that a renewal waits for its answer.
+/// The shortest time after which the reply to a renewal is overdue.
 const MIN_TIMEOUT: Duration = Duration::from_millis(50);
 
-/// The longest time that the first claim of a hold waits.
-const FIRST_CLAIM: Duration = Duration::from_millis(500);
+/// The longest time after which the reply to a claim is overdue.
+const CLAIM_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The longest time for which an overdue reply is still awaited.
+const MAX_GRACE: Duration = Duration::from_secs(60);
 
 pub(crate) async fn watchdog(shared: &Shared, stop: &CancellationToken) {
     let mut flights = FuturesUnordered::new();
@@ -65,7 +68,9 @@ pub(crate) async fn watchdog(shared: &Shared, stop: &CancellationToken) {
         for (record, reason) in over {
             shared.lose(&record, reason);
         }
-        for (timeout, batch) in batches(asks, shared.settings.command_timeout) {
+        for (timeout, batch) in
+            batches(asks, shared.settings.command_timeout, shared.server.can_mix_hash_tags())
+        {
             flights.push(Either::Left(send(shared, batch, timeout)));
         }
         for (record, spec) in claims {
@@ -97,13 +102,40 @@ impl Batch {
 struct Flight {
     batch: Batch,
     sent: Moment,
-    answers: Result<Vec<Result<Mine, Fault>>, Fault>,
+    /// `None`: the call failed after it was overdue.
+    answers: Option<Result<Vec<Result<Mine, Fault>>, Fault>>,
 }
 
-async fn send(shared: &Shared, batch: Batch, timeout: Duration) -> Flight {
+async fn send(shared: &Shared, batch: Batch, within: Duration) -> Flight {
     let sent = clock::now();
-    let answers = shared.server.renew(&batch.asks, timeout).await;
+    let call = |limit| shared.server.renew(&batch.asks, limit);
+    let answers = accepting_late_reply(shared, &batch.records, sent, within, call).await;
     Flight { batch, sent, answers }
+}
+
+/// Makes a call, and waits for its reply for as long as one of the holds lasts.
+///
+/// When the reply is overdue, the holds are at risk and are retried, because the connection may be dead. A late
+/// reply still counts. That is safe, since a deadline is computed from the time the request was sent. Returns
+/// `None` for a late failure, which has been handled already.
+async fn accepting_late_reply<'a, T>(
+    shared: &Shared,
+    records: &[Arc<Record>],
+    sent: Moment,
+    within: Duration,
+    call: impl FnOnce(Timeout) -> Call<'a, T>,
+) -> Option<Result<T, Fault>> {
+    let remaining = records.iter().map(|record| record.deadline().since(sent)).max().unwrap_or_default();
+    let mut reply = call(Timeout { within, grace: remaining.min(MAX_GRACE) });
+    // On a slow link every reply takes a round trip. Half of the remaining time is kept for a retry.
+    let overdue = (within + shared.server.round_trip() * 2).min(remaining / 2).max(within);
+    if let Ok(outcome) = tokio::time::timeout(overdue, &mut reply).await {
+        return Some(outcome);
+    }
+    let fault = Fault { why: Why::TimedOut, text: "no reply in time".to_owned(), may_have_run: true };
+    shared.renewed(records, sent, vec![Err(fault); records.len()]);
+    shared.renewals.notify_one();
+    reply.await.ok().map(Ok)
 }
 
 /// Claims a hold whose work is under way.
@@ -112,26 +144,28 @@ async fn claim(shared: &Shared, record: Arc<Record>, spec: Arc<Spec>) -> Flight 
     // It lives for its claim time so far, into which the tries must fit.
     let renew = Renew { keys: spec.keys.clone(), owner, lease: lease::claim_time(spec.lease), watch: false };
     let sent = clock::now();
-    // Most of what is left: a tenth of the claim time would be less than the way to a server far away, at every try. At
-    // first not too long, so that a connection that is dead is left in time.
-    let most = if record.state(sent).is_at_risk() { Duration::MAX } else { FIRST_CLAIM };
-    let left = (record.deadline().since(sent) * 2 / 3).min(most);
-    let timeout = left.max(MIN_TIMEOUT).min(shared.settings.command_timeout);
-    let answer = shared.server.claim(spec.claim(owner), timeout).await;
+    // A tenth of the claim time would be too short for an ordinary round trip.
+    let within = (record.deadline().since(sent) / 2).clamp(MIN_TIMEOUT, CLAIM_TIMEOUT);
+    let within = within.min(shared.settings.command_timeout);
     let batch = Batch::of(Ask { renew, record }, 1);
-    Flight { batch, sent, answers: answer.map(|reply| vec![Ok(reply.body)]) }
+    let call = |limit| shared.server.claim(spec.claim(owner), limit);
+    let answer = accepting_late_reply(shared, &batch.records, sent, within, call).await;
+    Flight { batch, sent, answers: answer.map(|answer| answer.map(|reply| vec![Ok(reply.body)])) }
 }
 
-/// How long an answer is waited for: a tenth of the lease, so that several tries fit into what remains.
+/// When a reply is overdue: after a tenth of the lease, so that several tries fit into what remains.
 fn timeout(ask: &Renew, command_timeout: Duration) -> Duration {
     (ask.lease / 10).max(MIN_TIMEOUT).min(command_timeout)
 }
 
-/// Holds of one script that may wait equally long for their answer go together.
-fn batches(mut asks: Vec<Ask>, command_timeout: Duration) -> Vec<(Duration, Batch)> {
+/// Groups holds that use the same script and timeout and, unless `mix_hash_tags`, the same hash tag.
+fn batches(mut asks: Vec<Ask>, command_timeout: Duration, mix_hash_tags: bool) -> Vec<(Duration, Batch)> {
     let kind = |renew: &Renew| renew.keys.kind() == Kind::Lock;
     // Most often they are in this order.
     asks.sort_by_key(|ask| (kind(&ask.renew), ask.renew.lease));
+    if !mix_hash_tags {
+        asks.sort_by(|a, b| a.renew.keys.hash_tag().cmp(b.renew.keys.hash_tag()));
+    }
     let mut batches: Vec<(Duration, Batch)> = Vec::new();
     let mut left = asks.len();
     for ask in asks {
@@ -139,12 +173,14 @@ fn batches(mut asks: Vec<Ask>, command_timeout: Duration) -> Vec<(Duration, Batc
             let alike = |first: &Renew| {
                 kind(first) == kind(&ask.renew)
                     && (first.lease == ask.renew.lease || *within == timeout(&ask.renew, command_timeout))
+                    && (mix_hash_tags || first.keys.hash_tag() == ask.renew.keys.hash_tag())
             };
             batch.asks.len() < BATCH && batch.asks.first().is_some_and(alike)
         });
+        let capacity = if mix_hash_tags { left.min(BATCH) } else { 1 };
         match batches.last_mut() {
             Some((_, batch)) if joins => batch.push(ask),
-            _ => batches.push((timeout(&ask.renew, command_timeout), Batch::of(ask, left.min(BATCH)))),
+            _ => batches.push((timeout(&ask.renew, command_timeout), Batch::of(ask, capacity))),
         }
         left -= 1;
     }
@@ -156,6 +192,7 @@ fn batches(mut asks: Vec<Ask>, command_timeout: Duration) -> Vec<(Duration, Batc
 /// Takes the answers in. A batch that is refused for good is handed back, to be asked for name by
 /// name: what one name lacks, a permission, refuses all of it.
 fn settle(shared: &Shared, Flight { batch, sent, answers }: Flight) -> Vec<Ask> {
+    let Some(answers) = answers else { return Vec::new() };
     let refused = matches!(&answers, Err(fault) if !fault.is_temporary() && fault.why != Why::Closed);
     let Batch { asks, records } = batch;
     if refused && asks.len() > 1 {
@@ -210,6 +247,10 @@ impl Shared {
         if now >= schedule.deadline() {
             // Too late to count, whatever the answer is: it was told, or is told now.
             return Heard::Over(record.expiry());
+        }
+        if answer.is_err() && !schedule.has_request_in_flight() {
+            // The late reply to an earlier request has renewed the hold, or this failure was counted as overdue.
+            return Heard::Nothing;
         }
         let (lock, owner) = (record.keys.name(), record.owner);
         metrics::renewal(match &answer {
@@ -322,7 +363,7 @@ mod tests {
             let renew = Renew { keys, owner, lease: Duration::from_millis(lease), watch: true };
             Ask { renew, record: Arc::new(record.unwrap()) }
         };
-        let batches = batches(holds.into_iter().map(ask).collect(), Duration::from_secs(2));
+        let batches = batches(holds.into_iter().map(ask).collect(), Duration::from_secs(2), true);
         batches.into_iter().map(|(wait, batch)| (wait.as_millis(), batch.asks.len())).collect()
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::debug;
+use tracing::{debug, warn};
 
 use super::alarm::FIRST;
 use super::asking::{Asking, Seen, Spec, Stage, Trace};
@@ -107,6 +107,14 @@ impl Seat {
         self.begin_wait();
         if std::mem::replace(&mut self.role, Role::Stays) != Role::Stays {
             metrics::waiter_came(&self.spec.class);
+            if self.shared.table().holders.should_warn(&self.spec.keys, clock::now()) {
+                warn!(
+                    lock = self.spec.keys.name(),
+                    "this task is waiting for a lock that it acquired and has not released; unless another task \
+                     owns that guard, this can deadlock. To re-enter, use `Held::scope`, `Guard::reenter` or \
+                     `Lock::acquire_as`"
+                );
+            }
         }
     }
 
@@ -257,6 +265,8 @@ impl Seat {
         if first {
             self.shared.renewals.notify_one();
         }
+        // The guard may be dropped outside this runtime, just before it shuts down.
+        self.shared.hooks.install();
         Ok(Won::Held(record))
     }
 

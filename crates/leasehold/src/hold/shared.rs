@@ -9,6 +9,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, OptionFuture};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio_util::sync::CancellationToken;
@@ -16,11 +17,15 @@ use tracing::error;
 use uuid::Uuid;
 
 use super::janitor::{Janitor, janitor};
+use super::pending::PendingReleases;
 use super::release::Job;
-use super::table::{State, Table};
+use super::shutdown::ShutdownHooks;
+use super::table::Table;
 use super::{check, renew};
+use crate::background::Background;
 use crate::backoff::{Backoff, Chance};
 use crate::clock::{self, Moment};
+use crate::key::Keys;
 use crate::lease::Margin;
 use crate::owner::OwnerId;
 use crate::seeded::{self, Bug};
@@ -44,6 +49,8 @@ pub(crate) struct Shared {
     /// Passes that nobody waits for. Sending never blocks and needs no runtime.
     pub(crate) jobs: mpsc::UnboundedSender<Job>,
     pub(crate) janitor: Janitor,
+    pub(crate) releases: Arc<PendingReleases>,
+    pub(crate) hooks: ShutdownHooks,
     /// A renewal, or a check, became due earlier than its task knows.
     pub(crate) renewals: Notify,
     pub(crate) checks: Notify,
@@ -80,11 +87,26 @@ impl Shared {
     }
 
     /// Hands a pass to the janitor. When its task is gone, so is the client: the lease ends it.
-    pub(crate) fn pass_later(&self, job: Job) {
+    pub(crate) fn pass_later(&self, mut job: Job) {
+        if job.pending.is_none() && job.after == Moment::default() {
+            job.pending = Some(self.releases.register(&job.keys));
+        }
         self.janitor.expect(1);
         if self.jobs.send(job).is_err() {
             self.janitor.done();
         }
+        self.hooks.install();
+    }
+
+    /// Waits until the janitor has attempted the releases that are now pending for this name, for at most one
+    /// command timeout. The janitor uses another connection, so the caller's next request could overtake them.
+    #[inline]
+    pub(crate) fn earlier_releases(&self, keys: &Keys) -> OptionFuture<BoxFuture<'static, ()>> {
+        let wait = self.releases.of(keys).map(|attempted| {
+            let limit = self.settings.command_timeout + self.server.round_trip() * 2;
+            tokio::time::timeout(limit, attempted.cancelled_owned()).map(drop).boxed()
+        });
+        wait.into()
     }
 }
 
@@ -92,6 +114,9 @@ impl Shared {
 /// and end.
 pub(crate) struct Core {
     pub(crate) shared: Arc<Shared>,
+    /// Keeps the thread, whose timers the blocking API uses, running for as long as a handle exists.
+    #[cfg_attr(not(feature = "blocking"), expect(dead_code, reason = "only kept alive"))]
+    pub(crate) background: Background,
     stop: CancellationToken,
     aborts: Vec<AbortHandle>,
     tasks: tokio::sync::Mutex<Vec<JoinHandle<()>>>,
@@ -103,15 +128,18 @@ impl Core {
         pushes: &Pushes,
         client: Uuid,
         settings: Settings,
+        background: Background,
     ) -> Arc<Self> {
         let (jobs, inbox) = mpsc::unbounded_channel();
-        let shared = Arc::new(Shared {
+        let shared = Arc::new_cyclic(|this| Shared {
             server,
             client,
             settings,
             chance: Chance::new(client.as_u64_pair().1),
             jobs,
             janitor: Janitor::default(),
+            releases: Arc::default(),
+            hooks: ShutdownHooks::new(this.clone(), background.runtime().id()),
             renewals: Notify::new(),
             checks: Notify::new(),
             lateness: renew::Lateness::default(),
@@ -120,9 +148,10 @@ impl Core {
             owners: AtomicU64::new(1),
         });
         shared.hear(pushes);
+        shared.hooks.install();
         let stop = CancellationToken::new();
         let tasks = vec![
-            tokio::spawn({
+            background.spawn({
                 let (shared, stop) = (shared.clone(), stop.clone());
                 async move {
                     undying("watchdog", || {
@@ -132,11 +161,9 @@ impl Core {
                     .await;
                 }
             }),
-            tokio::spawn({
+            background.spawn({
                 let (shared, stop) = (shared.clone(), stop.clone());
-                let end = End(shared.clone());
                 async move {
-                    let _end = end;
                     undying("waits", || {
                         let wakers = shared.table().forget_checks();
                         wakers.into_iter().for_each(Waker::wake);
@@ -145,18 +172,20 @@ impl Core {
                     .await;
                 }
             }),
-            tokio::spawn({
+            background.spawn({
                 let (shared, stop) = (shared.clone(), stop.clone());
+                let finished = shared.hooks.finished.clone().drop_guard();
                 async move {
                     let inbox = Arc::new(tokio::sync::Mutex::new(inbox));
                     undying("janitor", || janitor(&shared, &inbox, &stop)).await;
+                    drop(finished);
                     // Last of the tasks: what was dropped with the last handle has been passed.
                     shared.server.close(shared.settings.command_timeout).await;
                 }
             }),
         ];
         let aborts = tasks.iter().map(JoinHandle::abort_handle).collect();
-        Arc::new(Self { shared, stop, aborts, tasks: tokio::sync::Mutex::new(tasks) })
+        Arc::new(Self { shared, background, stop, aborts, tasks: tokio::sync::Mutex::new(tasks) })
     }
 
     /// Lets the tasks end.
@@ -168,7 +197,6 @@ impl Core {
     pub(crate) async fn stopped(&self) {
         let mut tasks = self.tasks.lock().await;
         while let Some(task) = tasks.last_mut() {
-            // A task ends by itself; if its runtime is shutting down it is gone already.
             let _ = task.await;
             tasks.pop();
         }
@@ -187,26 +215,6 @@ impl Core {
 impl Drop for Core {
     fn drop(&mut self) {
         self.stop.cancel();
-    }
-}
-
-/// The end of a client's tasks. Where their runtime has ended, and the client was not closed, others may wait in
-/// theirs: nobody would wake them.
-struct End(Arc<Shared>);
-
-impl Drop for End {
-    fn drop(&mut self) {
-        let mut table = self.0.table();
-        table.closing = true;
-        let left: Vec<_> = table.all_asking().into_iter().filter_map(|owner| table.remove(owner)).collect();
-        drop(table);
-        for state in left {
-            if let State::Asking(mut asking) = state
-                && let Some(waker) = asking.waker.take()
-            {
-                waker.wake();
-            }
-        }
     }
 }
 

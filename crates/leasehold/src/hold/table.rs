@@ -10,6 +10,7 @@ use std::task::Waker;
 
 use super::alarm::Watched;
 use super::asking::{Asking, Spec, Stage, Trace};
+use super::holders::Holders;
 use super::ordered::Ordered;
 use super::record::Record;
 use super::timetable::Timetable;
@@ -57,6 +58,7 @@ pub(crate) struct Table {
     pub(crate) waited: WaitedLocks,
     renewals: Timetable,
     pub(crate) watched: Watched,
+    pub(crate) holders: Holders,
     /// When the watchdog wakes by itself.
     alarm: Moment,
     pub(crate) closing: bool,
@@ -134,6 +136,7 @@ impl Table {
                         self.watched.remove(record.keys.name(), owner);
                     }
                 }
+                self.holders.remove(record.holder);
                 metrics::hold_ended(&record.class, record.since);
             }
             State::HandedOff(record) => self.renewals.remove(record.deadline(), record),
@@ -198,6 +201,7 @@ impl Table {
         if let Some(before) = self.owners.insert(owner, State::Held(record.clone())) {
             self.left(owner, &before);
         }
+        self.holders.insert(record.holder);
         metrics::hold_began(&record.class);
         let place = Place { schedule, unclaimed };
         let due = place.wake(&record);

@@ -81,7 +81,7 @@ impl Shared {
             share: spec.share,
             owner: call.owner,
             lease: spec.lease,
-            claim: lease::claim_time(spec.lease),
+            claim: lease::claim_time_at(spec.lease, self.server.round_trip()),
             mode: call.mode,
             check_max: call.promise,
             max_waiters: spec.max_waiters,
@@ -254,6 +254,7 @@ mod tests {
     use std::pin::Pin;
 
     use super::*;
+    use crate::background::Background;
     use crate::backoff::Backoff;
     use crate::hold::seat::{Seat, Won};
     use crate::hold::{Core, Settings};
@@ -261,7 +262,7 @@ mod tests {
     use crate::outcome::HoldState;
     use crate::server::{
         Adopt, AllTaken, Change, Changed, Claim, Looked, Mine, Pass, Passed, Pushes, Raise, Renew, Server,
-        ServerTime, Shares, TakeAll, Vote, Voted,
+        ServerTime, Shares, TakeAll, Timeout, Vote, Voted,
     };
 
     /// Hears everything and says nothing.
@@ -284,10 +285,10 @@ mod tests {
         fn look_at_shares<'a>(&'a self, _: &'a Keys, _: Duration) -> Call<'a, Shares> {
             Box::pin(std::future::pending())
         }
-        fn claim<'a>(&'a self, _: Claim<'a>, _: Duration) -> Call<'a, Reply<Mine>> {
+        fn claim<'a>(&'a self, _: Claim<'a>, _: Timeout) -> Call<'a, Reply<Mine>> {
             Box::pin(std::future::pending())
         }
-        fn renew<'a>(&'a self, _: &'a [Renew], _: Duration) -> Call<'a, Vec<Result<Mine, Fault>>> {
+        fn renew<'a>(&'a self, _: &'a [Renew], _: Timeout) -> Call<'a, Vec<Result<Mine, Fault>>> {
             Box::pin(std::future::pending())
         }
         fn pass<'a>(&'a self, _: Pass<'a>, _: Duration) -> Call<'a, Reply<Passed>> {
@@ -323,7 +324,13 @@ mod tests {
     async fn the_second_answer_passes_no_live_hold() {
         let backoff = Backoff { first: Duration::ZERO, cap: Duration::ZERO, jitter: Duration::ZERO };
         let settings = Settings { command_timeout: Duration::from_secs(1), backoff, margin: Duration::ZERO };
-        let core = Core::start(Arc::new(Mute), &Pushes::default(), uuid::Uuid::nil(), settings);
+        let core = Core::start(
+            Arc::new(Mute),
+            &Pushes::default(),
+            uuid::Uuid::nil(),
+            settings,
+            Background::on_current_runtime(),
+        );
         let lease = Duration::from_secs(30);
         let keys = Keys::new("", "a").unwrap();
         let spec = Arc::new(Spec::new(keys, lease, "p1@host/".to_owned()));

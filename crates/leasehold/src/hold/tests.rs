@@ -19,6 +19,7 @@ use tokio::task::JoinHandle;
 use uuid::Uuid;
 
 use super::{Core, Record, Settings, Spec, Tried, Waited, attempt, close, hand_off, reissue, release, wait};
+use crate::background::Background;
 use crate::backoff::Backoff;
 use crate::clock;
 use crate::error::Error;
@@ -29,7 +30,7 @@ use crate::owner::OwnerId;
 use crate::server::{
     Adopt, AllTaken, Call, Change, Changed, Claim, Contention, Fault, Found, Grant, Holder, Looked, Mine,
     Mode, Pass, Passed, Push, Pushes, Raise, Remaining, Renew, Reply, Server, ServerTime, Shares,
-    Subscribers, Take, TakeAll, Taken, Target, Ticket, Vote, Voted, Why,
+    Subscribers, Take, TakeAll, Taken, Target, Ticket, Timeout, Vote, Voted, Why,
 };
 
 const LEASE: Duration = Duration::from_secs(30);
@@ -115,13 +116,13 @@ impl Server for Fake {
         Box::pin(std::future::ready(Err(fault(Why::Protocol))))
     }
 
-    fn claim<'a>(&'a self, claim: Claim<'a>, within: Duration) -> Call<'a, Reply<Mine>> {
+    fn claim<'a>(&'a self, claim: Claim<'a>, limit: Timeout) -> Call<'a, Reply<Mine>> {
         let owner = claim.owner;
         assert!(!claim.fixed, "all of these tests' holds are renewed");
-        self.ask(within, move |answer| Sent::Claim(owner, answer))
+        self.ask(limit.within + limit.grace, move |answer| Sent::Claim(owner, answer))
     }
 
-    fn renew<'a>(&'a self, batch: &'a [Renew], _: Duration) -> Call<'a, Vec<Result<Mine, Fault>>> {
+    fn renew<'a>(&'a self, batch: &'a [Renew], _: Timeout) -> Call<'a, Vec<Result<Mine, Fault>>> {
         self.renewals.fetch_add(1, Ordering::AcqRel);
         let yes = |one: &Renew| Ok(Mine::Yes { token: 7, remaining: one.lease });
         let has = |name| batch.iter().any(|one| one.keys.name() == name);
@@ -224,7 +225,13 @@ impl Play {
             jitter: Duration::ZERO,
         };
         let settings = Settings { command_timeout, backoff, margin: Duration::from_millis(50) };
-        let core = Core::start(fake.clone(), &pushes, Uuid::from_u128(9), settings);
+        let core = Core::start(
+            fake.clone(),
+            &pushes,
+            Uuid::from_u128(9),
+            settings,
+            Background::on_current_runtime(),
+        );
         Self { core, fake, sent: Mutex::new(received), pushes }
     }
 

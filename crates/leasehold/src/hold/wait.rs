@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tracing::{debug, warn};
 
+use super::acquire::TRIES;
 use super::asking::{Spec, Stage, Trace};
 use super::record::Record;
 use super::release::pass;
@@ -66,6 +67,9 @@ pub(crate) async fn until_free(
 ) -> Result<bool, Error> {
     let mut seat = Seat::enter(shared, spec, true)?;
     let Some(within) = within else { return its_turn(&mut seat).await.map(|()| true) };
+    if within.is_zero() {
+        return is_its_turn_now(&mut seat).await;
+    }
     match tokio::time::timeout(within, its_turn(&mut seat)).await {
         Ok(ended) => ended.map(|()| true),
         // The word that all are there may have been lost, and whoever was counted must know it.
@@ -78,7 +82,24 @@ pub(crate) async fn until_free(
     }
 }
 
+/// A wait of zero: one request. At a barrier it counts as an arrival until its reply is read.
+async fn is_its_turn_now(seat: &mut Seat) -> Result<bool, Error> {
+    seat.shared.earlier_releases(&seat.spec.keys).await;
+    let mut retry = 0;
+    loop {
+        if seat.may_go().await? {
+            return Ok(true);
+        }
+        match seat.stage() {
+            Stage::Waiting => return Ok(false),
+            Stage::Failed(fault) if retry + 1 == TRIES => return Err(seat.error(fault)),
+            trouble => mend(seat, trouble, &mut retry).await?,
+        }
+    }
+}
+
 async fn its_turn(seat: &mut Seat) -> Result<(), Error> {
+    seat.shared.earlier_releases(&seat.spec.keys).await;
     let mut retry = 0;
     loop {
         ask(seat).await?;
@@ -133,6 +154,7 @@ fn unanswered(within: Duration) -> Fault {
 ///
 /// All but the sleep is boxed: a hundred thousand sleepers keep no room for what they do before and after.
 async fn turns(seat: &mut Seat, mut told: Option<&mut Told<'_>>) -> Result<Arc<Record>, Error> {
+    seat.shared.earlier_releases(&seat.spec.keys).await;
     let mut retry = 0;
     loop {
         Box::pin(ask(seat)).await?;

@@ -12,6 +12,10 @@ use crate::seeded::{self, Bug};
 /// As many hands as a lock can pass through while a push is on its way, and more.
 const KEPT: usize = 8;
 
+/// How long a hold runs before it is claimed. A shorter hold saves the claim, and a longer one has its full
+/// lease from then on.
+const CLAIM_DELAY: Duration = Duration::from_millis(80);
+
 /// A server process, which has one clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Process(pub(crate) u64);
@@ -59,7 +63,7 @@ pub(crate) enum Told {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Early {
     pub(crate) deadline: Moment,
-    /// Two thirds of the claim time are left then, for tries that fail.
+    /// After [`CLAIM_DELAY`], or earlier if less than two thirds of the claim time would be left for retries.
     pub(crate) claim_at: Moment,
 }
 
@@ -109,7 +113,7 @@ impl Anchors {
         // More is left where it is no hand-over: a request that was given up has taken the lock all the same.
         let remaining = hold.remaining.min(claim);
         let deadline = deadline(written, remaining, margin);
-        let claim_at = written + remaining.saturating_sub(claim * 2 / 3);
+        let claim_at = (written + remaining.saturating_sub(claim * 2 / 3)).min(now + CLAIM_DELAY);
         (deadline.since(now) >= claim / 2).then_some(Early { deadline, claim_at })
     }
 

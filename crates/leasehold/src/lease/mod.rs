@@ -30,6 +30,13 @@ pub(crate) fn claim_time(lease: Duration) -> Duration {
     (lease / 6).clamp(Duration::from_secs(1), Duration::from_secs(5)).min(lease)
 }
 
+/// The claim time to request from a server that is `round_trip` away. The grant has to travel to the waiter and
+/// the claim back, so a distant server gets more than [`claim_time`].
+#[inline]
+pub(crate) fn claim_time_at(lease: Duration, round_trip: Duration) -> Duration {
+    claim_time(lease).max(round_trip * 4).min(lease)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

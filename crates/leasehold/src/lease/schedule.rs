@@ -157,6 +157,11 @@ impl Schedule {
         self.next = at.min(self.deadline);
     }
 
+    /// Whether the latest request is still waiting for its outcome.
+    pub(crate) fn has_request_in_flight(&self) -> bool {
+        self.asking
+    }
+
     pub(crate) fn failures(&self) -> u32 {
         self.failures
     }

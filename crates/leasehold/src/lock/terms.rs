@@ -12,10 +12,9 @@ use crate::{options, who};
 impl Lock {
     /// A hold that is renewed while its guard lives, every third of `lease`.
     ///
-    /// The lease is how long the lock stays taken after its holder died. A hold survives an outage of the server that
-    /// is shorter than half of it; just after a hand-over, than half of the claim time
-    /// ([`confirm_first`](Self::confirm_first)). A renewal waits for a tenth of the lease: so that has to be longer than
-    /// the way to the server and back. Default: 30 s, or the client's [`lease`](crate::ClientBuilder::lease).
+    /// The lease is how long the lock stays taken after its holder died. A hold survives a server outage that is
+    /// shorter than half of the lease, and a slow link whose round trip is at most a quarter of it. Default: 30 s, or
+    /// the client's [`lease`](crate::ClientBuilder::lease).
     ///
     /// # Errors
     ///
@@ -85,7 +84,7 @@ impl Lock {
     /// Whoever waited begins with the whole lease, confirmed by the server: one round trip later.
     ///
     /// By default a renewed hold that was waited for begins at once, with a shorter first lease: a sixth of
-    /// the lease, at least 1 s and at most 5 s. The watchdog lengthens it before that is over. This is for work
+    /// the lease, at least 1 s and at most 5 s. It gets the full lease about 100 ms later. This is for work
     /// that needs [`remaining`](crate::Held::remaining) time from the start, or is to
     /// [hand the hold off](crate::Guard::hand_off). Fixed holds always begin so.
     #[must_use]

@@ -7,8 +7,8 @@
 //! is the caller's business, which alone knows the owner's order and the time of the first try.
 //!
 //! Cancel safety of every call: once polled, the request may be on the wire and may run, whether or
-//! not the future lives on. Calls are executed in the order of their first poll: all of them go
-//! through one connection at a time.
+//! not the future lives on. A client may have more than one connection, so a later call can overtake a request
+//! that has not been answered. An owner that ends with such a request outstanding leaves a tombstone.
 
 mod fault;
 mod push;
@@ -21,7 +21,7 @@ pub(crate) use fault::{Fault, Why};
 pub(crate) use push::{Push, Pushes};
 pub(crate) use quorum::Quorum;
 pub(crate) use redis::endpoint::{BadEndpoint, Endpoint};
-pub(crate) use redis::{connect, tuning::Tuning};
+pub(crate) use redis::{Connector, tuning::Tuning};
 pub(crate) use reply::{
     AllTaken, Changed, Contention, Found, Grant, Holder, Looked, Mine, Passed, Remaining, Reply, ServerTime,
     ShareHold, Shares, Subscribers, Taken, Voted,
@@ -41,6 +41,21 @@ use crate::owner::OwnerId;
 /// A reply that is still to come. Boxed: the client library's own future is 5 KB.
 pub(crate) type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, Fault>> + Send + 'a>>;
 
+/// How long a call waits for its reply.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Timeout {
+    /// After this time the reply is overdue, and the connection is checked.
+    pub(crate) within: Duration,
+    /// An overdue reply is still accepted for this much longer.
+    pub(crate) grace: Duration,
+}
+
+impl From<Duration> for Timeout {
+    fn from(within: Duration) -> Self {
+        Self { within, grace: Duration::ZERO }
+    }
+}
+
 pub(crate) trait Server: Send + Sync + 'static {
     /// Acquire, enqueue, enqueue again at the old place, or check: one script.
     fn take<'a>(&'a self, take: Take<'a>, within: Duration) -> Call<'a, Reply<Taken>>;
@@ -58,11 +73,11 @@ pub(crate) trait Server: Send + Sync + 'static {
     }
 
     /// Turns a grant into a hold with its full lease. Never acquires.
-    fn claim<'a>(&'a self, claim: Claim<'a>, within: Duration) -> Call<'a, Reply<Mine>>;
+    fn claim<'a>(&'a self, claim: Claim<'a>, limit: Timeout) -> Call<'a, Reply<Mine>>;
 
     /// Lengthens holds, never shortens them; one answer for each, in their order. The outer error
     /// is that of the whole request. Locks go together, and shared holds.
-    fn renew<'a>(&'a self, batch: &'a [Renew], within: Duration) -> Call<'a, Vec<Result<Mine, Fault>>>;
+    fn renew<'a>(&'a self, batch: &'a [Renew], limit: Timeout) -> Call<'a, Vec<Result<Mine, Fault>>>;
 
     /// Release, give back, leave the queue, or evict by force; then hand over.
     fn pass<'a>(&'a self, pass: Pass<'a>, within: Duration) -> Call<'a, Reply<Passed>>;
@@ -83,7 +98,7 @@ pub(crate) trait Server: Send + Sync + 'static {
     /// The same of a kind whose holds stand beside each other.
     fn look_at_shares<'a>(&'a self, keys: &'a Keys, within: Duration) -> Call<'a, Shares>;
 
-    /// In an outage that has lasted: ends when requests can be sent again, or with the fault that they would have.
+    /// During an outage: ends when requests can be sent again, or with the fault that they would have.
     fn back(&self, _within: Duration) -> Option<Call<'_, ()>> {
         None
     }
@@ -97,20 +112,36 @@ pub(crate) trait Server: Send + Sync + 'static {
         false
     }
 
+    /// Whether the client polls only until the push channel, which is being opened, is ready.
+    fn is_subscribing(&self) -> bool {
+        false
+    }
+
+    /// The measured round trip to the server.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// Whether one script call may name keys with different hash tags. A sharding proxy sends the whole call to
+    /// the shard of its first key and reports no error, so this is true only for a known single process.
+    fn can_mix_hash_tags(&self) -> bool {
+        true
+    }
+
     /// Whether [`Push::Changed`] tells of changes to locks that were renewed.
     fn watches(&self) -> bool {
         false
     }
 
-    /// Opens the push channel if it is not open, and returns when the server has confirmed it, or has refused it
-    /// for good. Idempotent and cheap once open; concurrent callers share one attempt.
+    /// Opens the push channel if it is not open. Returns when the server has confirmed it, or the client has
+    /// fallen back to polling. Idempotent and cheap once open; concurrent callers share one attempt.
     fn listen(&self, within: Duration) -> Call<'_, ()>;
 
     /// The server sees no subscriber of ours, or messages went missing: rebuild the push channel in
     /// the background; [`Push::Missed`] follows when it stands again. Many calls make one repair.
     fn repair(&self);
 
-    /// Ends both connections and every task behind the seam. Later calls answer [`Why::Closed`].
+    /// Ends all connections and their tasks. Later calls return [`Why::Closed`].
     fn close(&self, within: Duration) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
 
     /// The process that answers now, or one before it. `None`: it is not known, or they are many, and whatever is

@@ -14,7 +14,7 @@ use crate::key::Keys;
 use crate::outcome::{HoldState, Outcome};
 use crate::server::{
     Adopt, AllTaken, Call, Change, Changed, Claim, Fault, Looked, Mine, Pass, Passed, Raise, Renew, Reply,
-    ServerTime, Shares, Take, TakeAll, Taken, Vote, Voted,
+    ServerTime, Shares, Take, TakeAll, Taken, Timeout, Vote, Voted,
 };
 
 const LEASE: Duration = Duration::from_secs(6);
@@ -58,11 +58,11 @@ impl Server for Panicky {
         Box::pin(async { Err(Fault::garbled("look")) })
     }
 
-    fn claim<'a>(&'a self, _: Claim<'a>, _: Duration) -> Call<'a, Reply<Mine>> {
+    fn claim<'a>(&'a self, _: Claim<'a>, _: Timeout) -> Call<'a, Reply<Mine>> {
         Box::pin(async { Err(Fault::garbled("claim")) })
     }
 
-    fn renew<'a>(&'a self, batch: &'a [Renew], _: Duration) -> Call<'a, Vec<Result<Mine, Fault>>> {
+    fn renew<'a>(&'a self, batch: &'a [Renew], _: Timeout) -> Call<'a, Vec<Result<Mine, Fault>>> {
         Box::pin(async move {
             count(&self.renewals, self.bad_renewals);
             Ok(batch.iter().map(|ask| Ok(Mine::Yes { token: 1, remaining: ask.lease })).collect())
@@ -152,7 +152,16 @@ fn start(server: Panicky) -> (Arc<Core>, Arc<Panicky>) {
     let settings =
         Settings { command_timeout: Duration::from_secs(1), backoff, margin: Duration::from_millis(50) };
     // The sender is dropped: no push will come.
-    (Core::start(server.clone(), &Pushes::default(), Uuid::nil(), settings), server)
+    (
+        Core::start(
+            server.clone(),
+            &Pushes::default(),
+            Uuid::nil(),
+            settings,
+            Background::on_current_runtime(),
+        ),
+        server,
+    )
 }
 
 async fn hold(core: &Core, name: &str) -> Arc<crate::hold::Record> {

@@ -44,3 +44,19 @@ fn a_request_that_went_out_again_before_its_answer_leaves_a_tombstone() {
         assert_eq!(asking.needs_tombstone(), times == 2);
     }
 }
+
+/// The client's tasks run on this test's runtime, so no timer fires while its thread sleeps.
+#[tokio::test]
+async fn a_hold_is_lost_at_the_first_check_after_its_end_without_a_timer() {
+    let play = Play::new(Duration::from_secs(5));
+    let shared = &play.core.shared;
+    let expiring = play.hold("a", SHORT * 3).await;
+    let limited = Arc::new(Spec { max_hold: Some(SHORT), ..Spec::clone(&spec("b", LEASE)) });
+    let mut acquisition = crate::hold::seat::Seat::enter(shared, &limited, false).unwrap();
+    let Ok(crate::hold::seat::Won::Held(limited)) = acquisition.hold(clock::now(), 7, LEASE) else {
+        panic!("not held")
+    };
+    std::thread::sleep(SHORT * 3);
+    assert_eq!(shared.stand(&expiring), crate::HoldState::Lost(LostReason::Expired));
+    assert_eq!(shared.stand(&limited), crate::HoldState::Lost(LostReason::MaxHold));
+}

@@ -41,7 +41,7 @@ fn a_push_counts_from_when_it_was_written_at_the_earliest() {
     let early = seen().start(&push(2_000, 4, 2_001), CLAIM, at(2_001), MARGIN).unwrap();
     // 0.9 of the second since, and of the claim time.
     assert_eq!(early.deadline, at(1_900 + 4_499 - 50) + Duration::from_micros(100));
-    assert_eq!(early.claim_at.as_micros() / 1_000, 1_900 + 1_666);
+    assert_eq!(early.claim_at.as_micros() / 1_000, 2_001 + 80);
 }
 
 #[test]

@@ -15,8 +15,8 @@ use super::{Quorum, reply};
 use crate::key::Keys;
 use crate::server::{
     Adopt, AllTaken, Call, Change, Changed, Claim, Fault, Found, Holder, Looked, Mine, Mode, Pass, Passed,
-    Raise, Remaining, Renew, Reply, Server, ServerTime, Shares, Take, TakeAll, Taken, Target, Vote, Voted,
-    Why,
+    Raise, Remaining, Renew, Reply, Server, ServerTime, Shares, Take, TakeAll, Taken, Target, Timeout, Vote,
+    Voted, Why,
 };
 
 /// So long the end of a client waits for servers that have not answered its passes: they are sent once a second at least.
@@ -98,7 +98,8 @@ impl Server for Quorum {
         }
     }
 
-    fn claim<'a>(&'a self, claim: Claim<'a>, within: Duration) -> Call<'a, Reply<Mine>> {
+    fn claim<'a>(&'a self, claim: Claim<'a>, limit: Timeout) -> Call<'a, Reply<Mine>> {
+        let within = limit.within;
         Box::pin(async move {
             if self.is_spent(claim.owner) {
                 return Ok(reply(Mine::No(Found::Absent)));
@@ -112,7 +113,7 @@ impl Server for Quorum {
             voters.retain(|server| barred & 1 << server == 0);
             // Both at once: the others are nearly always free when the first server's queue has come to us.
             let (claimed, late) =
-                join(server.claim(claim, within), self.poll(&mut votes, &vote, &voters, None, within)).await;
+                join(server.claim(claim, limit), self.poll(&mut votes, &vote, &voters, None, within)).await;
             self.members[leader].note(claimed.as_ref().err());
             match claimed {
                 Ok(Reply { at, body: Mine::Yes { remaining: claimed, .. }, .. }) => {
@@ -137,7 +138,7 @@ impl Server for Quorum {
         })
     }
 
-    fn renew<'a>(&'a self, batch: &'a [Renew], within: Duration) -> Call<'a, Vec<Result<Mine, Fault>>> {
+    fn renew<'a>(&'a self, batch: &'a [Renew], limit: Timeout) -> Call<'a, Vec<Result<Mine, Fault>>> {
         Box::pin(async move {
             let mut each: Vec<Vec<Result<Mine, Fault>>> = vec![Vec::new(); batch.len()];
             self.note_leases(batch);
@@ -145,12 +146,21 @@ impl Server for Quorum {
             let mut answers = self.ask(0..self.members.len(), |at, server| {
                 let (batch, ballots) = (shared.clone(), self.ballots.clone());
                 async move {
-                    let answers = server.renew(&batch, within).await?;
+                    let answers = server.renew(&batch, limit).await?;
                     note_missing(&ballots, at, &batch, &answers);
                     Ok(answers)
                 }
             });
-            while let Some((_, answer)) = answers.next().await {
+            let overdue = tokio::time::Instant::now() + limit.within + self.round_trip() * 2;
+            let mut any_decided = false;
+            loop {
+                // Late replies are awaited, but not at the expense of holds whose outcome is known.
+                let next = if any_decided {
+                    tokio::time::timeout_at(overdue, answers.next()).await.ok().flatten()
+                } else {
+                    answers.next().await
+                };
+                let Some((_, answer)) = next else { break };
                 let all = match answer {
                     Ok(all) if all.len() == batch.len() => all,
                     Ok(_) => vec![Err(Fault::garbled("renew")); batch.len()],
@@ -159,10 +169,8 @@ impl Server for Quorum {
                 for (one, answer) in each.iter_mut().zip(all) {
                     one.push(answer);
                 }
-                let decided = |answers: &Vec<_>| {
-                    answers.iter().filter(|answer| matches!(answer, Ok(Mine::Yes { .. }))).count()
-                        >= self.majority
-                };
+                let decided = |answers: &Vec<_>| self.renewed(answers).is_ok();
+                any_decided = each.iter().any(decided);
                 if each.iter().all(decided) {
                     break;
                 }
@@ -170,7 +178,7 @@ impl Server for Quorum {
             let answers = batch.iter().zip(&each).map(|(one, answers)| {
                 let answer = self.renewed(answers);
                 if matches!(answer, Ok(Mine::Yes { .. })) {
-                    self.mend(one, within);
+                    self.mend(one, limit.within);
                 }
                 answer
             });
@@ -304,6 +312,22 @@ impl Server for Quorum {
     /// Only a server that had a queue was ever asked for pushes.
     fn polls(&self) -> bool {
         self.standing().into_iter().any(|at| self.members[at].server().is_some_and(Server::polls))
+    }
+
+    fn is_subscribing(&self) -> bool {
+        self.members.iter().filter_map(|member| member.server()).any(Server::is_subscribing)
+    }
+
+    /// The time in which a majority replies.
+    fn round_trip(&self) -> Duration {
+        let servers = self.members.iter().filter_map(|member| member.server());
+        let mut times: Vec<Duration> = servers.map(Server::round_trip).collect();
+        times.sort_unstable();
+        times.into_iter().take(self.majority).max().unwrap_or_default()
+    }
+
+    fn can_mix_hash_tags(&self) -> bool {
+        self.members.iter().filter_map(|member| member.server()).all(Server::can_mix_hash_tags)
     }
 
     /// The channel of the first server that opens one: there will be the queue.

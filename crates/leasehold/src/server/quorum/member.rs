@@ -4,12 +4,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
+use tokio::sync::oneshot;
 use tracing::{debug, warn};
-use uuid::Uuid;
 
 use crate::clock::{self, Moment};
-use crate::server::{Endpoint, Fault, Pushes, Server, ServerTime, Tuning, redis};
+use crate::server::{Connector, Endpoint, Fault, Server, ServerTime};
 
 /// A server that did not answer is left alone for so long, as long as there are enough without it.
 const REST: Duration = Duration::from_secs(5);
@@ -42,43 +41,28 @@ impl Member {
         }
     }
 
-    /// Connects once; its pushes go where those of the others go.
+    /// Connects, retrying until it succeeds. `first_attempt` receives the outcome of the first attempt.
     pub(super) async fn connect(
         &self,
-        endpoint: Endpoint,
-        tuning: Tuning,
-        client: Uuid,
-        prefix: &str,
-        pushes: Pushes,
-    ) -> Result<(), Fault> {
-        let server = redis::connect(endpoint, tuning, client, prefix, pushes).await?;
-        self.answered.store(clock::now().as_micros(), Ordering::Relaxed);
-        let _first = self.server.set(server);
-        Ok(())
-    }
-
-    /// Goes on trying to reach it for the first time.
-    pub(super) async fn keep_connecting(
-        self: Arc<Self>,
-        endpoint: Endpoint,
-        tuning: Tuning,
-        client: Uuid,
-        prefix: String,
-        pushes: Pushes,
-        closed: CancellationToken,
+        endpoint: &Endpoint,
+        connector: &Connector,
+        first_attempt: oneshot::Sender<Result<(), Fault>>,
     ) {
+        let tuning = &connector.tuning;
+        let mut first_attempt = Some(first_attempt);
         let mut delay = tuning.retry_delay.max(Duration::from_millis(10));
-        while let Err(fault) =
-            self.connect(endpoint.clone(), tuning.clone(), client, &prefix, pushes.clone()).await
-        {
+        loop {
+            let outcome = connector.connect(endpoint).await.map(|server| {
+                self.answered.store(clock::now().as_micros(), Ordering::Relaxed);
+                let _first = self.server.set(server);
+            });
+            if let Some(first_attempt) = first_attempt.take() {
+                let _ = first_attempt.send(outcome.clone());
+            }
+            let Err(fault) = outcome else { return };
             debug!(server = self.address, %fault, "a server of the quorum cannot be reached yet");
             delay = (delay * 2).min(tuning.retry_cap.max(delay));
-            if closed.run_until_cancelled(tokio::time::sleep(delay)).await.is_none() {
-                return;
-            }
-        }
-        if let (true, Some(server)) = (closed.is_cancelled(), self.server()) {
-            server.close(Duration::ZERO).await;
+            tokio::time::sleep(delay).await;
         }
     }
 

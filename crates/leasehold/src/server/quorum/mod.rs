@@ -22,23 +22,24 @@ mod release;
 mod tests;
 mod votes;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use tokio::sync::watch;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use uuid::Uuid;
 
 use self::answers::{Answers, Asked};
 use self::member::Member;
 use self::parting::Parting;
 use self::votes::{Votes, majority};
-use super::{Endpoint, Fault, Pushes, Raise, Reply, Server, ServerTime, Tuning, Vote, Voted, Why};
+use super::{Connector, Endpoint, Fault, Pushes, Raise, Reply, Server, ServerTime, Tuning, Vote, Voted, Why};
+use crate::background::Background;
 use crate::clock;
 use crate::key::Keys;
 use crate::owner::OwnerId;
@@ -57,6 +58,7 @@ pub(crate) struct Quorum {
     /// Whoever is still ending an owner somewhere watches it.
     partings: watch::Sender<()>,
     closed: CancellationToken,
+    background: Background,
     address: String,
 }
 
@@ -87,56 +89,76 @@ impl Quorum {
     /// Connects to all of them. With a minority out of reach it goes on trying in the background.
     pub(crate) async fn connect(
         mut endpoints: Vec<Endpoint>,
-        tuning: &Tuning,
-        client: Uuid,
-        prefix: &str,
+        connector: &Connector,
         settle: Duration,
-        pushes: &Pushes,
     ) -> Result<Arc<dyn Server>, Fault> {
-        // A majority decides there, and one server's word is no loss.
-        let tuning = &Tuning { watch: false, ..tuning.clone() };
+        let Connector { prefix, pushes, background, .. } = connector.clone();
+        let connector = Connector {
+            // A majority decides about a loss, so one server's notification is of no use.
+            tuning: Tuning { watch: false, ..connector.tuning.clone() },
+            // One connection for each server: a release must not overtake a vote that was not waited for.
+            foreground: None,
+            ..connector.clone()
+        };
         endpoints.sort_by(|a, b| a.address().cmp(b.address()));
         let members: Vec<_> =
             endpoints.iter().map(|endpoint| Arc::new(Member::new(endpoint.address().to_owned()))).collect();
-        let attempts = members.iter().zip(&endpoints).map(|(member, endpoint)| {
-            member.connect(endpoint.clone(), tuning.clone(), client, prefix, pushes.clone())
-        });
-        let outcomes = join_all(attempts).await;
-        let majority = majority(members.len());
         let closed = CancellationToken::new();
-        let reached = outcomes.iter().filter(|outcome| outcome.is_ok()).count();
+        let stop_connecting = closed.clone().drop_guard();
+        let mut attempts = FuturesUnordered::new();
+        for (server, (member, endpoint)) in members.iter().zip(endpoints).enumerate() {
+            let (member, connector, closed) = (member.clone(), connector.clone(), closed.clone());
+            let (first_attempt, outcome) = oneshot::channel();
+            background.spawn(async move {
+                closed.run_until_cancelled(member.connect(&endpoint, &connector, first_attempt)).await;
+                if let Some(server) = member.server().filter(|_| closed.is_cancelled()) {
+                    server.close(Duration::ZERO).await;
+                }
+            });
+            attempts.push(async move { (server, outcome.await.unwrap_or_else(|_| Err(Fault::closed()))) });
+        }
+        let majority = majority(members.len());
+        // After this time, servers that hang are waited for only if the majority needs them.
+        let mut patience = std::pin::pin!(tokio::time::sleep(connector.tuning.connect_timeout));
+        let (mut reached, mut failures) = (0, BTreeMap::new());
+        while !attempts.is_empty() {
+            tokio::select! {
+                Some((server, outcome)) = attempts.next() => match outcome {
+                    Ok(()) => reached += 1,
+                    Err(fault) => drop(failures.insert(server, fault)),
+                },
+                () = &mut patience, if reached >= majority => break,
+            }
+        }
         if reached < majority {
             let mut text =
                 format!("{reached} of {} servers can be reached, {majority} are needed", members.len());
             let mut without = Votes::default();
-            for (server, outcome) in outcomes.into_iter().enumerate() {
-                if let Err(fault) = outcome {
-                    let _always = write!(text, "; {}: {fault}", members[server].address());
-                    without.failed(server, fault);
-                }
+            for (server, fault) in failures {
+                let _always = write!(text, "; {}: {fault}", members[server].address());
+                without.failed(server, fault);
             }
             let why = without.refusal(members.len(), majority).unwrap_or(Why::Unavailable);
             return Err(Fault { why, text, may_have_run: false });
         }
-        for ((member, endpoint), outcome) in members.iter().zip(endpoints).zip(outcomes) {
-            if outcome.is_err() {
-                let again = member.clone().keep_connecting(
-                    endpoint,
-                    tuning.clone(),
-                    client,
-                    prefix.to_owned(),
-                    pushes.clone(),
-                    closed.clone(),
-                );
-                tokio::spawn(again);
-            }
-        }
+        let closed = stop_connecting.disarm();
         let address = members.iter().map(|member| member.address()).collect::<Vec<_>>().join(", ");
         let born = format!("{prefix}leasehold:born").into();
         let (least, ballots) = (AtomicU64::new(0), Ballots::default());
-        let (pushes, partings) = (pushes.clone(), watch::Sender::new(()));
-        let quorum =
-            Self { members, majority, born, settle, least, ballots, pushes, partings, closed, address };
+        let partings = watch::Sender::new(());
+        let quorum = Self {
+            members,
+            majority,
+            born,
+            settle,
+            least,
+            ballots,
+            pushes,
+            partings,
+            closed,
+            background,
+            address,
+        };
         Ok(Arc::new(quorum))
     }
 
@@ -340,6 +362,7 @@ impl Quorum {
             bit: 0,
             lease: self.ballot(owner).lease,
             closed: self.closed.clone(),
+            background: self.background.clone(),
         }
     }
 

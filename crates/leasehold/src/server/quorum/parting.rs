@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
 use super::{Ballot, Ballots, reply};
+use crate::background::Background;
 use crate::clock;
 use crate::key::Keys;
 use crate::owner::OwnerId;
@@ -37,6 +38,7 @@ pub(super) struct Parting {
     /// What it ends may stand for so long.
     pub(super) lease: Duration,
     pub(super) closed: CancellationToken,
+    pub(super) background: Background,
 }
 
 impl Parting {
@@ -70,7 +72,7 @@ impl Parting {
     pub(super) fn later(mut self, server: Arc<dyn Server>) {
         self.unsure = true;
         self.note(|ballot| ballot.parting |= self.bit);
-        let closed = self.closed.clone();
+        let (closed, background) = (self.closed.clone(), self.background.clone());
         let again = async move {
             let end = clock::now() + self.lease.max(GIVE_UP);
             let mut delay = Duration::from_millis(50);
@@ -85,7 +87,9 @@ impl Parting {
             // The tombstone outlives whatever else is on its way. Without one, a late pass shows at the next renewal.
             self.note(|ballot| ballot.parting &= !self.bit);
         };
-        tokio::spawn(async move { closed.run_until_cancelled(again).await });
+        background.spawn(async move {
+            closed.run_until_cancelled(again).await;
+        });
     }
 
     /// False if the owner has ended.

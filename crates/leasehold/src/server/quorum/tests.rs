@@ -10,8 +10,8 @@ use super::Quorum;
 use crate::key::Keys;
 use crate::owner::OwnerId;
 use crate::server::{
-    Claim, Endpoint, Fault, Mine, Mode, Pass, Passed, Push, Pushes, Server, Share, Take, Taken, Target,
-    Tuning,
+    Claim, Connector, Endpoint, Fault, Mine, Mode, Pass, Passed, Push, Pushes, Server, Share, Take, Taken,
+    Target, Tuning,
 };
 
 const LEASE: Duration = Duration::from_secs(300);
@@ -37,7 +37,8 @@ impl Scene {
         let (client, prefix) = (Uuid::new_v4(), servers[0].prefix());
         let endpoints = servers.iter().map(|server| Endpoint::from_url(&server.url()).unwrap()).collect();
         let (tuning, pushes) = (Tuning::default(), Pushes::default());
-        let quorum = Quorum::connect(endpoints, &tuning, client, prefix, Duration::ZERO, &pushes);
+        let connector = Connector::for_test(tuning, client, prefix, pushes.clone());
+        let quorum = Quorum::connect(endpoints, &connector, Duration::ZERO);
         let (quorum, keys) = (quorum.await.unwrap(), Keys::new(prefix, "a").unwrap());
         Self { servers, quorum, keys, client, pushes }
     }
@@ -102,7 +103,7 @@ async fn a_claim_does_not_wait_for_the_slowest() {
     assert_eq!(first.admin().await.call(&["PEXPIRE", scene.keys.name(), "5000"]).await.error(), None);
     scene.servers[2].pause().await;
     let claim = Claim { keys: &scene.keys, owner, lease: LEASE, fixed: false, who: "wtest" };
-    let claimed = tokio::time::timeout(WITHIN / 2, scene.quorum.claim(claim, WITHIN)).await;
+    let claimed = tokio::time::timeout(WITHIN / 2, scene.quorum.claim(claim, WITHIN.into())).await;
     let claimed = claimed.expect("two of three have answered").unwrap();
     let Mine::Yes { remaining, .. } = claimed.body else { panic!("{claimed:?}") };
     assert!(remaining > LEASE / 2, "also where the claim came behind the vote: {remaining:?}");
@@ -151,7 +152,7 @@ async fn a_claim_asks_on_where_a_vote_tells_of_a_short_time() {
         tokio::time::sleep(Duration::from_millis(200)).await;
         slow.resume().await;
     };
-    let (claimed, ()) = tokio::join!(scene.quorum.claim(claim, WITHIN), soon);
+    let (claimed, ()) = tokio::join!(scene.quorum.claim(claim, WITHIN.into()), soon);
     let Mine::Yes { remaining, .. } = claimed.unwrap().body else { panic!("it is held") };
     assert!(remaining > LEASE / 2, "{remaining:?}");
 }

@@ -8,6 +8,8 @@
 /// waiters whose client is gone are served one claim time each, and whoever such a user hands over to claims first. `CLIENT KILL` is not in it, since it would reach everybody's connections;
 /// a user that has it uses it on its own, to keep late copies of old requests out.
 ///
+/// Without `INFO` or `CLIENT ID` the server is treated as a proxy, and calls do not mix hash tags.
+///
 /// The last row is optional too. The scripts use it to measure and delete a large foreign value without
 /// blocking the server, and fall back to `GET`, `HGETALL` and `DEL`.
 pub(crate) const COMMANDS: &str = "+evalsha +eval +ping +subscribe +client|setname +client|id +info +select \

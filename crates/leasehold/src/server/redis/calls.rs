@@ -2,19 +2,19 @@
 
 use std::pin::Pin;
 use std::sync::PoisonError;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::gather::Done;
+use super::links::Link;
 use super::push::{self, Standing};
 use super::script::SCRIPTS;
-use super::{RedisServer, reply, request};
+use super::{RedisServer, Shared, reply, request};
 use crate::key::Keys;
 use crate::lease::Process;
 use crate::owner::OwnerId;
 use crate::server::{
     Adopt, AllTaken, Call, Change, Changed, Claim, Fault, Looked, Mine, Mode, Pass, Passed, Raise, Renew,
-    Reply, Server, ServerTime, Shares, Take, TakeAll, Taken, Vote, Voted,
+    Reply, Server, ServerTime, Shares, Take, TakeAll, Taken, Timeout, Vote, Voted,
 };
 
 impl Server for RedisServer {
@@ -24,10 +24,9 @@ impl Server for RedisServer {
             if matches!(take.mode, Mode::Wait(_)) {
                 shared.signals.need();
             }
-            let under_way = shared.gather.begin();
-            // Without a connection each waits by itself, and knows that nothing was sent.
-            let gathers = shared.sender.fence_ttl != 0 && under_way.gathers_take(&take);
-            if gathers && shared.is_connected() {
+            let link = shared.links.nearest();
+            let under_way = shared.batcher(link).begin();
+            if shared.sender.fence_ttl != 0 && under_way.gathers_take(&take) && can_batch(shared, link) {
                 let ask = Some((take.lease, take.who.to_owned()));
                 let done = Box::pin(under_way.join(shared, take.keys, take.owner, ask, within)).await?;
                 if let Done::At(at) = done {
@@ -36,7 +35,9 @@ impl Server for RedisServer {
                 // What follows is a way to the server of its own, with as much time.
             }
             let script = &SCRIPTS.of(take.keys.kind()).take;
-            let value = shared.call(script, within, || shared.sender.take(&take, shared.polls())).await?;
+            let value = shared
+                .call_over(link, script, within.into(), || shared.sender.take(&take, shared.polls()))
+                .await?;
             reply::taken(value, &take)
         })
     }
@@ -71,24 +72,28 @@ impl Server for RedisServer {
         })
     }
 
-    fn claim<'a>(&'a self, claim: Claim<'a>, within: Duration) -> Call<'a, Reply<Mine>> {
+    fn claim<'a>(&'a self, claim: Claim<'a>, limit: Timeout) -> Call<'a, Reply<Mine>> {
         Box::pin(async move {
             let script = &SCRIPTS.of(claim.keys.kind()).claim;
-            let value = self.shared.call(script, within, || request::claim(&claim)).await?;
+            let value = self
+                .shared
+                .call_over(self.shared.links.nearest(), script, limit, || request::claim(&claim))
+                .await?;
             reply::mine(value)
         })
     }
 
-    fn renew<'a>(&'a self, batch: &'a [Renew], within: Duration) -> Call<'a, Vec<Result<Mine, Fault>>> {
+    fn renew<'a>(&'a self, batch: &'a [Renew], limit: Timeout) -> Call<'a, Vec<Result<Mine, Fault>>> {
         Box::pin(async move {
             let Some(first) = batch.first() else { return Ok(Vec::new()) };
             let script = &SCRIPTS.of(first.keys.kind()).renew;
-            let value = self.shared.call(script, within, || request::renew(batch)).await?;
+            // On the connection that tracks the keys, so that the server does not report the renewal as a change.
+            let value =
+                self.shared.call_over(Link::Background, script, limit, || request::renew(batch)).await?;
             let answers = reply::renewed(value, batch, &self.shared.prefix)?;
-            answers
-                .iter()
-                .filter_map(|answer| answer.as_ref().err())
-                .for_each(|fault| self.shared.heed(fault));
+            if answers.iter().any(|answer| answer.as_ref().is_err_and(Fault::is_demotion)) {
+                self.shared.links.note_demotion();
+            }
             self.shared.watch(batch, &answers);
             Ok(answers)
         })
@@ -97,14 +102,17 @@ impl Server for RedisServer {
     fn pass<'a>(&'a self, pass: Pass<'a>, within: Duration) -> Call<'a, Reply<Passed>> {
         let shared = &*self.shared;
         Box::pin(async move {
-            let under_way = shared.gather.begin();
-            if let Some(owner) = under_way.gathers_pass(&pass).filter(|_| shared.is_connected())
+            let link = shared.links.nearest();
+            let under_way = shared.batcher(link).begin();
+            if let Some(owner) = under_way.gathers_pass(&pass).filter(|_| can_batch(shared, link))
                 && Box::pin(under_way.join(shared, pass.keys, owner, None, within)).await? != Done::Nothing
             {
                 return Ok(reply::released());
             }
             let script = &SCRIPTS.of(pass.keys.kind()).pass;
-            let value = shared.call(script, within, || shared.sender.pass(&pass, self.process())).await?;
+            let value = shared
+                .call_over(link, script, within.into(), || shared.sender.pass(&pass, self.process()))
+                .await?;
             let reply = reply::passed(value, pass.keys)?;
             if pass.is_plain() && matches!(reply.body, Passed::Released { .. }) {
                 // Without a look at the clock: nobody waited.
@@ -117,7 +125,11 @@ impl Server for RedisServer {
     fn adopt<'a>(&'a self, adopt: Adopt<'a>, within: Duration) -> Call<'a, Reply<Mine>> {
         let shared = &*self.shared;
         Box::pin(async move {
-            let value = shared.call(&SCRIPTS.adopt, within, || shared.sender.adopt(&adopt)).await?;
+            // On the connection that cleanup uses. If cleanup overtook a cancelled adoption, the hold would stay with
+            // its giver until the lease ends.
+            let value = shared
+                .call_over(Link::Background, &SCRIPTS.adopt, within.into(), || shared.sender.adopt(&adopt))
+                .await?;
             reply::mine(value)
         })
     }
@@ -135,7 +147,10 @@ impl Server for RedisServer {
     fn change<'a>(&'a self, change: Change<'a>, within: Duration) -> Call<'a, Reply<Changed>> {
         let shared = &*self.shared;
         Box::pin(async move {
-            let value = shared.call(&SCRIPTS.change, within, || shared.sender.change(&change)).await?;
+            // On the connection that checks use. The check after a cancelled change must see its effect.
+            let value = shared
+                .call_over(Link::Background, &SCRIPTS.change, within.into(), || shared.sender.change(&change))
+                .await?;
             reply::changed(value, change.keys)
         })
     }
@@ -157,11 +172,23 @@ impl Server for RedisServer {
 
     fn listens(&self) -> bool {
         self.shared.signals.need();
-        matches!(*self.shared.standing.borrow(), Standing::Up | Standing::Refused)
+        *self.shared.standing.borrow() != Standing::Down
     }
 
     fn polls(&self) -> bool {
         self.shared.polls()
+    }
+
+    fn is_subscribing(&self) -> bool {
+        *self.shared.standing.borrow() == Standing::Opening
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.shared.links.round_trip()
+    }
+
+    fn can_mix_hash_tags(&self) -> bool {
+        self.shared.links.is_single_process()
     }
 
     fn watches(&self) -> bool {
@@ -169,17 +196,15 @@ impl Server for RedisServer {
     }
 
     fn back(&self, within: Duration) -> Option<Call<'_, ()>> {
-        if self.shared.may_send() { None } else { Some(Box::pin(self.shared.back(within))) }
+        let link = self.shared.links.nearest();
+        if self.shared.links.pick(link).is_some() {
+            return None;
+        }
+        Some(Box::pin(async move { self.shared.session(link, within).await.map(drop) }))
     }
 
-    fn listen(&self, within: Duration) -> Call<'_, ()> {
-        Box::pin(async move {
-            if self.shared.closed.is_cancelled() {
-                return Err(Fault::closed());
-            }
-            // It is a connection, and takes many ways to the server.
-            push::listen(&self.shared, within.max(self.shared.tuning.connect_timeout)).await
-        })
+    fn listen(&self, _within: Duration) -> Call<'_, ()> {
+        Box::pin(push::listen(&self.shared, |standing| *standing != Standing::Down))
     }
 
     fn repair(&self) {
@@ -201,12 +226,17 @@ impl Server for RedisServer {
     }
 
     fn process(&self) -> Option<Process> {
-        Some(self.shared.process.load(Ordering::Acquire)).filter(|id| *id != 0).map(Process)
+        self.shared.links.process()
     }
 
     fn address(&self) -> &str {
         self.shared.address()
     }
+}
+
+/// Without a connection each call waits on its own, so that it knows that nothing was sent.
+fn can_batch(shared: &Shared, link: Link) -> bool {
+    shared.links.is_single_process() && shared.links.pick(link).is_some()
 }
 
 /// A look reads: whatever became of it, nothing has changed.

@@ -1,5 +1,5 @@
-//! One connection to the server: how it is set up, opened, named and closed. There are two of them,
-//! for commands and for pushes, and never both on one: fred mixes up their replies.
+//! One connection to the server: how it is configured, opened, identified and closed. Commands and push
+//! messages never share a connection, because fred mixes up their replies.
 
 use std::time::Duration;
 
@@ -8,17 +8,18 @@ use fred::bytes_utils::Str;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface};
-use fred::types::config::{
-    Config, ConnectionConfig, Options, PerformanceConfig, ReconnectPolicy, Server, TcpConfig,
-};
+use fred::types::config::{Config, ConnectionConfig, Options, PerformanceConfig, TcpConfig};
 use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, Resp3Frame, RespVersion, Value};
-use tokio::sync::broadcast::Receiver;
+use futures_util::future::{OptionFuture, join4};
 
-use super::endpoint::Endpoint;
-use super::fault::fault;
-use super::tuning::{Tuning, millis};
+use super::fault::{fault, is_reply};
+use crate::clock;
 use crate::lease::Process;
 use crate::server::{Fault, Why};
+
+/// Push messages that can wait for the dispatcher. fred reads a whole TCP segment before it yields, so a burst
+/// must fit. The buffer takes about 2 MB.
+const PUSH_BUFFER: usize = 4096;
 
 /// How long a closing connection may drain before it is cut.
 pub(super) const DRAIN: Duration = Duration::from_millis(500);
@@ -29,36 +30,96 @@ pub(super) struct Connection {
     pub(super) client: Client,
     /// Ends when fred gives up, and must not be polled after that.
     pub(super) task: ConnectHandle,
-    /// One event for each new connection behind the first.
-    pub(super) reconnects: Receiver<Server>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Commands,
+    Push,
+}
+
+/// What the handshake found out.
+pub(super) struct Greeting {
+    pub(super) identity: Option<Identity>,
+    pub(super) round_trip: Duration,
 }
 
 impl Connection {
-    /// Connects and logs in, once. `Client` may be one whose last task has ended.
-    pub(super) async fn open(client: Client, within: Duration, prefix: &str) -> Result<Self, Fault> {
-        let reconnects = client.reconnect_rx();
-        let task = client.connect();
-        let mut connection = Self { client, task, reconnects };
-        // Not init(): dropped half-way it leaves its task behind.
-        let ended = tokio::select! {
-            connected = connection.reconnects.recv() => match connected {
-                Ok(_) => return Ok(connection),
-                Err(_) => None,
-            },
-            ended = &mut connection.task => ended.ok().and_then(Result::err),
-            () = tokio::time::sleep(within) => Some(Error::new(ErrorKind::Timeout, "connect")),
+    /// Makes one attempt to connect, log in and identify the server. It takes five round trips, plus those of
+    /// TLS: TCP, fred's `AUTH` or `PING`, its `CLIENT ID` and `INFO`, and one pipeline of ours.
+    pub(super) async fn open(
+        config: &Config,
+        purpose: Purpose,
+        name: &str,
+        prefix: &str,
+        within: Duration,
+    ) -> Result<(Self, Greeting), Fault> {
+        let client = client(config, purpose, within)?;
+        // Channels do not belong to a database.
+        let database = config.database.filter(|database| *database != 0 && purpose == Purpose::Commands);
+        let attempt = async {
+            let connection = Self::connect(client).await?;
+            let greeting = connection.greet(name, database).await?;
+            Ok((connection, greeting))
         };
-        let error = ended.unwrap_or_else(|| Error::new(ErrorKind::Canceled, "the connection's task ended"));
-        let mut fault = fault(&error, prefix);
-        fault.may_have_run = false;
-        if fault.why == Why::Unavailable && *error.kind() == ErrorKind::IO {
-            fault.text = format!("cannot connect: {}", error.details());
+        let outcome = tokio::time::timeout(within, attempt).await;
+        match outcome.unwrap_or_else(|_| Err(Error::new(ErrorKind::Timeout, "connect"))) {
+            Ok((connection, (info, id, round_trip))) => match unfit(&info) {
+                Some(text) => Err(Fault::new(Why::Unfit, text, false)),
+                None => Ok((connection, Greeting { identity: Identity::new(&info, id), round_trip })),
+            },
+            Err(error) => {
+                let mut fault = Fault { may_have_run: false, ..fault(&error, prefix) };
+                if fault.why == Why::Unavailable && *error.kind() == ErrorKind::IO {
+                    fault.text = format!("cannot connect: {}", error.details());
+                }
+                Err(fault)
+            }
         }
-        Err(fault)
+    }
+
+    /// fred's own `init` leaves its task running if it is cancelled.
+    async fn connect(client: Client) -> Result<Self, Error> {
+        let mut connected = client.reconnect_rx();
+        let mut connection = Self { task: client.connect(), client };
+        let error = tokio::select! {
+            Ok(_) = connected.recv() => return Ok(connection),
+            ended = &mut connection.task => ended.ok().and_then(Result::err),
+        };
+        Err(error.unwrap_or_else(|| Error::new(ErrorKind::Canceled, "the connection's task ended")))
+    }
+
+    /// Selects the database, names the connection and reads `INFO server` and the client ID, in one round trip.
+    /// Only the database is required: an ACL or a proxy may refuse the other commands.
+    async fn greet(
+        &self,
+        name: &str,
+        database: Option<u8>,
+    ) -> Result<(String, Option<i64>, Duration), Error> {
+        let request = async |command, arguments: &[&str]| {
+            let arguments = arguments.iter().map(|text| Bytes::copy_from_slice(text.as_bytes())).collect();
+            send_raw(&self.client, command, arguments, None).await
+        };
+        let select = database.map(async |database| request("SELECT", &[&database.to_string()]).await);
+        let sent = clock::now();
+        let (selected, _named, info, id) = join4(
+            OptionFuture::from(select),
+            request("CLIENT", &["SETNAME", name]),
+            request("INFO", &["server"]),
+            request("CLIENT", &["ID"]),
+        )
+        .await;
+        selected.transpose()?;
+        let info = unless_refused(info)?.and_then(Value::into_string).unwrap_or_default();
+        let id = unless_refused(id)?.and_then(|id| id.as_i64());
+        Ok((info, id, clock::now().since(sent)))
     }
 
     /// Lets what is on its way finish, for a while.
     pub(super) async fn close(self, within: Duration) {
+        if self.task.is_finished() {
+            return;
+        }
         let quit = tokio::time::timeout(within, self.client.quit()).await;
         if !matches!(quit, Ok(Ok(()))) {
             tracing::debug!("the connection did not drain in time and is cut");
@@ -72,34 +133,33 @@ impl Drop for Connection {
     }
 }
 
-/// A client that is not connected yet. `capacity`: of the channel that carries pushes and events.
-pub(super) fn client(
-    endpoint: &Endpoint,
-    tuning: &Tuning,
-    capacity: usize,
-    policy: Option<ReconnectPolicy>,
-) -> Result<Client, Fault> {
-    let config = Config {
-        // Not RESP3, in which fred loses the word that everything was flushed.
-        version: RespVersion::RESP2,
-        // Our own supervision retries the first attempt, and sees why it failed.
-        fail_fast: true,
-        ..endpoint.config().map_err(|bad| Fault::new(Why::Unavailable, bad.to_string(), false))?
-    };
-    let mut builder = Builder::from_config(config);
-    if let Some(policy) = policy {
-        builder.set_policy(policy);
+/// Maps a permanent refusal of an optional command to `None`.
+fn unless_refused(reply: Result<Value, Error>) -> Result<Option<Value>, Error> {
+    match &reply {
+        Err(error) if is_reply(&reply) && fault(error, "").why != Why::Refusing => Ok(None),
+        _ => reply.map(Some),
     }
-    builder
+}
+
+/// A client that is not connected yet. It has no reconnect policy, so its task ends with its connection, and no
+/// default timeout, so every caller sets its own.
+fn client(config: &Config, purpose: Purpose, connect_timeout: Duration) -> Result<Client, Fault> {
+    let config = Config {
+        // Not RESP3, in which fred loses the invalidation message of a flush.
+        version: RespVersion::RESP2,
+        fail_fast: true,
+        // fred would spend a round trip on it.
+        database: None,
+        ..config.clone()
+    };
+    Builder::from_config(config)
         .set_performance_config(PerformanceConfig {
-            // None by default, and then a call before connect or after quit hangs for ever.
-            default_command_timeout: tuning.command_timeout,
-            broadcast_channel_capacity: capacity,
+            broadcast_channel_capacity: if purpose == Purpose::Push { PUSH_BUFFER } else { 4 },
             ..PerformanceConfig::default()
         })
         .set_connection_config(ConnectionConfig {
-            connection_timeout: tuning.connect_timeout,
-            internal_command_timeout: tuning.connect_timeout,
+            connection_timeout: connect_timeout,
+            internal_command_timeout: connect_timeout,
             // A script whose reply is lost must not run again behind our back.
             max_command_attempts: 1,
             reconnect_on_auth_error: true,
@@ -117,16 +177,9 @@ pub(super) fn client(
         .map_err(|error| fault(&error, ""))
 }
 
-/// Refuses a server that would answer, and never serve: it says what it is. One that may not be asked
-/// is believed.
-pub(super) async fn check_kind(client: &Client, within: Duration) -> Result<(), Fault> {
-    let facts = facts(client, within).await.unwrap_or_default();
-    unfit(&facts).map_or(Ok(()), |text| Err(Fault { why: Why::Unfit, text, may_have_run: false }))
-}
-
+/// Why the server cannot be used, judging by its `INFO server`.
 fn unfit(facts: &str) -> Option<String> {
-    // Valkey has a name of its own for it.
-    let kind = match fact(facts, "redis_mode:").or_else(|| fact(facts, "server_mode:")) {
+    let kind = match mode(facts) {
         Some("cluster") => Some("a cluster's node"),
         Some("sentinel") => Some("a Sentinel"),
         _ => None,
@@ -142,21 +195,12 @@ fn unfit(facts: &str) -> Option<String> {
     (major < 7).then(|| format!("the server is Redis {version}, and 7.0 is the oldest that renews locks"))
 }
 
-/// How fred connects again, for ever. Without it, the connection's task ends with the connection.
-pub(super) fn policy(tuning: &Tuning) -> ReconnectPolicy {
-    let small = |duration| u32::try_from(millis(duration)).unwrap_or(u32::MAX);
-    let mut policy =
-        ReconnectPolicy::new_exponential(0, small(tuning.retry_delay), small(tuning.retry_cap), 2);
-    policy.set_jitter(small(tuning.retry_jitter));
-    policy
+/// `standalone`, `cluster` or `sentinel`. Valkey has its own name for the field.
+fn mode(info: &str) -> Option<&str> {
+    fact(info, "redis_mode:").or_else(|| fact(info, "server_mode:"))
 }
 
-/// `INFO server`, if it may be asked for.
-async fn facts(client: &Client, within: Duration) -> Option<String> {
-    send(client, "INFO", vec!["server".into()], within).await.ok()?.into_string()
-}
-
-/// One line of it.
+/// One field of `INFO`.
 fn fact<'a>(facts: &'a str, name: &str) -> Option<&'a str> {
     facts.lines().find_map(|line| Some(line.strip_prefix(name)?.trim()))
 }
@@ -166,21 +210,21 @@ fn fact<'a>(facts: &'a str, name: &str) -> Option<&'a str> {
 pub(super) struct Identity {
     pub(super) process: String,
     pub(super) number: i64,
+    /// The server reports standalone mode.
+    pub(super) standalone: bool,
 }
 
 impl Identity {
+    fn new(info: &str, client_id: Option<i64>) -> Option<Self> {
+        let process = fact(info, "run_id:").filter(|id| !id.is_empty())?.to_owned();
+        Some(Self { process, number: client_id?, standalone: mode(info) == Some("standalone") })
+    }
+
     /// By the server's run id: 160 random bits, of which 64 are enough.
     pub(super) fn process(&self) -> Option<Process> {
         let id = u64::from_str_radix(self.process.get(..16)?, 16).ok()?;
         (id != 0).then_some(Process(id))
     }
-}
-
-/// The connection that stands now.
-pub(super) async fn identity(client: &Client, within: Duration) -> Option<Identity> {
-    let process = fact(&facts(client, within).await?, "run_id:")?.to_owned();
-    let number = send(client, "CLIENT", vec!["ID".into()], within).await.ok()?.as_i64()?;
-    Some(Identity { process, number })
 }
 
 /// Ends `old` on the server, if that is still the same process (another one would have given the number
@@ -210,19 +254,25 @@ pub(super) async fn send(
     Box::pin(client.with_options(&once(within)).custom(custom(command), words)).await
 }
 
-/// The same with the time-out and the one attempt that [`client`] has set: options of its own make a call a hundredth slower.
-pub(super) fn send_as_configured<'a>(
-    client: &'a Client,
+/// Like [`send`], with arguments that need no conversion. Without `within` it waits for as long as it takes.
+///
+/// The timeout is fred's own, because fred then also discards the command if it has not been written yet.
+pub(super) async fn send_raw(
+    client: &Client,
     command: &'static str,
-    words: Vec<Bytes>,
-) -> impl Future<Output = Result<Resp3Frame, Error>> + Send + 'a {
+    arguments: Vec<Bytes>,
+    within: Option<Duration>,
+) -> Result<Value, Error> {
+    let client = client.with_options(&within.map(once).unwrap_or_default());
     // The box first, so that the future is made in it: `Box::pin` would copy its 5 KB, nearly all of them unused.
-    Box::into_pin(Box::write(Box::new_uninit(), client.custom_raw(custom(command), words)))
+    Box::into_pin(Box::write(Box::new_uninit(), client.custom_raw(custom(command), arguments)))
+        .await
+        .and_then(value)
 }
 
-/// A reply as fred's other calls give it. The daily ones are a text.
+/// Converts a reply as fred's other calls do.
 #[inline]
-pub(super) fn value(reply: Resp3Frame) -> Result<Value, Error> {
+fn value(reply: Resp3Frame) -> Result<Value, Error> {
     match reply {
         Resp3Frame::BlobString { data, .. } => {
             Ok(Str::from_inner(data).map_or_else(|odd| Value::Bytes(odd.into_inner()), Value::String))
@@ -257,20 +307,13 @@ fn custom(command: &'static str) -> CustomCommand {
     CustomCommand::new_static(command, ClusterHash::FirstKey, false)
 }
 
-/// Names the connection for `CLIENT LIST`. Where that is denied, it stays nameless.
-pub(super) async fn name(client: &Client, name: &str, within: Duration) {
-    if let Err(error) = send(client, "CLIENT", vec!["SETNAME".into(), name.into()], within).await {
-        tracing::debug!(%error, "the connection stays nameless");
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_server_that_says_nothing_sensible_is_nobody() {
-        let process = |id: &str| Identity { process: id.into(), number: 1 }.process();
+        let process = |id: &str| Identity { process: id.into(), number: 1, standalone: true }.process();
         assert_eq!(process("00000000000000ff0123456789abcdef01234567"), Some(Process(255)));
         for nobody in ["", "12", "not a number at all", "0000000000000000000"] {
             assert_eq!(process(nobody), None, "{nobody:?}");
@@ -290,17 +333,26 @@ mod tests {
         }
     }
 
-    /// Its own defaults are others, and promises rest on these.
     #[test]
-    fn the_client_library_repeats_nothing_and_waits_for_ever_for_nothing() {
-        let (tuning, endpoint) = (Tuning::default(), Endpoint::from_url("redis://u:a%20b@h").unwrap());
-        let client = client(&endpoint, &tuning, 77, None).unwrap();
+    fn a_server_is_identified_by_its_run_id_and_a_client_id() {
+        let info = "redis_mode:standalone\r\nrun_id:abc\r\n";
+        assert!(Identity::new(info, Some(1)).unwrap().standalone);
+        assert!(!Identity::new("run_id:abc\r\n", Some(1)).unwrap().standalone);
+        assert_eq!(Identity::new(info, None), None);
+        assert_eq!(Identity::new("redis_mode:standalone\r\nrun_id:\r\n", Some(1)), None);
+    }
+
+    /// fred's defaults differ, and the guarantees depend on these settings.
+    #[test]
+    fn fred_neither_resends_nor_reconnects() {
+        let config = crate::server::Endpoint::from_url("redis://u:a%20b@h").unwrap().config().unwrap();
+        let client = client(&config, Purpose::Push, Duration::from_secs(1)).unwrap();
+        assert!(!client.has_reconnect_policy());
         assert_eq!(client.client_config().password.as_deref(), Some("a b"));
         let (connection, calls) = (client.connection_config(), client.perf_config());
         assert_eq!(connection.max_command_attempts, 1);
         assert!(connection.reconnect_on_auth_error && connection.disable_cluster_health_check);
         assert!(connection.tcp.nodelay == Some(true) && connection.tcp.keepalive.is_some());
-        assert_eq!(calls.default_command_timeout, tuning.command_timeout);
-        assert_eq!(calls.broadcast_channel_capacity, 77, "a burst must fit");
+        assert_eq!(calls.broadcast_channel_capacity, PUSH_BUFFER, "a burst must fit");
     }
 }

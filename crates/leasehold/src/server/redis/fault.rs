@@ -29,6 +29,12 @@ pub(super) fn is_noscript(error: &Error) -> bool {
     error.details().starts_with("NOSCRIPT")
 }
 
+/// Whether the server replied, possibly with an error.
+pub(super) fn is_reply<T>(outcome: &Result<T, Error>) -> bool {
+    let Err(error) = outcome else { return true };
+    !matches!(error.kind(), ErrorKind::Timeout | ErrorKind::IO | ErrorKind::Canceled)
+}
+
 /// Any error of a call. `prefix` goes into the rule that would allow what was denied.
 pub(super) fn fault(error: &Error, prefix: &str) -> Fault {
     from_server(error.details(), prefix).unwrap_or_else(|| from_client(error))
@@ -73,6 +79,8 @@ const TABLE: [(&str, Why, bool); 25] = [
 /// An error reply; `None` if these are not a server's words.
 pub(super) fn from_server(text: &str, prefix: &str) -> Option<Fault> {
     let text = text.strip_prefix('-').unwrap_or(text);
+    // An "unknown command" error repeats the arguments, and those of `AUTH` are the credentials.
+    let text = text.split_once(", with args beginning with").map_or(text, |(error, _)| error);
     let fits =
         |begin: &str| text.strip_prefix(begin).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric));
     let (_, mut why, mut may_have_run) = *TABLE.iter().find(|(begin, ..)| fits(begin))?;

@@ -5,6 +5,8 @@
 //! come here, and a task sends all that came in the same moment. What turns out to be neither is left alone by the
 //! script, and its caller sends it by itself; [`Crowded`] remembers the lock, so that it comes here no more.
 //!
+//! A batch mixes hash tags, so batching is off unless the server is known to be a single process.
+//!
 //! Order: what a dropped caller had brought here is either in the client library's queue by the end of the drop, or
 //! is never sent. So whatever its owner sends later comes behind it, as if it had been sent by itself.
 
@@ -19,6 +21,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::{Notify, oneshot};
 
 use super::Shared;
+use super::links::Link;
 use super::script::SCRIPTS;
 use crate::key::{Keys, Kind};
 use crate::owner::OwnerId;
@@ -131,7 +134,7 @@ impl UnderWay<'_> {
             }
         }
         let Some(answered) = &mut waiting.answered else { return Err(Fault::closed()) };
-        let Ok(answer) = tokio::time::timeout(within, answered).await else {
+        let Ok(answer) = tokio::time::timeout(shared.adapt(within), answered).await else {
             return Err(Fault::new(Why::TimedOut, "no reply in time", true));
         };
         waiting.answered = None;
@@ -201,34 +204,35 @@ impl Crowded {
 }
 
 /// The task that sends what was gathered. Spawned by `connect`, ends when the server value is closed or dropped.
-pub(super) async fn run(shared: Arc<Shared>) {
+pub(super) async fn run(shared: Arc<Shared>, link: Link) {
+    let batcher = shared.batcher(link);
     let mut calls = FuturesUnordered::new();
     loop {
         tokio::select! {
             biased;
             () = shared.closed.cancelled() => break,
             Some(()) = calls.next(), if !calls.is_empty() => {}
-            () = shared.gather.came.notified() => {
+            () = batcher.came.notified() => {
                 // Whoever is ready to run brings its part first.
                 tokio::task::yield_now().await;
-                let mut parts = std::mem::take(&mut *shared.gather.parts());
-                let most = most(shared.gather.under_way.load(Ordering::Relaxed));
+                let mut parts = std::mem::take(&mut *batcher.parts());
+                let most = most(batcher.under_way.load(Ordering::Relaxed));
                 while !parts.is_empty() {
                     let rest = parts.split_off(parts.len().min(most));
-                    calls.push(send(&shared, std::mem::replace(&mut parts, rest)));
+                    calls.push(send(&shared, link, std::mem::replace(&mut parts, rest)));
                 }
             }
         }
     }
     // Nobody brings any more.
-    for part in shared.gather.parts().drain(..) {
+    for part in batcher.parts().drain(..) {
         let _gone = part.answer.send(Err(Fault::closed()));
     }
     while calls.next().await.is_some() {}
 }
 
 /// Sends one gathered call, and tells every part's caller what became of it.
-async fn send(shared: &Shared, mut parts: Vec<Part>) {
+async fn send(shared: &Shared, link: Link, mut parts: Vec<Part>) {
     // Takes first: behind a release a full server would serve them too.
     parts.sort_by_key(|part| part.take.is_none());
     let within = parts.iter().map(|part| part.within).max().unwrap_or_default();
@@ -238,9 +242,9 @@ async fn send(shared: &Shared, mut parts: Vec<Part>) {
             parts.retain(|part| !part.answer.is_closed());
             shared.sender.gather(&parts)
         };
-        let mut call = Box::pin(shared.call(&SCRIPTS.gather, within, words));
+        let mut call = Box::pin(shared.call_over(link, &SCRIPTS.gather, within.into(), words));
         std::future::poll_fn(|context| -> Poll<Result<Value, Fault>> {
-            let _order = shared.gather.sending();
+            let _order = shared.batcher(link).sending();
             call.as_mut().poll(context)
         })
         .await

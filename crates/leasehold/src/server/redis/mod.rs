@@ -1,38 +1,28 @@
 //! Redis and Valkey behind the seam, through fred: the only folder that names it.
 //!
-//! Two connections, each with one task of ours ([`supervise`], [`push`]) and one of fred's; a task that sends what was
-//! gathered ([`gather`]), and one that has holds watched ([`tracking`]). The tasks hold [`Shared`] and never the server
-//! value; that value's end, by `close` or by drop, ends them.
+//! A client has up to two command connections ([`links`]) and one push connection ([`push`]). Each command link
+//! has a supervisor ([`supervise`]) and a batcher ([`gather`]), and one more task has renewed keys tracked
+//! ([`tracking`]). The tasks hold [`Shared`], never the server value, and end when that is closed or dropped.
 //!
-//! Order: fred queues a `custom` call at its first poll, in one queue, and writes that queue to one
-//! connection, so calls are executed in the order of their first poll. One case steps back: a call
-//! that is answered NOSCRIPT is sent again with its text, behind whatever was sent meanwhile. It does
-//! so only while its future lives, and a live future means that its owner has nothing else under way
-//! but maybe a release behind a renewal, which may run in either order. A `pass` behind a *dropped*
-//! `take` is safe: nobody is left to send the take again, and if the pass is the one that steps back,
-//! it still comes last. What waits to be gathered, or for a connection, is not in fred's queue yet; if its future is
-//! dropped there it never will be, so that nothing which its owner sends later can overtake it. The same holds for a
-//! gathered call that steps back: it leaves behind whose future was dropped meanwhile.
-//!
-//! Calls are not bounded in number here: a semaphore that is full would answer in another order than
-//! that of the first polls, unless each call queued for a permit first. The callers' own limits hold, and in a long outage
-//! fred is given nothing ([`away`]).
+//! Order: calls on one connection run in the order of their first poll, except that a call answered with
+//! `NOSCRIPT` is sent again, and only while its future is alive. A call that is dropped while it waits for a
+//! connection or for the batcher is never sent. Calls on different connections can overtake each other.
 
 pub(crate) mod acl;
-mod away;
 mod calls;
 mod channel;
 mod connection;
 pub(crate) mod endpoint;
 mod fault;
 mod gather;
+mod links;
 mod message;
 mod push;
 mod reply;
 mod request;
 mod script;
+mod session;
 mod shared;
-mod silence;
 mod subscription;
 mod supervise;
 #[cfg(test)]
@@ -43,75 +33,91 @@ mod tracking;
 pub(crate) mod tuning;
 mod words;
 
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use self::away::Away;
-use self::connection::{Connection, Identity};
 use self::endpoint::Endpoint;
-use self::gather::Gather;
+use self::links::{Link, Links};
 use self::push::{Keeper, Signals, Standing};
 use self::request::Sender;
 use self::shared::Shared;
-use self::silence::Silence;
 use self::tracking::Ear;
 use self::tuning::{Tuning, millis};
-use super::{Fault, Pushes, Server};
+use super::{Fault, Pushes, Server, Why};
+use crate::background::Background;
+use crate::backoff::Chance;
 
-/// Connects for commands, once: an error says why at once, and only a connection that stood is kept
-/// standing. The push connection is opened at the first `listen`.
-pub(crate) async fn connect(
-    endpoint: Endpoint,
-    tuning: Tuning,
-    client: Uuid,
-    prefix: &str,
-    pushes: Pushes,
-) -> Result<Arc<dyn Server>, Fault> {
-    let commands = connection::client(&endpoint, &tuning, 32, Some(connection::policy(&tuning)))?;
-    let connection = Connection::open(commands.clone(), tuning.connect_timeout, prefix).await?;
-    connection::check_kind(&commands, tuning.command_timeout).await?;
+/// What a client's connections to any server have in common.
+#[derive(Clone)]
+pub(crate) struct Connector {
+    pub(crate) tuning: Tuning,
+    pub(crate) client: Uuid,
+    pub(crate) prefix: String,
+    pub(crate) pushes: Pushes,
+    pub(crate) background: Background,
+    /// The runtime that gets a command connection of its own.
+    pub(crate) foreground: Option<Handle>,
+}
 
-    let (standing, stands) = watch::channel(if tuning.push { Standing::Down } else { Standing::Refused });
-    let (renewed, names) = mpsc::channel(tracking::BATCHES);
-    let shared = Arc::new(Shared {
-        client: commands,
-        sender: Sender::new(client, prefix, millis(tuning.fence_ttl)),
-        prefix: prefix.to_owned(),
-        name: connection_name(&tuning, client),
-        endpoint,
-        closed: CancellationToken::new(),
-        silence: Silence::default(),
-        away: Away::default(),
-        stuck: Notify::new(),
-        signals: Signals::default(),
-        standing: stands,
-        gather: Gather::default(),
-        process: AtomicU64::new(0),
-        ear: Ear::default(),
-        renewed,
-        tuning,
-    });
-    connection::name(&shared.client, &shared.name, shared.tuning.command_timeout).await;
-    let identity = connection::identity(&shared.client, shared.tuning.command_timeout).await;
-    shared.note_process(identity.as_ref());
-    // Until it is opened: it will lead there too.
-    shared.sender.channel.lead_to(identity.as_ref().and_then(Identity::process));
-    tracing::debug!(server = shared.address(), "connected");
-    let keeper = Keeper { shared: Arc::clone(&shared), standing, pushes };
-    let supervisor = supervise::run(Arc::clone(&shared), connection, identity);
-    let (gathering, watcher) = (gather::run(Arc::clone(&shared)), tracking::run(Arc::clone(&shared), names));
-    let tasks = [
-        tokio::spawn(supervisor),
-        tokio::spawn(keeper.run()),
-        tokio::spawn(gathering),
-        tokio::spawn(watcher),
-    ];
-    Ok(Arc::new(RedisServer { shared, tasks: Mutex::new(tasks.into()) }))
+impl Connector {
+    /// One command connection, on the test's own runtime.
+    #[cfg(test)]
+    pub(crate) fn for_test(tuning: Tuning, client: Uuid, prefix: &str, pushes: Pushes) -> Self {
+        let background = Background::on_current_runtime();
+        Self { tuning, client, prefix: prefix.to_owned(), pushes, background, foreground: None }
+    }
+
+    /// Connects for commands, and fails if the first attempt does. The push connection is opened on demand.
+    pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<dyn Server>, Fault> {
+        let server = self.start(endpoint)?;
+        server.shared.connected().await?;
+        Ok(Arc::new(server))
+    }
+
+    /// Returns at once, and keeps trying to connect in the background.
+    pub(crate) fn connect_lazy(&self, endpoint: &Endpoint) -> Result<Arc<dyn Server>, Fault> {
+        Ok(Arc::new(self.start(endpoint)?))
+    }
+
+    fn start(&self, endpoint: &Endpoint) -> Result<RedisServer, Fault> {
+        let Self { tuning, client, prefix, pushes, background, foreground } = self.clone();
+        let (standing, stands) = watch::channel(if tuning.push { Standing::Down } else { Standing::Refused });
+        let (renewed, names) = mpsc::channel(tracking::BATCHES);
+        let shared = Arc::new(Shared {
+            links: Links::new(foreground.as_ref().map(Handle::id)),
+            sender: Sender::new(client, &prefix, millis(tuning.fence_ttl)),
+            prefix,
+            name: connection_name(&tuning, client),
+            address: endpoint.address().to_owned(),
+            config: endpoint.config().map_err(|bad| Fault::new(Why::Unavailable, bad.to_string(), false))?,
+            chance: Chance::new(client.as_u64_pair().0),
+            closed: CancellationToken::new(),
+            kill_denied: AtomicBool::new(false),
+            signals: Signals::default(),
+            standing: stands,
+            batchers: Default::default(),
+            ear: Ear::default(),
+            renewed,
+            tuning,
+        });
+        let mut tasks = vec![
+            background.spawn(supervise::run(Arc::clone(&shared), Link::Background)),
+            background.spawn(gather::run(Arc::clone(&shared), Link::Background)),
+            background.spawn(Keeper { shared: Arc::clone(&shared), standing, pushes }.run()),
+            background.spawn(tracking::run(Arc::clone(&shared), names)),
+        ];
+        if let Some(runtime) = foreground {
+            tasks.push(runtime.spawn(supervise::run(Arc::clone(&shared), Link::Foreground)));
+            tasks.push(runtime.spawn(gather::run(Arc::clone(&shared), Link::Foreground)));
+        }
+        Ok(RedisServer { shared, tasks: Mutex::new(tasks) })
+    }
 }
 
 struct RedisServer {

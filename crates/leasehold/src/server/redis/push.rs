@@ -9,20 +9,28 @@ use std::time::Duration;
 
 use fred::clients::Client;
 use fred::types::{Message, Value};
+use futures_util::FutureExt as _;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use super::Shared;
 use super::connection::{self, DRAIN};
+use super::links::Link;
 use super::subscription::{Live, Shut, confirm, open};
 use super::{message, tracking};
 use crate::lease::Process;
 use crate::metrics;
-use crate::server::{Fault, Push, Pushes, Why};
+use crate::server::{Fault, Push, Pushes};
 
 /// Why a connection ends that nobody needs.
 const IDLE: &str = "nobody waits";
+
+/// The longest time that a waiter waits for the push connection to open before it starts to poll.
+const OPEN_GRACE: Duration = Duration::from_millis(250);
+
+/// Round trips that opening the push connection takes.
+const OPEN_ROUND_TRIPS: u32 = 6;
 
 /// What the push task is asked for. Each holds one wish at most: many calls make one repair.
 #[derive(Default)]
@@ -60,39 +68,38 @@ impl Signals {
     }
 }
 
-#[derive(Debug, Clone)]
+/// The state of the push connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Standing {
+    /// It is closed, or an attempt to open it has just begun.
     Down,
+    /// An attempt to open it is taking long. Waiters poll meanwhile.
+    Opening,
     Up,
-    /// The last attempt failed; each attempt is a change that listeners see.
-    Failed(Fault),
-    /// The server lets this client subscribe to nothing, or it was told not to: whoever waits looks by itself.
+    /// It could not be opened. Waiters poll, and attempts continue with backoff.
+    Unavailable,
+    /// The server does not let this client subscribe, or push is disabled. Waiters poll.
     Refused,
 }
 
-/// Waits until the channel stands, or an attempt to open it has failed. Callers share the attempt.
-pub(super) async fn listen(shared: &Shared, within: Duration) -> Result<(), Fault> {
+impl Standing {
+    pub(super) fn polls(self) -> bool {
+        matches!(self, Self::Opening | Self::Unavailable | Self::Refused)
+    }
+}
+
+/// Requests the push connection and waits until its state satisfies `ready`. Concurrent callers share one attempt.
+pub(super) async fn listen(shared: &Shared, ready: impl Fn(&Standing) -> bool) -> Result<(), Fault> {
     shared.signals.need();
     let mut standing = shared.standing.clone();
-    if matches!(*standing.borrow_and_update(), Standing::Up | Standing::Refused) {
-        return Ok(());
-    }
-    shared.signals.want.notify_one();
-    let outcome = timeout(within, async {
-        loop {
-            if standing.changed().await.is_err() {
-                return Err(Fault::closed());
-            }
-            match &*standing.borrow_and_update() {
-                Standing::Up | Standing::Refused => return Ok(()),
-                Standing::Failed(fault) => return Err(fault.clone()),
-                Standing::Down => {}
-            }
+    let requested = |standing: &Standing| {
+        if *standing == Standing::Down {
+            shared.signals.want.notify_one();
         }
-    });
-    outcome
-        .await
-        .unwrap_or_else(|_| Err(Fault::new(Why::TimedOut, "the push channel is not open yet", false)))
+        ready(standing)
+    };
+    let is_ready = standing.wait_for(requested).await.is_ok();
+    if is_ready && !shared.closed.is_cancelled() { Ok(()) } else { Err(Fault::closed()) }
 }
 
 /// The push task: spawned by `connect`, ends when the server value is closed or dropped, and with it
@@ -113,107 +120,140 @@ impl Keeper {
 
     async fn keep(&self) {
         if !self.shared.tuning.push {
-            loop {
-                self.shared.signals.recheck.notified().await;
-                self.pushes.tell(Push::Missed);
-            }
+            return self.forwarding_rechecks(pending()).await;
         }
-        let mut live = self.first().await;
+        let server = self.shared.address();
+        let mut live = self.open_on_demand().await;
+        let mut reopened = false;
         loop {
-            if matches!(self.standing.send_replace(Standing::Up), Standing::Refused) {
-                tracing::info!(
-                    server = self.shared.address(),
-                    "the server lets this client subscribe by now"
-                );
-                // Whoever waits tells the server with its next look.
+            let before = self.standing.send_replace(Standing::Up);
+            if before == Standing::Refused {
+                tracing::info!(server, "the server lets this client subscribe by now");
+            }
+            // Waiters may have missed a message, or are still registered on the server as polling.
+            if std::mem::replace(&mut reopened, true) || before.polls() {
                 self.pushes.tell(Push::Missed);
             }
             let why = self.attend(&mut live).await;
             self.standing.send_replace(Standing::Down);
             self.shared.ear.set(None);
             if why == IDLE {
-                tracing::debug!(
-                    server = self.shared.address(),
-                    "nobody waits: the push connection is closed"
-                );
+                tracing::debug!(server, "no waiters; closing the push connection");
                 live.connection.close(DRAIN).await;
-                live = self.first().await;
+                live = self.open_on_demand().await;
             } else {
-                tracing::debug!(server = self.shared.address(), why, "the push connection is built anew");
-                // The old one first: the server must not count it while the new one is on its way.
+                tracing::debug!(server, why, "reopening the push connection");
+                // Close the old one first, or the server would still count it as a subscriber.
                 drop(live);
-                live = self.again().await;
+                // Also before the first attempt, so that repeated repairs cause no stream of connections.
+                sleep(self.shared.retry_delay(0)).await;
+                live = match self.open_while_needed().await {
+                    Some(live) => live,
+                    None => self.open_on_demand().await,
+                };
                 metrics::reconnected("pushes");
-                // What was asked for meanwhile has just been done.
-                tokio::select! {
-                    biased;
-                    () = self.shared.signals.repair.notified() => {}
-                    () = std::future::ready(()) => {}
-                }
             }
-            // A client that was stopped for long has waiters, and has not been heard of for as long.
+        }
+    }
+
+    /// Waits until the connection is requested, and opens it.
+    async fn open_on_demand(&self) -> Live {
+        let signals = &self.shared.signals;
+        loop {
+            self.forwarding_rechecks(async {
+                tokio::select! {
+                    () = signals.want.notified() => {}
+                    () = signals.repair.notified() => {}
+                }
+            })
+            .await;
+            if let Some(live) = self.open_while_needed().await {
+                return live;
+            }
+        }
+    }
+
+    /// Tries to open the connection until it succeeds or nothing needs it any more.
+    async fn open_while_needed(&self) -> Option<Live> {
+        let Shared { signals, tuning, .. } = &*self.shared;
+        let mut failures = 0;
+        loop {
+            let pause = match self.attempt().await {
+                Ok(live) => {
+                    // This attempt has served every request made so far.
+                    let _ =
+                        (signals.want.notified().now_or_never(), signals.repair.notified().now_or_never());
+                    return Some(live);
+                }
+                Err(shut) => self.failed(shut, failures),
+            };
+            failures += 1;
+            self.forwarding_rechecks(sleep(pause)).await;
+            while self.standing() == Standing::Refused && signals.idle_for() >= tuning.idle {
+                self.forwarding_rechecks(sleep(tuning.ask_again)).await;
+            }
+            if self.standing() != Standing::Refused && self.rest() {
+                return None;
+            }
+        }
+    }
+
+    /// Makes one attempt, and lets waiters poll if it takes long.
+    async fn attempt(&self) -> Result<Live, Shut> {
+        let mut attempt = std::pin::pin!(open(&self.shared));
+        if self.standing() == Standing::Down {
+            if self.shared.links.round_trip() * OPEN_ROUND_TRIPS < OPEN_GRACE
+                && let Ok(outcome) = timeout(OPEN_GRACE, &mut attempt).await
+            {
+                return outcome;
+            }
+            self.start_polling(Standing::Opening);
+        }
+        attempt.await
+    }
+
+    /// Records a failed attempt, and returns the pause before the next one.
+    fn failed(&self, shut: Shut, earlier_failures: u32) -> Duration {
+        let server = self.shared.address();
+        match shut {
+            Shut::Refused(fault) | Shut::Failed(fault) if self.standing() == Standing::Refused => {
+                tracing::debug!(server, %fault, "still no pub/sub for this client");
+            }
+            Shut::Refused(fault) => {
+                tracing::warn!(server, %fault, "no pub/sub for this client: it looks at waited locks at intervals");
+                self.start_polling(Standing::Refused);
+            }
+            Shut::Failed(fault) => {
+                if earlier_failures == 0 && self.shared.links.pick(Link::Background).is_some() {
+                    tracing::warn!(server, %fault, "cannot open the push connection; waiters poll until it opens");
+                } else {
+                    tracing::debug!(server, %fault, "cannot open the push connection");
+                }
+                self.start_polling(Standing::Unavailable);
+                return self.shared.retry_delay(earlier_failures + 1);
+            }
+        }
+        self.shared.tuning.ask_again
+    }
+
+    fn standing(&self) -> Standing {
+        *self.standing.borrow()
+    }
+
+    fn start_polling(&self, standing: Standing) {
+        if !self.standing.send_replace(standing).polls() {
+            // Existing waiters expect a message, and would sleep through their grant.
             self.pushes.tell(Push::Missed);
         }
     }
 
-    /// The first connection: tried once for each wish, since whoever listens is told why it failed. Where it is
-    /// refused nobody wishes for it any more, and it is tried now and then.
-    async fn first(&self) -> Live {
-        let (signals, tuning) = (&self.shared.signals, &self.shared.tuning);
+    /// Runs `work` while there is no push connection, and reports reconnects of a command connection meanwhile.
+    async fn forwarding_rechecks(&self, work: impl Future<Output = ()>) {
+        let mut work = std::pin::pin!(work);
         loop {
             tokio::select! {
-                () = signals.want.notified() => {}
-                () = signals.repair.notified() => {}
-                () = signals.recheck.notified() => {
-                    self.pushes.tell(Push::Missed);
-                    continue;
-                }
-                () = sleep(tuning.ask_again), if self.shared.polls() => {
-                    if signals.idle_for() > tuning.idle {
-                        continue;
-                    }
-                }
-            }
-            match open(&self.shared).await {
-                Ok(live) => return live,
-                Err(shut) => self.failed(shut),
-            }
-        }
-    }
-
-    /// Every later one: somebody waits for pushes, so it is tried until it stands.
-    async fn again(&self) -> Live {
-        let tuning = &self.shared.tuning;
-        let mut delay = tuning.retry_delay;
-        loop {
-            // Before the first attempt too: whoever asks for a repair at once again gets no storm.
-            sleep(delay).await;
-            delay = (delay * 2).min(tuning.retry_cap);
-            match open(&self.shared).await {
-                Ok(live) => return live,
-                Err(shut) => self.failed(shut),
-            }
-            if self.shared.polls() {
-                return self.first().await;
-            }
-        }
-    }
-
-    fn failed(&self, shut: Shut) {
-        let (server, polls) = (self.shared.address(), self.shared.polls());
-        match shut {
-            Shut::Refused(fault) if !polls => {
-                tracing::warn!(server, %fault, "no pub/sub for this client: it looks at waited locks at intervals");
-                self.standing.send_replace(Standing::Refused);
-                // Whoever waits already sleeps for longer than that.
-                self.pushes.tell(Push::Missed);
-            }
-            Shut::Failed(fault) if !polls => {
-                tracing::debug!(server, %fault, "no push connection");
-                self.standing.send_replace(Standing::Failed(fault));
-            }
-            Shut::Refused(fault) | Shut::Failed(fault) => {
-                tracing::debug!(server, %fault, "still no pub/sub for this client");
+                () = &mut work => return,
+                () = self.shared.signals.recheck.notified() => self.pushes.tell(Push::Missed),
             }
         }
     }
@@ -255,7 +295,7 @@ impl Keeper {
                     if self.rest() {
                         return IDLE;
                     }
-                    probing = Some(ping(&live.connection.client, shared.tuning.command_timeout));
+                    probing = Some(ping(&live.connection.client, shared.command_timeout()));
                     continue;
                 }
                 answered = answer(&mut probing) => {

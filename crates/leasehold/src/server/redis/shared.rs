@@ -1,52 +1,56 @@
-//! What the server value and its tasks have in common, and how a script is called.
+//! The state that the server value shares with its tasks, and how a script is called.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use fred::bytes::Bytes;
-use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
-use fred::interfaces::ClientLike as _;
-use fred::types::{ClientState, Value};
-use futures_util::future::BoxFuture;
-use tokio::sync::{Notify, mpsc, watch};
+use fred::types::Value;
+use fred::types::config::Config;
+use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::away::Away;
-use super::connection::{self, Identity};
-use super::endpoint::Endpoint;
+use super::connection::{self, Connection, Greeting, Purpose};
 use super::fault;
 use super::gather::Gather;
+use super::links::{Link, Links};
 use super::push::{Signals, Standing};
 use super::request::Sender;
 use super::script::Script;
-use super::silence::Silence;
+use super::session::Session;
 use super::tracking::Ear;
 use super::tuning::Tuning;
-use crate::metrics;
-use crate::server::{Fault, Why};
+use crate::backoff::{Backoff, Chance};
+use crate::server::{Fault, Timeout, Why};
+use crate::{clock, metrics};
 
-/// What the server value and its two tasks have in common.
+/// From this round trip on, a script's first call on a connection carries its source. That costs a few kilobytes,
+/// and a `NOSCRIPT` reply would cost another round trip.
+const SLOW_LINK: Duration = Duration::from_millis(50);
+
+/// The most round trips that opening a connection takes, TLS included.
+const HANDSHAKE_ROUND_TRIPS: u32 = 8;
+
 pub(super) struct Shared {
-    /// For commands. Stays the same through every new connection.
-    pub(super) client: Client,
+    pub(super) links: Links,
     pub(super) sender: Sender,
     pub(super) prefix: String,
     /// In `CLIENT LIST`.
     pub(super) name: String,
-    pub(super) endpoint: Endpoint,
+    pub(super) address: String,
+    pub(super) config: Config,
     pub(super) tuning: Tuning,
+    pub(super) chance: Chance,
     /// Ends every task; calls answer [`Why::Closed`] from then on.
     pub(super) closed: CancellationToken,
-    pub(super) silence: Silence,
-    pub(super) away: Away,
-    /// It lasted too long, or the server takes no writes: the address may lead to another one by now.
-    pub(super) stuck: Notify,
+    /// The user may not run `CLIENT KILL`.
+    pub(super) kill_denied: AtomicBool,
     pub(super) signals: Signals,
     pub(super) standing: watch::Receiver<Standing>,
-    pub(super) gather: Gather,
-    /// Behind the command connection, or behind one before it. 0: not known.
-    pub(super) process: AtomicU64,
+    /// One batcher for each link, running on that link's runtime.
+    pub(super) batchers: [Gather; 2],
     pub(super) ear: Ear,
     /// Names of holds that were renewed, for the task that has them watched.
     pub(super) renewed: mpsc::Sender<Vec<Value>>,
@@ -54,136 +58,168 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn address(&self) -> &str {
-        &self.endpoint.address
+        &self.address
     }
 
-    /// Where it cannot be asked for, it may be the same as before.
-    pub(super) fn note_process(&self, identity: Option<&Identity>) {
-        if let Some(process) = identity.and_then(Identity::process) {
-            self.process.store(process.0, Ordering::Release);
-        }
+    pub(super) fn batcher(&self, link: Link) -> &Gather {
+        &self.batchers[link as usize]
     }
 
-    #[inline]
-    pub(super) fn is_connected(&self) -> bool {
-        !self.away.is_gone() && self.client.state() == ClientState::Connected
-    }
-
-    /// Where nobody may subscribe, this client has to look.
+    /// Whether waiters have to poll, because there is no push connection.
     #[inline]
     pub(super) fn polls(&self) -> bool {
-        matches!(*self.standing.borrow(), Standing::Refused)
+        self.standing.borrow().polls()
     }
 
-    /// Whether fred may be given a call: it has a connection, or has had none for a short time only.
-    #[inline]
-    pub(super) fn may_send(&self) -> bool {
-        self.is_connected() || !self.away.is_long(Instant::now(), self.tuning.command_timeout)
+    // Timeouts.
+
+    /// Adds two round trips to `within`, unless the user has set the command timeout.
+    pub(super) fn adapt(&self, within: Duration) -> Duration {
+        if self.tuning.adaptive { within.saturating_add(self.links.round_trip() * 2) } else { within }
     }
 
-    /// Returns when it may.
-    pub(super) async fn back(&self, within: Duration) -> Result<(), Fault> {
-        if self.away.over(|| self.may_send(), within).await {
-            return Ok(());
+    pub(super) fn command_timeout(&self) -> Duration {
+        self.adapt(self.tuning.command_timeout)
+    }
+
+    /// The limit for one connection attempt.
+    pub(super) fn connect_timeout(&self) -> Duration {
+        let slow = self.tuning.slow_connect_timeout;
+        slow.map_or(self.tuning.connect_timeout, |limit| limit.max(self.hung_attempt_after()))
+    }
+
+    /// How long a connection attempt runs before another one starts beside it.
+    pub(super) fn hung_attempt_after(&self) -> Duration {
+        self.tuning.connect_timeout + self.links.round_trip() * HANDSHAKE_ROUND_TRIPS
+    }
+
+    /// The pause before a connection attempt that follows `failures` failed ones.
+    pub(super) fn retry_delay(&self, failures: u32) -> Duration {
+        let Tuning { retry_delay: first, retry_cap: cap, retry_jitter: jitter, .. } = self.tuning;
+        Backoff { first, cap, jitter }.delay(failures, &self.chance).max(Duration::from_millis(1))
+    }
+
+    // Connections.
+
+    pub(super) async fn open(&self, purpose: Purpose) -> Result<(Connection, Greeting), Fault> {
+        Box::pin(Connection::open(&self.config, purpose, &self.name, &self.prefix, self.connect_timeout()))
+            .await
+    }
+
+    /// Waits for the first connection attempts. Succeeds if at least one link is connected.
+    pub(super) async fn connected(&self) -> Result<(), Fault> {
+        let links = &self.links;
+        links.wait_for(|| (links.was_connected() || links.all_attempted()).then_some(())).await;
+        // The other link normally follows at once, but the client works without it.
+        let _ = timeout(self.command_timeout(), links.wait_for(|| links.all_attempted().then_some(()))).await;
+        links.failure().filter(|_| !links.was_connected()).map_or(Ok(()), Err)
+    }
+
+    /// Waits for a usable session. Nothing has been sent if this fails.
+    pub(super) async fn session(&self, link: Link, within: Duration) -> Result<Arc<Session>, Fault> {
+        let links = &self.links;
+        let usable = links.wait_for(|| match (links.pick(link), links.failure()) {
+            (Some(session), _) => Some(Ok(session)),
+            // A lazy client reports a wrong password or an unsupported server here instead of in `connect`.
+            (None, Some(fault)) if !fault.is_temporary() && !links.was_connected() => Some(Err(fault)),
+            (None, _) => None,
+        });
+        match self.closed.run_until_cancelled(timeout(self.adapt(within), usable)).await {
+            None => Err(Fault::closed()),
+            Some(Ok(outcome)) => outcome,
+            Some(Err(_)) if links.is_open(link) => Err(Fault::new(Why::TimedOut, "no reply in time", false)),
+            Some(Err(_)) => {
+                let cause = links.failure().map_or_else(String::new, |fault| format!(": {fault}"));
+                Err(Fault::new(Why::Unavailable, format!("no connection to {}{cause}", self.address), false))
+            }
         }
-        let why = if self.closed.is_cancelled() { Why::Closed } else { Why::Unavailable };
-        Err(Fault { why, text: format!("no connection to {}", self.address()), may_have_run: false })
     }
 
-    /// Sends one script call. `words`: number of keys, keys, arguments; asked for a second time only
-    /// if the server does not know the script, which is certain not to have run then.
+    // Scripts.
+
+    /// Calls a script over the link that is nearest to the current task.
     pub(super) async fn call(
         &self,
         script: &'static Script,
         within: Duration,
+        words: impl FnMut() -> Vec<Bytes> + Send,
+    ) -> Result<Value, Fault> {
+        self.call_over(self.links.nearest(), script, within.into(), words).await
+    }
+
+    /// Calls a script, over `link` if that is usable. `words` returns the number of keys, the keys and the
+    /// arguments. It is called a second time only after `NOSCRIPT`, when the script has certainly not run.
+    pub(super) async fn call_over(
+        &self,
+        link: Link,
+        script: &'static Script,
+        limit: Timeout,
         mut words: impl FnMut() -> Vec<Bytes> + Send,
     ) -> Result<Value, Fault> {
         if self.closed.is_cancelled() {
             return Err(Fault::closed());
         }
-        let started = Instant::now();
-        let mut refusal = None;
-        if within == self.tuning.command_timeout && self.is_connected() {
-            let sent =
-                connection::send_as_configured(&self.client, "EVALSHA", led_by(script.sha.clone(), words()));
-            match sent.await.and_then(connection::value) {
-                Ok(value) => {
-                    self.answered(script, started);
-                    return Ok(value);
-                }
-                Err(error) => refusal = Some(error),
-            }
-        }
-        self.go_on(script, started, within, &mut words, refusal).await
-    }
-
-    /// The rest of a call that has got this error, or all of one that cannot be sent as fred is configured.
-    #[cold]
-    fn go_on<'a>(
-        &'a self,
-        script: &'static Script,
-        started: Instant,
-        within: Duration,
-        words: &'a mut (dyn FnMut() -> Vec<Bytes> + Send),
-        refusal: Option<Error>,
-    ) -> BoxFuture<'a, Result<Value, Fault>> {
-        Box::pin(async move {
-            let mut send = |command, script| {
-                let words = led_by(script, words()).into_iter().map(Value::Bytes).collect();
-                connection::send(&self.client, command, words, within.saturating_sub(started.elapsed()))
-            };
-            let mut answer = if let Some(error) = refusal {
-                Err(error)
-            } else {
-                self.back(within).await?;
-                send("EVALSHA", script.sha.clone()).await
-            };
-            if answer.as_ref().is_err_and(fault::is_noscript) {
+        let session = match self.links.pick(link) {
+            Some(session) => session,
+            None => Box::pin(self.session(link, limit.within)).await?,
+        };
+        let mut with_source = self.links.round_trip() >= SLOW_LINK && session.is_first_use(script);
+        let started = clock::now();
+        let outcome = loop {
+            let (command, first) = if with_source {
                 tracing::debug!(server = self.address(), script = script.name, "sent with its text");
-                answer = send("EVAL", script.text.as_str().into()).await;
+                ("EVAL", Bytes::from_static(script.text.as_bytes()))
+            } else {
+                ("EVALSHA", script.sha.clone())
+            };
+            let mut arguments = words();
+            arguments.insert(0, first);
+            match self.request(&session, command, arguments, limit).await {
+                Err(error) if !with_source && fault::is_noscript(&error) => with_source = true,
+                outcome => break outcome,
             }
-            answer
-                .inspect(|_| self.answered(script, started))
-                .map_err(|error| self.failed(script, &error, started))
+        };
+        metrics::script_call(script.name, outcome.is_ok());
+        tracing::trace!(script = script.name, took = ?clock::now().since(started), ok = outcome.is_ok(), "script");
+        outcome.map_err(|error| {
+            let fault = fault::fault(&error, &self.prefix);
+            if fault.is_demotion() {
+                self.links.note_demotion();
+            }
+            if self.closed.is_cancelled() { Fault { why: Why::Closed, ..fault } } else { fault }
         })
     }
 
-    #[inline]
-    fn answered(&self, script: &Script, started: Instant) {
-        report(script, started, true);
-        self.silence.end();
-    }
-
-    /// What the error of a call means for the connection, and for its caller.
-    #[cold]
-    fn failed(&self, script: &Script, error: &Error, started: Instant) -> Fault {
-        report(script, started, false);
-        if *error.kind() != ErrorKind::Timeout {
-            self.silence.end();
-        } else if self.silence.note(started, Instant::now(), self.tuning.command_timeout) {
-            self.stuck.notify_one();
+    /// Sends one command, and records whether and when the server replied.
+    async fn request(
+        &self,
+        session: &Session,
+        command: &'static str,
+        arguments: Vec<Bytes>,
+        limit: Timeout,
+    ) -> Result<Value, Error> {
+        let (sent, within) = (clock::now(), self.adapt(limit.within));
+        let mut reply = std::pin::pin!(async {
+            tokio::select! {
+                biased;
+                reply = connection::send_raw(&session.client, command, arguments, Some(within + limit.grace)) => reply,
+                // fred never answers a command that was queued after its task ended.
+                () = session.ended.cancelled() => Err(Error::new(ErrorKind::IO, "Connection closed.")),
+            }
+        });
+        let outcome = if limit.grace.is_zero() {
+            reply.await
+        } else if let Ok(outcome) = timeout(within, &mut reply).await {
+            outcome
+        } else {
+            self.links.note_overdue(session, sent);
+            reply.await
+        };
+        if fault::is_reply(&outcome) {
+            self.links.note_reply(session, sent);
+        } else if outcome.as_ref().is_err_and(|error| *error.kind() == ErrorKind::Timeout) {
+            self.links.note_overdue(session, sent);
         }
-        let fault = fault::fault(error, &self.prefix);
-        self.heed(&fault);
-        if self.closed.is_cancelled() { Fault { why: Why::Closed, ..fault } } else { fault }
+        outcome
     }
-
-    /// A primary that was demoted keeps its connections, and refuses for ever.
-    pub(super) fn heed(&self, fault: &Fault) {
-        if fault.is_demotion() {
-            self.stuck.notify_one();
-        }
-    }
-}
-
-#[inline]
-fn report(script: &Script, started: Instant, ok: bool) {
-    metrics::script_call(script.name, ok);
-    tracing::trace!(script = script.name, took = ?started.elapsed(), ok, "script");
-}
-
-/// A script's digest or text, and its words behind it.
-fn led_by(script: Bytes, mut words: Vec<Bytes>) -> Vec<Bytes> {
-    words.insert(0, script);
-    words
 }

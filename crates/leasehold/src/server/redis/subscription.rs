@@ -7,14 +7,10 @@ use fred::types::client::Invalidation;
 use tokio::sync::broadcast::Receiver;
 
 use super::Shared;
-use super::connection::{self, Connection, Identity};
+use super::connection::{self, Connection, Identity, Purpose};
 use super::fault::fault;
 use crate::lease::Process;
 use crate::server::{Fault, Why};
-
-/// Messages that wait for the dispatcher. fred reads a whole segment before it yields, so a burst
-/// must fit; the channel costs some 2 MB.
-const BUFFER: usize = 4096;
 
 /// Why there is no push connection.
 pub(super) enum Shut {
@@ -33,19 +29,12 @@ pub(super) struct Live {
 }
 
 pub(super) async fn open(shared: &Shared) -> Result<Live, Shut> {
-    let client = connection::client(&shared.endpoint, &shared.tuning, BUFFER, None);
-    let client = client.map_err(Shut::Failed)?;
-    let (messages, changes) = (client.message_rx(), client.invalidation_rx());
-    let opened = Connection::open(client, shared.tuning.connect_timeout, &shared.prefix).await;
-    // A log-in that is denied is no matter of pub/sub.
-    let connection = opened.map_err(Shut::Failed)?;
-    // First: one that has subscribed may do nothing else.
-    let within = shared.tuning.command_timeout;
-    connection::name(&connection.client, &shared.name, within).await;
-    let identity = connection::identity(&connection.client, within).await;
+    // A login that is denied says nothing about pub/sub.
+    let (connection, greeting) = shared.open(Purpose::Push).await.map_err(Shut::Failed)?;
+    let (messages, changes) = (connection.client.message_rx(), connection.client.invalidation_rx());
+    let identity = greeting.identity;
     let process = identity.as_ref().and_then(Identity::process);
     shared.sender.channel.lead_to(process);
-    shared.ear.set(identity);
     confirm(shared, &connection.client).await.map_err(|fault| {
         if fault.why == Why::Denied || is_unknown(&fault) {
             Shut::Refused(fault)
@@ -53,6 +42,7 @@ pub(super) async fn open(shared: &Shared) -> Result<Live, Shut> {
             Shut::Failed(fault)
         }
     })?;
+    shared.ear.set(identity);
     tracing::debug!(server = shared.address(), "the push connection stands");
     Ok(Live { connection, process, messages, changes })
 }
@@ -66,9 +56,12 @@ fn is_unknown(fault: &Fault) -> bool {
 /// written, so a PING behind it is the barrier. A denial of SUBSCRIBE comes as the PING's reply, and
 /// leaves one reply too many on the connection: an error here ends the connection.
 pub(super) async fn confirm(shared: &Shared, client: &Client) -> Result<(), Fault> {
-    let subscribed = client.subscribe(shared.sender.channel.name(shared.sender.channel.process())).await;
+    let within = shared.command_timeout();
+    let channel = shared.sender.channel.name(shared.sender.channel.process());
+    let subscribed = tokio::time::timeout(within, client.subscribe(channel)).await;
+    let subscribed = subscribed.map_err(|_| Fault::new(Why::TimedOut, "no reply in time", false))?;
     subscribed.map_err(|error| fault(&error, &shared.prefix))?;
-    let pong = connection::send(client, "PING", Vec::new(), shared.tuning.command_timeout).await;
+    let pong = connection::send(client, "PING", Vec::new(), within).await;
     pong.map(drop).map_err(|error| fault(&error, &shared.prefix))
 }
 

@@ -1,124 +1,218 @@
-//! The task that keeps the command connection standing.
+//! The task that keeps one link connected.
+//!
+//! A slow server and a dead connection look the same, so a stalled connection is not closed. The supervisor
+//! pings it and opens a replacement at the same time, and keeps whichever responds first.
 
+use std::future::pending;
 use std::sync::Arc;
-use std::time::Instant;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use fred::interfaces::ClientLike;
-use fred::types::ClientState;
-use tokio::sync::broadcast::error::RecvError;
-use tokio::time::sleep;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::DropGuard;
+use tracing::{debug, warn};
 
 use super::Shared;
-use super::connection::{self, Connection, DRAIN, Identity};
-use crate::metrics;
+use super::connection::{self, Connection, DRAIN, Purpose};
+use super::fault::is_reply;
+use super::links::Link;
+use super::session::Session;
+use crate::server::Fault;
+use crate::{clock, metrics};
 
-/// Spawned by `connect`, ends when the server value is closed or dropped. fred reconnects by itself;
-/// this task does what fred does not: it leaves a server that is silent or takes no writes, starts fred's
-/// task again when that has ended, ends the old connection on the server and names the new one, and has
-/// the push connection checked after it.
-pub(super) async fn run(shared: Arc<Shared>, mut connection: Connection, identity: Option<Identity>) {
-    let closed = shared.closed.clone();
-    // Also when its runtime ends: nobody would serve a call any more.
-    let _end = closed.clone().drop_guard();
-    let mut past = Past { identity, may_not_kill: false };
-    let mut replaced = None;
-    loop {
-        let ended = tokio::select! {
-            () = closed.cancelled() => break,
-            () = shared.stuck.notified() => {
-                // A server that refuses to write says so at every call, and may go on for long.
-                if replaced.is_some_and(|at: Instant| at.elapsed() < shared.tuning.retry_cap) {
+/// The least time that a ping gets before a replacement is opened.
+const HEAD_START: Duration = Duration::from_millis(50);
+
+/// Replaced connections that may stay open for late replies. While the server pauses writes, every replacement
+/// stalls in turn. The oldest are kept, because a slow server answers them first.
+const MAX_DRAINING: usize = 2;
+
+/// Failed attempts after which a missing background connection is reported.
+const WARN_AFTER: u32 = 3;
+
+/// A session and the task that drives it. Dropping it closes the connection.
+struct Established {
+    session: Arc<Session>,
+    connection: Connection,
+    _end: DropGuard,
+}
+
+/// Runs until the client is closed, or the link's runtime shuts down.
+pub(super) async fn run(shared: Arc<Shared>, link: Link) {
+    let mut current = None;
+    shared.closed.run_until_cancelled(Supervisor { shared: &shared, link }.maintain(&mut current)).await;
+    if let Some(Established { connection, _end, .. }) = current {
+        connection.close(DRAIN).await;
+    }
+}
+
+struct Supervisor<'a> {
+    shared: &'a Arc<Shared>,
+    link: Link,
+}
+
+impl Supervisor<'_> {
+    async fn maintain(&self, current: &mut Option<Established>) {
+        let shared = self.shared;
+        let mut retiring = JoinSet::new();
+        let mut next = self.connect().await;
+        let mut was_superseded = false;
+        let mut replace_after = Instant::now();
+        loop {
+            let session = Arc::clone(&next.session);
+            if !shared.links.was_connected() {
+                // The push connection will lead to the same process, once it is opened.
+                shared.sender.channel.lead_to(session.process());
+            }
+            shared.links.install(self.link, &session, was_superseded);
+            debug!(server = shared.address(), link = ?self.link, "connected");
+            if let Some(previous) = current.take() {
+                self.announce_reconnect(&session);
+                while retiring.try_join_next().is_some() {}
+                let drain = retiring.len() < MAX_DRAINING;
+                retiring.spawn(retire(Arc::clone(shared), previous, Arc::clone(&session), drain));
+                // A server that stalls or refuses writes for long must not cause a stream of connections.
+                replace_after = Instant::now() + shared.tuning.retry_cap;
+            }
+            let connection = &mut current.insert(next).connection;
+            let when_demoted = async {
+                session.demoted.notified().await;
+                sleep_until(replace_after).await;
+                (self.connect().await, false)
+            };
+            let when_superseded = async {
+                session.superseded.notified().await;
+                (self.connect().await, true)
+            };
+            let replacement = tokio::select! {
+                _ = &mut connection.task => None,
+                replacement = when_demoted => Some(replacement),
+                replacement = when_superseded => Some(replacement),
+                replacement = self.replace_when_stalled(&session, replace_after) => Some((replacement, false)),
+            };
+            (next, was_superseded) = if let Some(replacement) = replacement {
+                replacement
+            } else {
+                debug!(server = shared.address(), link = ?self.link, "connection lost");
+                session.ended.cancel();
+                sleep(shared.retry_delay(0)).await;
+                (self.connect().await, false)
+            };
+        }
+    }
+
+    /// Replies were lost with the previous connection, and the push connection may lead to another server now.
+    fn announce_reconnect(&self, session: &Session) {
+        let shared = self.shared;
+        metrics::reconnected("commands");
+        shared.signals.recheck.notify_one();
+        if session.identity.as_ref().is_some_and(|identity| !shared.ear.fits(identity)) {
+            shared.signals.repair.notify_one();
+        }
+    }
+
+    /// Pings the server at intervals and on request. Returns a new connection if one is established before the
+    /// reply to an overdue ping arrives.
+    async fn replace_when_stalled(&self, session: &Session, not_before: Instant) -> Established {
+        let Shared { links, tuning, .. } = &**self.shared;
+        loop {
+            let _ = timeout(tuning.keep_alive, session.probe.notified()).await;
+            let (sent, expected) = (clock::now(), links.round_trip());
+            let head_start = HEAD_START + expected * 2;
+            let replacement = async {
+                while session.stalled_since().is_none() {
+                    let since = clock::now();
+                    if timeout(self.shared.command_timeout(), session.probe.notified()).await.is_err() {
+                        links.note_overdue(session, since);
+                    }
+                }
+                sleep_until(not_before.max(Instant::now() + head_start)).await;
+                self.connect().await
+            };
+            tokio::select! {
+                biased;
+                () = ping(session) => {}
+                replacement = replacement => return replacement,
+            }
+            links.note_probe(self.link, session, clock::now().since(sent));
+            if links.round_trip() > head_start {
+                // A second sample distinguishes a slow link from a pause that is over.
+                session.probe.notify_one();
+            }
+        }
+    }
+
+    /// Connects, retrying until it succeeds. An attempt that hangs does not delay the next one: a slow link
+    /// needs patience, and a route that has just been repaired needs a new attempt.
+    async fn connect(&self) -> Established {
+        let shared = self.shared;
+        let mut attempts = FuturesUnordered::from_iter([self.attempt()]);
+        let mut next_attempt = Instant::now() + shared.hung_attempt_after();
+        let mut failures = 0;
+        loop {
+            let fault = tokio::select! {
+                biased;
+                Some(attempt) = attempts.next() => match attempt {
+                    Ok(established) => return established,
+                    Err(fault) => fault,
+                },
+                () = sleep_until(next_attempt) => {
+                    attempts.push(self.attempt());
+                    next_attempt = Instant::now() + shared.hung_attempt_after();
                     continue;
                 }
-                replaced = Some(Instant::now());
-                tokio::select! {
-                    () = closed.cancelled() => break,
-                    () = replace(&shared, &connection) => {}
-                }
-                // If it worked, an event says so, or the task's end.
-                continue;
-            }
-            event = connection.reconnects.recv() => matches!(event, Err(RecvError::Closed)),
-            ended = &mut connection.task => {
-                tracing::debug!(server = shared.address(), ?ended, "the command connection's task ended");
-                true
-            }
-        };
-        if ended {
-            shared.away.begin();
-            let reopened = tokio::select! {
-                () = closed.cancelled() => None,
-                reopened = reopen(&shared) => Some(reopened),
             };
-            let Some(reopened) = reopened else { return };
-            connection = reopened;
+            debug!(server = shared.address(), link = ?self.link, %fault, "connection attempt failed");
+            failures += 1;
+            if failures == WARN_AFTER
+                && !shared.links.is_open(Link::Background)
+                && shared.links.is_open(Link::Foreground)
+            {
+                warn!(
+                    server = shared.address(), %fault,
+                    "cannot open the background connection; until it opens, renewals depend on the runtime that \
+                     connected the client"
+                );
+            }
+            shared.links.note_failed_attempt(self.link, fault);
+            if attempts.is_empty() {
+                next_attempt = Instant::now() + shared.retry_delay(failures);
+            }
         }
-        tokio::select! {
-            () = closed.cancelled() => break,
-            () = greet(&shared, &mut past) => {}
-        }
-        // What was found of the last connection is not true of this one.
-        replaced = Some(Instant::now());
     }
-    connection.close(DRAIN).await;
-}
 
-/// What stood before the connection of now.
-struct Past {
-    identity: Option<Identity>,
-    may_not_kill: bool,
-}
-
-/// A new command connection: the push connection may be on another server now, and what was pushed
-/// meanwhile is lost.
-///
-/// Calls that waited for the connection may run before the old one is ended; what arrives late until then
-/// meets the owners' own answers and tombstones.
-async fn greet(shared: &Shared, past: &mut Past) {
-    let within = shared.tuning.command_timeout;
-    shared.silence.end();
-    shared.away.end();
-    metrics::reconnected("commands");
-    tracing::debug!(server = shared.address(), "the command connection is new");
-    shared.signals.recheck.notify_one();
-    let now = connection::identity(&shared.client, within).await;
-    shared.note_process(now.as_ref());
-    if let (Some(old), Some(now), false) = (&past.identity, &now, past.may_not_kill) {
-        past.may_not_kill = !connection::kill(&shared.client, old, now, within).await;
-    }
-    if now.as_ref().is_some_and(|now| !shared.ear.fits(now)) {
-        shared.signals.repair.notify_one();
-    }
-    // Cut off in between, it is still the one before.
-    past.identity = now.or(past.identity.take());
-    connection::name(&shared.client, &shared.name, within).await;
-}
-
-async fn replace(shared: &Shared, connection: &Connection) {
-    // While fred is connecting, its calls time out too: it needs no push.
-    if connection.client.state() != ClientState::Connected {
-        return;
-    }
-    tracing::debug!(server = shared.address(), "it is silent, or takes no writes: connecting again");
-    shared.silence.end();
-    let asked = tokio::time::timeout(shared.tuning.command_timeout, connection.client.force_reconnection());
-    match asked.await {
-        Ok(Ok(())) => {}
-        Ok(Err(error)) => tracing::debug!(%error, "could not connect again"),
-        // fred reads this behind all that was sent before, and a server that takes nothing any more keeps it from
-        // reading: its task is begun again.
-        Err(_) => connection.task.abort(),
+    async fn attempt(&self) -> Result<Established, Fault> {
+        let shared = self.shared;
+        let (connection, greeting) = shared.open(Purpose::Commands).await?;
+        let session = Arc::new(Session::new(connection.client.clone(), greeting.identity));
+        shared.links.note_probe(self.link, &session, greeting.round_trip);
+        Ok(Established { _end: session.ended.clone().drop_guard(), session, connection })
     }
 }
 
-async fn reopen(shared: &Shared) -> Connection {
-    let mut delay = shared.tuning.retry_delay;
-    loop {
-        sleep(delay).await;
-        delay = (delay * 2).min(shared.tuning.retry_cap);
-        match Connection::open(shared.client.clone(), shared.tuning.connect_timeout, &shared.prefix).await {
-            Ok(connection) => return connection,
-            Err(fault) => tracing::debug!(server = shared.address(), %fault, "could not connect"),
-        }
+/// Completes when the server replies to a `PING`, even with an error.
+async fn ping(session: &Session) {
+    if !is_reply(&connection::send_raw(&session.client, "PING", Vec::new(), None).await) {
+        // The connection has ended, which the supervisor sees from its task.
+        pending::<()>().await;
+    }
+}
+
+/// Closes a replaced connection; with `drain`, only when no call waits for a reply on it. It is closed on the server
+/// too, if the user may do that, so that requests still in the network never run.
+async fn retire(shared: Arc<Shared>, old: Established, successor: Arc<Session>, drain: bool) {
+    while drain && Arc::strong_count(&old.session) > 1 && !old.connection.task.is_finished() {
+        sleep(Duration::from_millis(20)).await;
+    }
+    let identity = old.session.identity.clone();
+    drop(old);
+    if let (Some(old), Some(new)) = (&identity, &successor.identity)
+        && !shared.kill_denied.load(Ordering::Relaxed)
+        && !connection::kill(&successor.client, old, new, shared.command_timeout()).await
+    {
+        shared.kill_denied.store(true, Ordering::Relaxed);
     }
 }

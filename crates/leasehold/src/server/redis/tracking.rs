@@ -14,6 +14,8 @@ use tokio::sync::mpsc;
 
 use super::connection::{self, Identity};
 use super::fault::fault;
+use super::links::Link;
+use super::push::Standing;
 use super::{Shared, push, request};
 use crate::server::{Fault, Mine, Push, Renew};
 
@@ -57,7 +59,9 @@ impl Shared {
     /// As far as is known: nobody has refused it.
     #[inline]
     pub(super) fn can_watch(&self) -> bool {
-        self.tuning.watch && !self.polls() && !self.ear.refused.load(Ordering::Relaxed)
+        self.tuning.watch
+            && *self.standing.borrow() != Standing::Refused
+            && !self.ear.refused.load(Ordering::Relaxed)
     }
 
     /// These were renewed: has the server tell of their next change.
@@ -81,11 +85,11 @@ impl Shared {
 pub(super) async fn run(shared: Arc<Shared>, mut renewed: mpsc::Receiver<Vec<Value>>) {
     let each = async {
         while let Some(names) = renewed.recv().await {
-            if push::listen(&shared, shared.tuning.connect_timeout).await.is_err() {
-                // One attempt for all of them: the next round of renewals makes the next.
-                while renewed.try_recv().is_ok() {}
-                continue;
+            let attempted = |standing: &Standing| !matches!(standing, Standing::Down | Standing::Opening);
+            if push::listen(&shared, attempted).await.is_err() {
+                return;
             }
+            // Without a push connection these keys are tracked from their next renewal on.
             let Some(ear) = shared.ear.get() else { continue };
             if let Err(fault) = read(&shared, &ear, names).await {
                 tracing::debug!(server = shared.address(), %fault, "the server tells of no losses");
@@ -110,7 +114,8 @@ async fn read(shared: &Shared, ear: &Identity, names: Vec<Value>) -> Result<(), 
         ("CLIENT", ["CACHING", "YES"].map(Value::from_static_str).to_vec()),
         ("EXISTS", names),
     ];
-    let answers = connection::send_all(&shared.client, commands, shared.tuning.command_timeout).await;
+    let session = shared.session(Link::Background, shared.tuning.command_timeout).await?;
+    let answers = connection::send_all(&session.client, commands, shared.command_timeout()).await;
     answers.map(drop).map_err(|error| fault(&error, &shared.prefix))
 }
 
@@ -124,7 +129,7 @@ mod tests {
     use super::*;
 
     fn on(process: &str, number: i64) -> Identity {
-        Identity { process: process.to_owned(), number }
+        Identity { process: process.to_owned(), number, standalone: true }
     }
 
     #[test]

@@ -4,10 +4,16 @@ use std::time::Duration;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Tuning {
-    /// For one attempt to connect, log in and be greeted.
+    /// The limit for one attempt to connect and log in, unless `slow_connect_timeout` extends it.
     pub(crate) connect_timeout: Duration,
-    /// For what the connections ask on their own: probes, confirmations. Calls bring their own.
+    /// If set, an attempt may take this long, and the next one starts beside it after `connect_timeout`.
+    pub(crate) slow_connect_timeout: Option<Duration>,
+    /// The timeout for the connections' own requests, such as probes. Calls pass their own.
     pub(crate) command_timeout: Duration,
+    /// Whether command timeouts grow with the measured round trip.
+    pub(crate) adaptive: bool,
+    /// The interval between pings on a command connection, which keep proxies from dropping it as idle.
+    pub(crate) keep_alive: Duration,
     /// Before the first attempt to connect again; doubled for each further one.
     pub(crate) retry_delay: Duration,
     /// The longest such delay.
@@ -36,7 +42,10 @@ impl Default for Tuning {
     fn default() -> Self {
         Self {
             connect_timeout: Duration::from_secs(2),
+            slow_connect_timeout: None,
             command_timeout: Duration::from_secs(2),
+            adaptive: false,
+            keep_alive: Duration::from_secs(30),
             retry_delay: Duration::from_millis(20),
             retry_cap: Duration::from_secs(1),
             retry_jitter: Duration::from_millis(20),
@@ -45,7 +54,7 @@ impl Default for Tuning {
             push: true,
             watch: true,
             ask_again: Duration::from_secs(300),
-            fence_ttl: Duration::from_secs(24 * 60 * 60),
+            fence_ttl: crate::options::KEEP_COUNTERS,
             label: None,
         }
     }

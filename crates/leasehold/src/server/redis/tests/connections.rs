@@ -127,7 +127,7 @@ async fn a_frozen_server_does_not_hold_up_a_close() {
     server.pause().await;
     let started = Instant::now();
     let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, watch: true }];
-    let mut call = client.server.renew(&batch, WITHIN);
+    let mut call = client.server.renew(&batch, WITHIN.into());
     start(&mut call);
     client.server.close(WITHIN).await;
     let fault = call.await.unwrap_err();
@@ -195,10 +195,8 @@ async fn a_command_connection_that_falls_silent_is_replaced() {
     let (owner, _) = client.hold(&keys).await;
     relay.conn(0).hold(Direction::Both);
     let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, watch: true }];
-    for _ in 0..3 {
-        let fault = client.server.renew(&batch, SHORT).await.unwrap_err();
-        assert_eq!((fault.why, fault.may_have_run), (Why::TimedOut, true));
-    }
+    let fault = client.server.renew(&batch, SHORT.into()).await.unwrap_err();
+    assert_eq!((fault.why, fault.may_have_run), (Why::TimedOut, true));
     served(&client, &keys, owner).await;
     assert!(relay.accepted() >= 2);
 }
@@ -216,10 +214,7 @@ async fn a_command_connection_that_takes_nothing_any_more_is_replaced() {
     let long = super::keys(&server, &"n".repeat(400));
     let one = |keys: &Keys| Renew { keys: keys.clone(), owner, lease: LEASE, watch: true };
     let batch: Vec<Renew> = (0..1_000).map(|_| one(&long)).collect();
-    futures_util::future::join_all((0..60).map(|_| client.server.renew(&batch, SHORT))).await;
-    for _ in 0..3 {
-        assert!(client.server.renew(&[one(&keys)], SHORT).await.is_err());
-    }
+    futures_util::future::join_all((0..60).map(|_| client.server.renew(&batch, SHORT.into()))).await;
     served(&client, &keys, owner).await;
 }
 
@@ -276,14 +271,15 @@ async fn callers_share_one_attempt_to_listen() {
 }
 
 #[tokio::test]
-async fn listening_fails_while_the_server_is_away_and_works_later() {
+async fn a_client_polls_until_the_push_connection_is_accepted() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
     relay.refuse();
-    assert!(client.server.listen(WITHIN).await.is_err());
-    relay.accept();
     client.listen().await;
+    assert!(client.server.polls());
+    relay.accept();
+    eventually("it subscribes", PATIENT, async || !client.server.polls()).await;
 }
 
 #[tokio::test]

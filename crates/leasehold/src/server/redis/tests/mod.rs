@@ -22,6 +22,7 @@ use leasehold_testkit::{Admin, Server as TestServer, eventually};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use uuid::Uuid;
 
+use super::Connector;
 use super::channel::Channel;
 use super::endpoint::Endpoint;
 use super::tuning::Tuning;
@@ -60,7 +61,7 @@ impl Client {
         let endpoint = Endpoint::from_url(&url).unwrap();
         let (pushes, (sender, received)) = (Pushes::default(), unbounded_channel());
         pushes.go_to(move |push| drop(sender.send(push)));
-        let server = super::connect(endpoint, tuning, id, prefix, pushes).await?;
+        let server = Connector::for_test(tuning, id, prefix, pushes).connect(&endpoint).await?;
         Ok(Self { server, pushes: received, id, next: 0 })
     }
 
@@ -108,7 +109,7 @@ impl Client {
 
     async fn claim(&self, keys: &Keys, owner: OwnerId, fixed: bool) -> Mine {
         let claim = Claim { keys, owner, lease: LEASE, fixed, who: "wclaimed" };
-        self.server.claim(claim, WITHIN).await.unwrap().body
+        self.server.claim(claim, WITHIN.into()).await.unwrap().body
     }
 
     /// Takes over what `giver` handed off.
@@ -119,7 +120,7 @@ impl Client {
 
     async fn renew(&self, keys: &Keys, owner: OwnerId, lease: Duration) -> Result<Mine, Fault> {
         let batch = [Renew { keys: keys.clone(), owner, lease, watch: true }];
-        self.server.renew(&batch, WITHIN).await?.remove(0)
+        self.server.renew(&batch, WITHIN.into()).await?.remove(0)
     }
 
     async fn raise(&self, keys: &Keys, owner: OwnerId, past: u64) -> Result<Mine, Fault> {

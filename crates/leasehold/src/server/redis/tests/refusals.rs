@@ -100,7 +100,7 @@ async fn assert_refused(client: &Client, keys: &Keys, owner: OwnerId, other: Own
     ];
     for owner in [owner, other] {
         let claim = Claim { keys, owner, lease: LEASE, fixed: false, who: "w" };
-        faults.push(client.server.claim(claim, WITHIN).await.unwrap_err());
+        faults.push(client.server.claim(claim, WITHIN.into()).await.unwrap_err());
         faults.push(client.adopt(keys, owner, 1, other).await.unwrap_err());
     }
     for fault in faults {

@@ -18,7 +18,7 @@ async fn one_bad_name_does_not_fail_its_neighbours() {
         .map(|keys| Renew { keys: keys.clone(), owner, lease, watch: true })
         .collect();
     let answers: Vec<Mine> =
-        client.server.renew(&batch, WITHIN).await.unwrap().into_iter().map(Result::unwrap).collect();
+        client.server.renew(&batch, WITHIN.into()).await.unwrap().into_iter().map(Result::unwrap).collect();
     let yes = Mine::Yes { token, remaining: lease };
     assert_eq!(answers[0], Mine::No(Found::Foreign));
     assert_eq!(answers[1], yes);
@@ -26,7 +26,7 @@ async fn one_bad_name_does_not_fail_its_neighbours() {
     assert_eq!(answers[3], Mine::No(Found::Absent));
     assert_eq!(answers[4], Mine::No(Found::Foreign));
     assert!(matches!(answers[5], Mine::Yes { remaining, .. } if remaining <= lease));
-    assert!(client.server.renew(&[], WITHIN).await.unwrap().is_empty());
+    assert!(client.server.renew(&[], WITHIN.into()).await.unwrap().is_empty());
     assert_eq!(ask(&mut admin, &["PTTL", string.name()]).await.int(), -1, "a foreign key is not touched");
 }
 

@@ -7,7 +7,7 @@ use leasehold_testkit::{Direction, Relay};
 use super::connections::{PATIENT, SHORT, connections, missed, quick, served};
 use super::*;
 use crate::server::Why;
-use crate::server::redis::connection::{self, Connection, identity, kill};
+use crate::server::redis::connection::{Connection, Purpose, kill};
 
 #[tokio::test]
 async fn trap_f29_case_p5_the_push_connection_is_closed_when_nobody_waits_and_opened_by_the_next_who_does() {
@@ -69,7 +69,6 @@ async fn trap_f19_what_is_stuck_on_an_old_connection_never_runs() {
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     let relay = Relay::to(&server);
     let (stuck, other) = (keys(&server, "stuck"), keys(&server, "other"));
-    // Not the quick one: a new connection asks once who it is, and without an answer in time ends none.
     let tuning = Tuning { push: false, ..Tuning::default() };
     let half = tuning.command_timeout / 2;
     let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
@@ -79,10 +78,8 @@ async fn trap_f19_what_is_stuck_on_an_old_connection_never_runs() {
         let old = relay.conns().pop().unwrap();
         old.hold(Direction::ToServer);
         let late = client.owner();
-        for _ in 0..3 {
-            let call = client.server.take(asks(&stuck, late, Mode::Try), half).await;
-            assert_eq!(call.unwrap_err().why, Why::TimedOut);
-        }
+        let call = client.server.take(asks(&stuck, late, Mode::Try), half).await;
+        assert_eq!(call.unwrap_err().why, Why::TimedOut);
         served(&client, &other, owner).await;
         let addr = old.server_side().unwrap().to_string();
         eventually("the old connection is ended on the server", PATIENT, async || {
@@ -99,19 +96,19 @@ async fn trap_f19_what_is_stuck_on_an_old_connection_never_runs() {
 async fn only_a_connections_own_predecessor_is_ended() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
-    let endpoint = Endpoint::from_url(&server.url()).unwrap();
+    let config = Endpoint::from_url(&server.url()).unwrap().config().unwrap();
     let open = async || {
-        let client = connection::client(&endpoint, &Tuning::default(), 32, None).unwrap();
-        Connection::open(client, PATIENT, "").await.unwrap()
+        let (connection, greeting) =
+            Connection::open(&config, Purpose::Commands, "a", "", PATIENT).await.unwrap();
+        (connection, greeting.identity.unwrap())
     };
-    let (past, stands) = (open().await, open().await);
-    let (old, now) =
-        (identity(&past.client, PATIENT).await.unwrap(), identity(&stands.client, PATIENT).await.unwrap());
+    let ((_past, old), (stands, now)) = (open().await, open().await);
     assert!(!kill(&stands.client, &old, &now, PATIENT).await, "it may not");
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     for old in [&old, &old, &now] {
         assert!(kill(&stands.client, old, &now, PATIENT).await, "also where it has ended by itself");
-        assert_eq!(identity(&stands.client, PATIENT).await.as_ref(), Some(&now), "it ended itself");
+        let own = ask(&mut admin, &["CLIENT", "LIST", "ID", &now.number.to_string()]).await.text();
+        assert_ne!(own, "", "it ended itself");
     }
     // Not asked through itself, which would wait for an answer.
     let left = ask(&mut admin, &["CLIENT", "LIST", "ID", &old.number.to_string()]).await.text();
@@ -186,13 +183,16 @@ async fn a_client_goes_on_polling_when_it_cannot_ask_whether_it_may_subscribe() 
 }
 
 #[tokio::test]
-async fn who_cannot_listen_is_told_why_and_not_that_its_time_is_over() {
+async fn a_client_polls_while_the_push_connection_cannot_log_in() {
     let server = TestServer::own().await;
+    let mut admin = server.admin().await;
     let client = Client::of(&server).await;
-    // Connections that stand stay logged in.
-    ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "off"]).await;
-    let fault = client.server.listen(PATIENT).await.unwrap_err();
-    assert_eq!(fault.why, Why::Denied, "{fault}");
+    // Open connections stay logged in.
+    ask(&mut admin, &["ACL", "SETUSER", server.user(), "off"]).await;
+    client.listen().await;
+    assert!(client.server.polls());
+    ask(&mut admin, &["ACL", "SETUSER", server.user(), "on"]).await;
+    eventually("it subscribes", PATIENT, async || !client.server.polls()).await;
 }
 
 #[tokio::test]

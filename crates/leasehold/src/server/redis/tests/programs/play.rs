@@ -210,10 +210,10 @@ impl Play<'_> {
         let server = &self.stage.clients[client].server;
         let answer = if claims {
             let claim = Claim { keys: &self.keys, owner, lease: LONG, fixed: false, who: "wclaimed" };
-            server.claim(claim, PATIENT).await.map_err(text)?.body
+            server.claim(claim, PATIENT.into()).await.map_err(text)?.body
         } else {
             let batch = [Renew { keys: self.keys.clone(), owner, lease: LONG, watch: true }];
-            server.renew(&batch, PATIENT).await.map_err(text)?.remove(0).map_err(text)?
+            server.renew(&batch, PATIENT.into()).await.map_err(text)?.remove(0).map_err(text)?
         };
         if let Mine::Yes { token, .. } = answer {
             self.learn(who, token)?;

@@ -148,7 +148,7 @@ async fn fault_f7_a_demoted_primary_decides_nothing() {
         faults.push(client.pass(&keys, Target::Own(owner), None).await.unwrap_err());
         faults.push(client.change(&keys, owner, What::Share(Share::WRITER, 1)).await.unwrap_err());
         let claim = Claim { keys: &keys, owner, lease: LEASE, fixed: false, who: "w" };
-        faults.push(client.server.claim(claim, WITHIN).await.unwrap_err());
+        faults.push(client.server.claim(claim, WITHIN.into()).await.unwrap_err());
     }
     for token in [token, 1] {
         let seen = Target::Seen { owner: &reader, token };

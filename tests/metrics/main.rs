@@ -1,4 +1,7 @@
 //! Each metric moves when that happens which it is about, and docs/guide.md lists them all.
+//!
+//! This binary has one test, because only a global recorder receives the metrics of the background thread.
+#![cfg(test)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,10 +9,9 @@ use std::time::Duration;
 use leasehold::{LostReason, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
+use leasehold_tests::eye::Eye;
 use leasehold_tests::{client, take};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
-
-use crate::support::{busy, key, until_waiting};
 
 /// Lasts through any pause of this machine; a third of it is waited for.
 const LEASE: Duration = Duration::from_secs(12);
@@ -53,13 +55,12 @@ impl Told {
     }
 }
 
-#[test]
-fn each_metric_moves_and_is_listed() {
+#[tokio::test]
+async fn each_metric_moves_and_is_listed() {
     let recorder = DebuggingRecorder::new();
     let mut told = Told { snapshotter: recorder.snapshotter(), sums: BTreeMap::new() };
-    // The recorder is that of this thread, so everything runs on it.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    metrics::with_local_recorder(&recorder, || runtime.block_on(everything_happens(&mut told)));
+    recorder.install().unwrap();
+    everything_happens(&mut told).await;
 
     let guide = include_str!("../../docs/guide.md");
     let rows = guide.lines().filter_map(|line| line.strip_prefix("| `leasehold_")?.split('`').next());
@@ -70,6 +71,7 @@ fn each_metric_moves_and_is_listed() {
 async fn everything_happens(told: &mut Told) {
     let server = Server::own().await;
     let mut admin = server.admin().await;
+    let mut eye = Eye::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap().metrics_class("orders");
     let guard = take(&lock).await;
@@ -78,7 +80,7 @@ async fn everything_happens(told: &mut Told) {
     told.until("leasehold_holds{class=orders}", 1.0).await;
     told.until_some("leasehold_script_calls_total{script=take,outcome=answered}").await;
 
-    busy(&lock).await;
+    assert!(lock.try_acquire().await.unwrap().is_busy());
     told.until("leasehold_acquisitions_total{class=orders,outcome=busy}", 1.0).await;
     let waiter = tokio::spawn({
         let lock = lock.clone();
@@ -86,7 +88,7 @@ async fn everything_happens(told: &mut Told) {
     });
     told.until("leasehold_waiters{class=orders}", 1.0).await;
     // The push connection is there as soon as the waiter is in the queue.
-    until_waiting(&lock, 1).await;
+    eye.queue_is("a", 1).await;
     waiter.abort();
     told.until("leasehold_waiters{class=orders}", 0.0).await;
     told.until("leasehold_acquisitions_total{class=orders,outcome=cancelled}", 1.0).await;
@@ -102,7 +104,7 @@ async fn everything_happens(told: &mut Told) {
     }
     told.until("leasehold_waiters{class=orders}", 0.0).await;
 
-    admin.call(&["SET", &key(&server, "text"), "x"]).await;
+    admin.call(&["SET", &eye.key("text"), "x"]).await;
     client.lock("text").unwrap().try_acquire().await.unwrap_err();
     told.until("leasehold_acquisitions_total{outcome=failed}", 1.0).await;
 
@@ -116,7 +118,7 @@ async fn everything_happens(told: &mut Told) {
     told.until_some("leasehold_reconnects_total{connection=pushes}").await;
 
     let gone = take(&client.lock("b").unwrap().renewed(LEASE).unwrap()).await;
-    admin.call(&["DEL", &key(&server, "b")]).await;
+    admin.call(&["DEL", &eye.key("b")]).await;
     told.until("leasehold_losses_total{reason=gone}", 1.0).await;
     told.until("leasehold_renewals_total{outcome=lost}", 1.0).await;
     told.until_some("leasehold_renewals_total{outcome=renewed}").await;
@@ -126,7 +128,7 @@ async fn everything_happens(told: &mut Told) {
     // In its first second nobody watches it, and the release is the first to know.
     for (n, dropped) in [(2.0, false), (3.0, true)] {
         let gone = take(&client.lock("b").unwrap()).await;
-        admin.call(&["DEL", &key(&server, "b")]).await;
+        admin.call(&["DEL", &eye.key("b")]).await;
         if dropped {
             drop(gone);
         } else {

@@ -1,0 +1,123 @@
+//! The background thread, shared by all clients of the process.
+//!
+//! It runs everything that must not wait for the caller's runtime: renewals, claims, deadline timers, push
+//! messages and cleanup. The first client starts it, and it exits when the last [`Background`] is dropped.
+
+use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
+use std::time::Duration;
+use std::{fmt, io};
+
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+use tracing::Dispatch;
+use tracing::instrument::WithSubscriber as _;
+use tracing::subscriber::NoSubscriber;
+
+static THREAD: Mutex<Weak<Thread>> = Mutex::new(Weak::new());
+
+/// A handle to the background thread. The thread runs while a handle, or a task spawned through one, exists.
+#[derive(Clone)]
+pub(crate) struct Background {
+    thread: Arc<Thread>,
+    /// The subscriber that was current when the client was created, so that a scoped one receives its events.
+    subscriber: Option<Dispatch>,
+}
+
+struct Thread {
+    runtime: Handle,
+    /// A forked child inherits this value but not the thread.
+    process_id: u32,
+    /// Dropping the sender stops the thread.
+    _stop: oneshot::Sender<()>,
+}
+
+impl Background {
+    /// Returns a handle to the thread, starting it if it is not running.
+    pub(crate) fn start() -> io::Result<Self> {
+        let mut running = THREAD.lock().unwrap_or_else(PoisonError::into_inner);
+        let thread = match running.upgrade() {
+            Some(thread) if thread.process_id == std::process::id() => thread,
+            _ => Arc::new(Thread::spawn()?),
+        };
+        *running = Arc::downgrade(&thread);
+        let subscriber = tracing::dispatcher::get_default(|current| {
+            // Capturing "no subscriber" would hide a global one that is installed later.
+            (!current.is::<NoSubscriber>()).then(|| current.clone())
+        });
+        Ok(Self { thread, subscriber })
+    }
+
+    /// Uses the test's own runtime in place of the thread, so that the test controls the order of events.
+    #[cfg(test)]
+    pub(crate) fn on_current_runtime() -> Self {
+        let thread = Thread { runtime: Handle::current(), process_id: 0, _stop: oneshot::channel().0 };
+        Self { thread: Arc::new(thread), subscriber: None }
+    }
+
+    pub(crate) fn runtime(&self) -> &Handle {
+        &self.thread.runtime
+    }
+
+    /// Polls `future` on the calling thread until it completes. The background thread drives its timers.
+    ///
+    /// tokio's own `block_on` panics inside an async task. There, the task's cooperative budget would also never be
+    /// refilled, so it is switched off.
+    #[cfg(feature = "blocking")]
+    pub(crate) fn block_on<F: Future<Output: Send> + Send>(&self, future: F) -> F::Output {
+        let run = || {
+            let _context = self.runtime().enter();
+            pollster::block_on(tokio::task::unconstrained(future))
+        };
+        if Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed()) {
+            // Called from the destructor of a thread-local value, where `enter` would panic.
+            let outcome = std::thread::scope(|threads| threads.spawn(run).join());
+            return outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        }
+        run()
+    }
+
+    /// Runs `task` on the thread, which stays alive until the task ends.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+        let Self { thread, subscriber } = self.clone();
+        self.runtime().spawn(async move {
+            let _thread = thread;
+            match subscriber {
+                Some(subscriber) => task.with_subscriber(subscriber).await,
+                None => task.await,
+            }
+        })
+    }
+}
+
+impl fmt::Debug for Background {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Background")
+    }
+}
+
+impl Thread {
+    fn spawn() -> io::Result<Self> {
+        let (stop, stopped) = oneshot::channel::<()>();
+        let (started, runtime) = mpsc::sync_channel(1);
+        // The thread builds its own runtime: dropping one in the caller's async context would panic.
+        std::thread::Builder::new().name("leasehold".to_owned()).spawn(move || {
+            let built = Builder::new_current_thread()
+                .enable_all()
+                // Blocking threads only resolve host names, and exit right afterwards.
+                .thread_name("leasehold-dns")
+                .thread_keep_alive(Duration::from_millis(10))
+                .build();
+            match built {
+                Ok(runtime) => {
+                    let _ = started.send(Ok(runtime.handle().clone()));
+                    let _ = runtime.block_on(stopped);
+                    runtime.shutdown_background();
+                }
+                Err(error) => drop(started.send(Err(error))),
+            }
+        })?;
+        let runtime = runtime.recv().map_err(io::Error::other)??;
+        Ok(Self { runtime, process_id: std::process::id(), _stop: stop })
+    }
+}

@@ -1,0 +1,193 @@
+//! Blocking clients.
+
+use std::time::Duration;
+
+use super::{AllLocks, Barrier, Guard, Latch, Lock, RwLock, Semaphore};
+use crate::background::Background;
+use crate::{ClientBuilder, Error, HandOff};
+
+/// A blocking client of one Redis or Valkey server. Cheap to clone. See [`Client`](crate::Client).
+#[derive(Debug, Clone)]
+pub struct Client {
+    inner: crate::Client,
+    background: Background,
+}
+
+impl ClientBuilder<Client> {
+    /// Connects to the server.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) names the option that is out of bounds. Otherwise the
+    /// server cannot be reached, does not reply in time, or refuses the login.
+    pub fn connect(self) -> Result<Client, Error> {
+        let background = start()?;
+        let inner = background.block_on(self.cast::<crate::Client>().connect())?;
+        Ok(Client { inner, background })
+    }
+
+    /// Creates the client without waiting for the server, and connects in the background.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) names the option that is out of bounds.
+    pub fn connect_lazy(self) -> Result<Client, Error> {
+        let background = start()?;
+        let inner = background.block_on(async { self.cast::<crate::Client>().connect_lazy() })?;
+        Ok(Client { inner, background })
+    }
+}
+
+impl Client {
+    /// Connects with the default options. See [`ClientBuilder`] for the URL's format.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::connect`](crate::Client::connect).
+    pub fn connect(url: &str) -> Result<Self, Error> {
+        Self::builder(url).connect()
+    }
+
+    /// Returns a builder for a client of the server at `url`.
+    pub fn builder(url: &str) -> ClientBuilder<Self> {
+        crate::Client::builder(url).cast()
+    }
+
+    /// Returns a builder that copies the address, login and TLS settings of a fred client.
+    pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder<Self> {
+        crate::Client::builder_from_fred(client).cast()
+    }
+
+    /// Returns a handle to the lock `name`. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::lock`](crate::Client::lock).
+    pub fn lock(&self, name: &str) -> Result<Lock, Error> {
+        Ok(Lock { inner: self.inner.lock(name)?, background: self.background.clone() })
+    }
+
+    /// Returns a handle to the read-write lock `name`. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::rw_lock`](crate::Client::rw_lock).
+    pub fn rw_lock(&self, name: &str) -> Result<RwLock, Error> {
+        Ok(RwLock { inner: self.inner.rw_lock(name)?, background: self.background.clone() })
+    }
+
+    /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::semaphore`](crate::Client::semaphore).
+    pub fn semaphore(&self, name: &str, size: u32) -> Result<Semaphore, Error> {
+        Ok(Semaphore { inner: self.inner.semaphore(name, size)?, background: self.background.clone() })
+    }
+
+    /// Returns a handle to the latch `name`. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::latch`](crate::Client::latch).
+    pub fn latch(&self, name: &str) -> Result<Latch, Error> {
+        Ok(Latch { inner: self.inner.latch(name)?, background: self.background.clone() })
+    }
+
+    /// Returns a handle to the barrier `name`, which lets `parties` through together. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::barrier`](crate::Client::barrier).
+    pub fn barrier(&self, name: &str, parties: u32) -> Result<Barrier, Error> {
+        Ok(Barrier { inner: self.inner.barrier(name, parties)?, background: self.background.clone() })
+    }
+
+    /// Returns a handle to several locks that are held together or not at all. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::all`](crate::Client::all).
+    pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
+        Ok(AllLocks { inner: self.inner.all(names)?, background: self.background.clone() })
+    }
+
+    forward! { Client:
+        /// Takes over a hold that another process has handed off.
+        wait fn adopt(given: &HandOff) -> Guard;
+        /// Returns the server's host and port, or its socket's path.
+        get fn address() -> &str;
+    }
+
+    /// Ends all waits, releases all holds and disconnects, taking at most `within`. See
+    /// [`Client::close_within`](crate::Client::close_within).
+    pub fn close_within(&self, within: Duration) {
+        self.background.block_on(self.inner.close_within(within));
+    }
+}
+
+/// A blocking client whose locks are held on a majority of independent servers. Cheap to clone. See
+/// [`QuorumClient`](crate::QuorumClient).
+#[derive(Debug, Clone)]
+pub struct QuorumClient {
+    inner: crate::QuorumClient,
+    background: Background,
+}
+
+impl ClientBuilder<QuorumClient> {
+    /// Sets how long a server that is new, restarted or empty has no vote. It must cover the longest lease of any
+    /// client. Default: 30 s, or the [lease](Self::lease) if that is longer.
+    pub fn settle(self, settle: Duration) -> Self {
+        self.cast::<crate::QuorumClient>().settle(settle).cast()
+    }
+
+    /// Connects to the servers. A minority of them may be unreachable.
+    ///
+    /// # Errors
+    ///
+    /// See [`QuorumClient::connect`](crate::QuorumClient::connect).
+    pub fn connect(self) -> Result<QuorumClient, Error> {
+        let background = start()?;
+        let inner = background.block_on(self.cast::<crate::QuorumClient>().connect())?;
+        Ok(QuorumClient { inner, background })
+    }
+}
+
+impl QuorumClient {
+    /// Connects with the default options.
+    ///
+    /// # Errors
+    ///
+    /// See [`QuorumClient::connect`](crate::QuorumClient::connect).
+    pub fn connect<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> Result<Self, Error> {
+        Self::builder(urls).connect()
+    }
+
+    /// Returns a builder for a client of three or more independent servers.
+    pub fn builder<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> ClientBuilder<Self> {
+        crate::QuorumClient::builder(urls).cast()
+    }
+
+    /// Returns a handle to the lock `name`. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::lock`](crate::Client::lock).
+    pub fn lock(&self, name: &str) -> Result<Lock, Error> {
+        Ok(Lock { inner: self.inner.lock(name)?, background: self.background.clone() })
+    }
+
+    forward! { QuorumClient:
+        /// Returns the servers' hosts and ports.
+        get fn addresses() -> &str;
+    }
+
+    /// Closes the client. See [`Client::close_within`].
+    pub fn close_within(&self, within: Duration) {
+        self.background.block_on(self.inner.close_within(within));
+    }
+}
+
+fn start() -> Result<Background, Error> {
+    Background::start().map_err(|error| Error::no_thread(&error))
+}

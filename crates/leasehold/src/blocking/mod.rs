@@ -1,0 +1,91 @@
+//! A blocking API, for programs that do not use async. Requires the `blocking` feature.
+//!
+//! The types have the same names, methods and behaviour as those in the crate root, and share locks with them.
+//! Each call blocks the calling thread, and the background thread does the I/O. No tokio runtime is needed.
+//!
+//! ```no_run
+//! use leasehold::blocking::{Attempt, Client};
+//!
+//! # fn write_page(_: u32, _: leasehold::Token) {}
+//! # fn main() -> Result<(), leasehold::Error> {
+//! let client = Client::connect("redis://127.0.0.1")?;
+//! if let Attempt::Acquired(guard) = client.lock("daily-report")?.try_acquire()? {
+//!     for page in 1..=100 {
+//!         if !guard.is_held() {
+//!             break;
+//!         }
+//!         write_page(page, guard.token());
+//!     }
+//!     println!("{:?}", guard.release()?);
+//! }
+//! # Ok(()) }
+//! ```
+//!
+//! # Differences from the async API
+//!
+//! - **Dropping a [`Guard`] waits for the release**, for at most 2 s. A program without a runtime has no later
+//!   moment at which to wait before it exits.
+//! - **[`Lock::run`] cannot interrupt its work.** The work should check [`Held::is_held`] between steps. If the
+//!   lock was lost meanwhile, [`Done::release`](crate::Done::release) reports it.
+//! - **A wait cannot be cancelled**, except by [`Client::close_within`] from another thread. Use
+//!   [`Lock::acquire_within`] to bound it.
+//!
+//! Calling this API from an async task does not panic, but it blocks that task's thread.
+
+/// Defines methods that forward to the async type `$async`, which the wrapper holds in its field `inner`.
+///
+/// `get` methods are not async there either. `option` methods consume and return the handle, and `checked` ones
+/// can also fail. `wait` methods block on the future and convert its output with `Into`.
+macro_rules! forward {
+    ($async:ident: $($(#[$meta:meta])* $how:ident fn $name:ident($($arg:ident: $type:ty),*) $(-> $out:ty)?;)*) => {
+        $(forward!(
+            @$how concat!(
+                "[`", stringify!($async), "::", stringify!($name), "`](crate::",
+                stringify!($async), "::", stringify!($name), ")"
+            ),
+            $(#[$meta])* $name($($arg: $type),*) $($out)?
+        );)*
+    };
+    (@get $link:expr, $(#[$meta:meta])* $name:ident($($arg:ident: $type:ty),*) $out:ty) => {
+        $(#[$meta])*
+        #[doc = concat!("\nSee ", $link, ".")]
+        #[allow(clippy::must_use_candidate, clippy::missing_errors_doc, reason = "documented on the async method")]
+        pub fn $name(&self, $($arg: $type),*) -> $out {
+            self.inner.$name($($arg),*)
+        }
+    };
+    (@option $link:expr, $(#[$meta:meta])* $name:ident($($arg:ident: $type:ty),*)) => {
+        $(#[$meta])*
+        #[doc = concat!("\nSee ", $link, ".")]
+        #[must_use]
+        pub fn $name(mut self, $($arg: $type),*) -> Self {
+            self.inner = self.inner.$name($($arg),*);
+            self
+        }
+    };
+    (@checked $link:expr, $(#[$meta:meta])* $name:ident($($arg:ident: $type:ty),*)) => {
+        $(#[$meta])*
+        #[doc = concat!("\n# Errors\n\nSee ", $link, ".")]
+        pub fn $name(mut self, $($arg: $type),*) -> Result<Self, crate::Error> {
+            self.inner = self.inner.$name($($arg),*)?;
+            Ok(self)
+        }
+    };
+    (@wait $link:expr, $(#[$meta:meta])* $name:ident($($arg:ident: $type:ty),*) $out:ty) => {
+        $(#[$meta])*
+        #[doc = concat!("\n# Errors\n\nSee ", $link, ".")]
+        pub fn $name(&self, $($arg: $type),*) -> Result<$out, crate::Error> {
+            self.background.block_on(self.inner.$name($($arg),*)).map(Into::into)
+        }
+    };
+}
+
+mod client;
+mod guard;
+mod multi;
+mod primitives;
+
+pub use client::{Client, QuorumClient};
+pub use guard::{Attempt, Guard, Held, States};
+pub use multi::{AllAttempt, AllGuard, AllHeld, AllLocks};
+pub use primitives::{Barrier, Latch, Lock, RwLock, Semaphore};

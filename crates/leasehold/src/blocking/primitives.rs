@@ -1,0 +1,253 @@
+//! Blocking locks, semaphores, latches and barriers.
+
+use std::time::Duration;
+
+use super::{Attempt, Guard, Held};
+use crate::background::Background;
+use crate::{Busy, Done, Error, Evicted, HandOff, Owner, Seen, SeenHold, SeenShares};
+
+/// The options that locks, read-write locks, semaphores and multi-locks have in common.
+macro_rules! hold_options {
+    ($async:ident) => {
+        forward! { $async:
+            /// Renews each hold while its guard lives. `lease` is how long it outlives a crashed holder.
+            checked fn renewed(lease: Duration);
+            /// Ends each hold after `lease`, without renewing it.
+            checked fn fixed(lease: Duration);
+            /// Limits how long a hold may last, which bounds the effect of a job that hangs.
+            checked fn max_hold(limit: Duration);
+            /// Limits the length of the queue.
+            checked fn max_waiters(limit: u32);
+            /// Sets the label that other clients see while a hold lasts.
+            checked fn label(label: &str);
+            /// Calls `callback` on the waiting thread when an acquisition has to wait.
+            option fn on_wait(callback: impl Fn(&Busy) + Send + Sync + 'static);
+            /// Sets the `class` label of this handle's metrics.
+            #[cfg(feature = "metrics")]
+            #[cfg_attr(docsrs, doc(cfg(feature = "metrics")))]
+            option fn metrics_class(class: &str);
+        }
+    };
+}
+pub(super) use hold_options;
+
+/// The methods of every primitive that has one name and returns a [`Guard`].
+macro_rules! named_lock {
+    ($async:ident) => {
+        hold_options!($async);
+
+        forward! { $async:
+            /// Returns the key, including the prefix.
+            get fn name() -> &str;
+        }
+
+        /// Re-enters the hold of `owner`, without a command.
+        ///
+        /// # Errors
+        ///
+        /// See [`Lock::acquire_as`](crate::Lock::acquire_as).
+        pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
+            self.inner.acquire_as(owner).map(Into::into)
+        }
+    };
+}
+
+/// Runs `work` and releases the guard.
+fn run<T>(guard: Guard, work: impl FnOnce(Held) -> T) -> Done<T> {
+    Done { output: work(guard.held()), release: guard.release() }
+}
+
+/// A blocking exclusive lock. Cheap to clone. See [`Lock`](crate::Lock).
+#[derive(Debug, Clone)]
+pub struct Lock {
+    pub(super) inner: crate::Lock,
+    pub(super) background: Background,
+}
+
+impl Lock {
+    named_lock!(Lock);
+
+    forward! { Lock:
+        /// Keeps the lock taken for at least `shortest`, even if it is released earlier.
+        checked fn min_hold(shortest: Duration);
+        /// Makes a waiter confirm its full lease with the server before it gets the guard.
+        option fn confirm_first();
+        /// Hides the holder's process, host and label from other clients.
+        option fn anonymous();
+        /// Acquires the lock if it is free, and reports its holder otherwise.
+        wait fn try_acquire() -> Attempt;
+        /// Waits for the lock. Waiters are served in order of arrival.
+        wait fn acquire() -> Guard;
+        /// Waits for the lock for at most `within`. Zero makes one try.
+        wait fn acquire_within(within: Duration) -> Attempt;
+        /// Takes over a hold that another process has handed off.
+        wait fn adopt(given: &HandOff) -> Guard;
+        /// Waits until the current holder and all earlier waiters have had the lock.
+        wait fn wait_until_free() -> ();
+        /// Reads who holds the lock and how many wait for it.
+        wait fn inspect() -> Seen;
+        /// Ends the hold that was seen, unless the lock has changed hands since.
+        wait fn force_release(seen: &Seen) -> Evicted;
+    }
+
+    /// Waits for the lock, runs `work` and releases the lock, also if `work` panics.
+    ///
+    /// `work` is not interrupted if the lock is lost. [`Done::release`] then reports the loss.
+    ///
+    /// # Errors
+    ///
+    /// See [`acquire`](Self::acquire). `work` has not run then.
+    pub fn run<T>(&self, work: impl FnOnce(Held) -> T) -> Result<Done<T>, Error> {
+        Ok(run(self.acquire()?, work))
+    }
+}
+
+/// A blocking read-write lock. Cheap to clone. See [`RwLock`](crate::RwLock).
+#[derive(Debug, Clone)]
+pub struct RwLock {
+    pub(super) inner: crate::RwLock,
+    pub(super) background: Background,
+}
+
+impl RwLock {
+    named_lock!(RwLock);
+
+    forward! { RwLock:
+        /// Waits for shared access.
+        wait fn read() -> Guard;
+        /// Acquires shared access if that needs no wait.
+        wait fn try_read() -> Attempt;
+        /// Waits for shared access for at most `within`.
+        wait fn read_within(within: Duration) -> Attempt;
+        /// Waits for exclusive access.
+        wait fn write() -> Guard;
+        /// Acquires exclusive access if that needs no wait.
+        wait fn try_write() -> Attempt;
+        /// Waits for exclusive access for at most `within`.
+        wait fn write_within(within: Duration) -> Attempt;
+        /// Reads who holds the lock and how many wait for it.
+        wait fn inspect() -> SeenShares;
+        /// Ends the one hold that was seen.
+        wait fn force_release(seen: &SeenHold) -> Evicted;
+    }
+
+    /// Runs `work` with shared access, like [`Lock::run`].
+    ///
+    /// # Errors
+    ///
+    /// See [`read`](Self::read).
+    pub fn run_reading<T>(&self, work: impl FnOnce(Held) -> T) -> Result<Done<T>, Error> {
+        Ok(run(self.read()?, work))
+    }
+
+    /// Runs `work` with exclusive access, like [`Lock::run`].
+    ///
+    /// # Errors
+    ///
+    /// See [`write`](Self::write).
+    pub fn run_writing<T>(&self, work: impl FnOnce(Held) -> T) -> Result<Done<T>, Error> {
+        Ok(run(self.write()?, work))
+    }
+}
+
+/// A blocking semaphore. Cheap to clone. See [`Semaphore`](crate::Semaphore).
+#[derive(Debug, Clone)]
+pub struct Semaphore {
+    pub(super) inner: crate::Semaphore,
+    pub(super) background: Background,
+}
+
+impl Semaphore {
+    named_lock!(Semaphore);
+
+    forward! { Semaphore:
+        /// Returns the number of permits that this handle was created with.
+        get fn size() -> u32;
+        /// Waits for one permit.
+        wait fn acquire() -> Guard;
+        /// Waits for `count` permits.
+        wait fn acquire_many(count: u32) -> Guard;
+        /// Acquires one permit if that needs no wait.
+        wait fn try_acquire() -> Attempt;
+        /// Acquires `count` permits if that needs no wait.
+        wait fn try_acquire_many(count: u32) -> Attempt;
+        /// Waits for one permit for at most `within`.
+        wait fn acquire_within(within: Duration) -> Attempt;
+        /// Waits for `count` permits for at most `within`.
+        wait fn acquire_many_within(count: u32, within: Duration) -> Attempt;
+        /// Sets the number of permits for all clients.
+        wait fn resize(size: u32) -> ();
+        /// Undoes [`resize`](Self::resize), so that each handle's own size counts again.
+        wait fn unset_size() -> ();
+        /// Returns the number of free permits.
+        wait fn available() -> u64;
+        /// Reads who holds permits and how many wait.
+        wait fn inspect() -> SeenShares;
+        /// Ends the one hold that was seen.
+        wait fn force_release(seen: &SeenHold) -> Evicted;
+    }
+
+    /// Runs `work` with one permit, like [`Lock::run`].
+    ///
+    /// # Errors
+    ///
+    /// See [`acquire`](Self::acquire).
+    pub fn run<T>(&self, work: impl FnOnce(Held) -> T) -> Result<Done<T>, Error> {
+        Ok(run(self.acquire()?, work))
+    }
+
+    /// Runs `work` with `count` permits, like [`Lock::run`].
+    ///
+    /// # Errors
+    ///
+    /// See [`acquire_many`](Self::acquire_many).
+    pub fn run_many<T>(&self, count: u32, work: impl FnOnce(Held) -> T) -> Result<Done<T>, Error> {
+        Ok(run(self.acquire_many(count)?, work))
+    }
+}
+
+/// A blocking countdown latch. Cheap to clone. See [`Latch`](crate::Latch).
+#[derive(Debug, Clone)]
+pub struct Latch {
+    pub(super) inner: crate::Latch,
+    pub(super) background: Background,
+}
+
+impl Latch {
+    forward! { Latch:
+        /// Returns the key, including the prefix.
+        get fn name() -> &str;
+        /// Makes the latch open `life` after it was closed, whatever its count.
+        checked fn opens_after(life: Duration);
+        /// Closes the latch with `count`. Returns `false` if it is closed already.
+        wait fn close(count: u32) -> bool;
+        /// Counts down by one, and returns the remaining count.
+        wait fn count_down() -> u64;
+        /// Counts down by `count`, and returns the remaining count.
+        wait fn count_down_by(count: u32) -> u64;
+        /// Returns the remaining count, which is zero if the latch is open.
+        wait fn count() -> u64;
+        /// Waits until the latch is open.
+        wait fn wait() -> ();
+        /// Waits for at most `within`, and returns whether the latch is open.
+        wait fn wait_within(within: Duration) -> bool;
+    }
+}
+
+/// A blocking barrier. Cheap to clone. See [`Barrier`](crate::Barrier).
+#[derive(Debug, Clone)]
+pub struct Barrier {
+    pub(super) inner: crate::Barrier,
+    pub(super) background: Background,
+}
+
+impl Barrier {
+    forward! { Barrier:
+        /// Returns the key, including the prefix.
+        get fn name() -> &str;
+        /// Waits until all parties reach the barrier.
+        wait fn wait() -> ();
+        /// Waits for at most `within`, and returns whether all parties have reached the barrier.
+        wait fn wait_within(within: Duration) -> bool;
+    }
+}

@@ -1,0 +1,232 @@
+//! The blocking API. The tests use a runtime only to control their servers.
+#![cfg(test)]
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use leasehold::blocking::{Client, QuorumClient};
+use leasehold::{ClientBuilder, ErrorKind, HoldState, LostReason, Outcome};
+use leasehold_testkit::{Direction, Relay, Server};
+use leasehold_tests::eye::Eye;
+
+const LEASE: Duration = Duration::from_millis(1_500);
+const SOON: Duration = Duration::from_secs(20);
+
+fn run<T>(future: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
+}
+
+fn options(server: &Server) -> ClientBuilder<Client> {
+    Client::builder(&server.url()).prefix(server.prefix())
+}
+
+fn two_clients() -> (Server, Client, Client) {
+    let server = run(Server::own());
+    let (one, two) = (options(&server).connect().unwrap(), options(&server).connect_lazy().unwrap());
+    (server, one, two)
+}
+
+fn until_queued(server: &Server, name: &str) {
+    run(async { Eye::on(server).await.queue_is(name, 1).await });
+}
+
+#[test]
+fn a_job_keeps_its_lock_for_several_leases_and_then_hands_it_over() {
+    let (server, one, two) = two_clients();
+    let rival = two.lock("a").unwrap();
+    let job = |held: leasehold::blocking::Held| {
+        assert!(rival.acquire_within(Duration::from_millis(500)).unwrap().is_busy());
+        run(async { Eye::on(&server).await.queue_is("a", 0).await });
+        let rival = rival.clone();
+        let waiter = thread::spawn(move || rival.acquire().unwrap());
+        until_queued(&server, "a");
+        thread::sleep(LEASE * 2);
+        assert!(held.is_held() && !waiter.is_finished());
+        (held.token(), waiter)
+    };
+    let done = one.lock("a").unwrap().renewed(LEASE).unwrap().run(job).unwrap();
+    assert_eq!(done.release.unwrap(), Outcome::Released);
+    let (first, waiter) = done.output;
+    assert!(waiter.join().unwrap().token() > first);
+}
+
+#[test]
+fn a_loss_is_reported_to_a_watching_thread_and_by_run() {
+    let (_server, one, two) = two_clients();
+    let rival = two.lock("a").unwrap();
+    let job = |held: leasehold::blocking::Held| {
+        let mut states = held.states();
+        let _evicted = rival.force_release(&rival.inspect().unwrap()).unwrap();
+        let reason = held.lost();
+        assert_eq!((states.changed(), states.changed()), (Some(HoldState::Lost(reason)), None));
+        reason
+    };
+    let done = one.lock("a").unwrap().renewed(LEASE).unwrap().run(job).unwrap();
+    assert!(matches!(done.output, LostReason::Taken | LostReason::Gone), "{done:?}");
+    assert_eq!(done.release.unwrap(), Outcome::Lost(done.output));
+}
+
+#[test]
+fn a_watching_thread_ends_when_the_lock_is_released() {
+    let (_server, one, _) = two_clients();
+    let (single, multi) =
+        (one.lock("a").unwrap().acquire().unwrap(), one.all(["b", "c"]).unwrap().acquire().unwrap());
+    let views = (single.held(), multi.held());
+    let watcher = thread::spawn(move || [views.0.lost(), views.1.lost()]);
+    drop((single, multi));
+    assert_eq!(watcher.join().unwrap(), [LostReason::Released; 2]);
+}
+
+#[test]
+fn a_hold_is_re_entered_by_scope_guard_and_owner() {
+    let (_server, one, two) = two_clients();
+    let lock = one.lock("a").unwrap();
+    let guard = lock.acquire().unwrap();
+    let scoped = guard.scope(|| lock.try_acquire().unwrap().acquired().unwrap());
+    for inner in [scoped, guard.reenter(), lock.acquire_as(&guard.owner()).unwrap()] {
+        assert_eq!(inner.token(), guard.token());
+        assert_eq!(inner.release().unwrap(), Outcome::StillHeld);
+    }
+    assert!(lock.try_acquire().unwrap().is_busy(), "the scope has ended");
+    let adopted = two.adopt(&guard.hand_off().unwrap()).unwrap();
+    assert!(adopted.token() > guard.token());
+}
+
+#[test]
+fn the_other_primitives_work() {
+    let (server, one, two) = two_clients();
+    let reader = one.rw_lock("rw").unwrap().read().unwrap();
+    assert!(two.rw_lock("rw").unwrap().try_write().unwrap().is_busy());
+    assert!(reader.upgrade().unwrap());
+    assert!(two.rw_lock("rw").unwrap().try_read().unwrap().is_busy());
+
+    let permits = two.semaphore("permits", 3).unwrap();
+    let free = one.semaphore("permits", 3).unwrap().run_many(2, |_| permits.available().unwrap()).unwrap();
+    assert_eq!((free.output, permits.available().unwrap()), (1, 3));
+
+    let both = one.all(["x", "y"]).unwrap().acquire().unwrap();
+    assert!(two.lock("y").unwrap().try_acquire().unwrap().is_busy());
+    drop(both);
+    assert!(!two.all(["x", "y"]).unwrap().try_acquire().unwrap().is_busy(), "the drop waits for the release");
+
+    assert!(one.latch("latch").unwrap().close(1).unwrap());
+    thread::scope(|threads| {
+        threads.spawn(|| {
+            two.latch("latch").unwrap().wait().unwrap();
+            two.barrier("barrier", 2).unwrap().wait().unwrap();
+        });
+        until_queued(&server, "latch");
+        assert_eq!(one.latch("latch").unwrap().count_down().unwrap(), 0);
+        assert!(one.barrier("barrier", 2).unwrap().wait_within(SOON).unwrap());
+    });
+}
+
+#[test]
+fn a_quorum_client_works() {
+    let servers = [(); 3].map(|()| run(Server::own()));
+    let connect = || {
+        let builder = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
+        builder.settle(Duration::ZERO).command_timeout(SOON).connect().unwrap().lock("a").unwrap()
+    };
+    let guard = connect().acquire().unwrap();
+    assert!(connect().try_acquire().unwrap().is_busy());
+    assert_eq!(guard.release().unwrap(), Outcome::Released);
+}
+
+#[test]
+fn closing_the_client_ends_a_wait_on_another_thread() {
+    let (server, one, two) = two_clients();
+    let _guard = one.lock("a").unwrap().acquire().unwrap();
+    let lock = two.lock("a").unwrap();
+    let waiter = thread::spawn(move || lock.acquire().unwrap_err().kind());
+    until_queued(&server, "a");
+    two.close_within(SOON);
+    assert_eq!(waiter.join().unwrap(), ErrorKind::Closed);
+    assert_eq!(two.lock("a").unwrap().try_acquire().unwrap_err().kind(), ErrorKind::Closed);
+}
+
+/// More calls than a task's cooperative budget allows without yielding.
+#[tokio::test]
+async fn calls_from_an_async_task_neither_panic_nor_hang() {
+    let server = Server::start().await;
+    let lock = options(&server).connect().unwrap().lock("a").unwrap();
+    let task = tokio::spawn(async move { (0..300).all(|_| lock.acquire().unwrap().is_held()) });
+    assert!(task.await.unwrap());
+}
+
+#[test]
+fn a_guard_is_released_from_the_destructor_of_a_thread_local() {
+    struct ReleaseOnDrop(Option<leasehold::blocking::Guard>, mpsc::Sender<Outcome>);
+
+    impl Drop for ReleaseOnDrop {
+        fn drop(&mut self) {
+            self.1.send(self.0.take().unwrap().release().unwrap()).unwrap();
+        }
+    }
+
+    thread_local!(static GUARD: Cell<Option<ReleaseOnDrop>> = const { Cell::new(None) });
+    let (_server, one, _) = two_clients();
+    let (released, outcome) = mpsc::channel();
+    thread::spawn(move || {
+        // Initialized before tokio's thread-local state, and so destroyed after it.
+        GUARD.set(None);
+        GUARD.set(Some(ReleaseOnDrop(Some(one.lock("a").unwrap().acquire().unwrap()), released)));
+    });
+    assert_eq!(outcome.recv().unwrap(), Outcome::Released);
+}
+
+#[test]
+fn a_busy_multi_lock_has_released_the_other_locks_when_it_returns() {
+    let (server, one, _) = two_clients();
+    let relay = Relay::to(&server);
+    relay.delay(Direction::ToServer, Duration::from_millis(40));
+    let distant = Client::builder(&relay.url()).prefix(server.prefix()).connect().unwrap();
+    let _second = one.lock("b").unwrap().acquire().unwrap();
+    assert!(distant.all(["a", "b"]).unwrap().acquire_within(Duration::from_secs(2)).unwrap().is_busy());
+    assert!(one.lock("a").unwrap().inspect().unwrap().is_free());
+}
+
+#[test]
+fn a_guard_is_released_when_main_returns() {
+    const SERVER: &str = "LEASEHOLD_TEST_PROGRAM";
+    if let Ok(server) = env::var(SERVER) {
+        let (url, prefix) = server.split_once(' ').unwrap();
+        let client = Box::leak(Box::new(Client::builder(url).prefix(prefix).connect().unwrap()));
+        drop(client.lock("a").unwrap().acquire().unwrap());
+        std::process::exit(0);
+    }
+    let server = run(Server::own());
+    let relay = Relay::to(&server);
+    relay.delay(Direction::ToClient, Duration::from_millis(30));
+    let status = Command::new(env::current_exe().unwrap())
+        .args(["a_guard_is_released_when_main_returns", "--exact", "--nocapture"])
+        .env(SERVER, format!("{} {}", relay.url(), server.prefix()))
+        .stdout(Stdio::null())
+        .status();
+    assert!(status.unwrap().success());
+    run(async { Eye::on(&server).await.nothing_left(Duration::from_secs(5)).await });
+}
+
+/// The names of the functions in `files` that are declared after one of `markers`.
+fn functions(files: impl Iterator<Item = std::path::PathBuf>, markers: &[&str]) -> BTreeSet<String> {
+    let source: String = files.filter_map(|file| fs::read_to_string(file).ok()).collect();
+    let names =
+        source.lines().filter_map(|line| markers.iter().find_map(|marker| line.trim().strip_prefix(marker)));
+    names.filter_map(|rest| rest.split(['(', '<']).next()).map(str::to_owned).collect()
+}
+
+#[test]
+fn every_async_method_has_a_blocking_counterpart() {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/leasehold/src");
+    let files = |folder: &str| fs::read_dir(source.join(folder)).unwrap().map(|entry| entry.unwrap().path());
+    let asynchronous = functions(files(".").chain(files("all")), &["pub async fn "]);
+    let blocking = functions(files("blocking"), &["pub fn ", "wait fn "]);
+    assert!(asynchronous.len() > 30, "{asynchronous:?}");
+    // `timeout` cancels a future, which has no blocking equivalent.
+    assert_eq!(asynchronous.difference(&blocking).collect::<Vec<_>>(), ["timeout"]);
+}

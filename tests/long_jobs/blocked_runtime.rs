@@ -1,0 +1,163 @@
+//! The lease does not depend on the caller's runtime.
+
+use std::sync::OnceLock;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use leasehold::{Client, HoldState, LostReason, Outcome, QuorumClient};
+use leasehold_testkit::{Direction, Relay, Server, eventually, patience};
+use leasehold_tests::eye::Eye;
+use leasehold_tests::kinds::KINDS;
+use leasehold_tests::{client, options, take};
+
+use crate::{SOON, acquire_by_hand_over, current_thread_runtime, ms, soon, through};
+
+const LEASE: Duration = ms(1_500);
+
+/// Blocks the thread, and with it a current-thread runtime, until `condition` holds.
+fn block_until(what: &str, limit: Duration, condition: impl Fn() -> bool) {
+    let began = Instant::now();
+    while !condition() {
+        assert!(began.elapsed() < patience(limit), "not within {limit:?}: {what}");
+        thread::sleep(ms(5));
+    }
+}
+
+#[tokio::test]
+async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
+    let server = Server::start().await;
+    let (worker, rival) = (client(&server).await, client(&server).await);
+    let mut holds = Vec::new();
+    for kind in KINDS {
+        holds.push(kind.of(&worker, &format!("{kind:?}")).renewed(LEASE).take().await);
+    }
+    thread::sleep(LEASE * 3);
+    for (kind, hold) in KINDS.into_iter().zip(holds) {
+        let attempt = kind.rival(&rival, &format!("{kind:?}")).try_acquire().await.unwrap();
+        assert!(attempt.is_none(), "{kind:?} has two holders");
+        assert_eq!(hold.release().await.unwrap(), Outcome::Released, "{kind:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_quorum_hold_outlasts_a_blocked_runtime() {
+    let servers = [Server::own().await, Server::own().await, Server::own().await];
+    let builder = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
+    let client = builder.settle(Duration::ZERO).lease(LEASE).connect().await.unwrap();
+    let guard = soon(client.lock("a").unwrap().acquire()).await.unwrap();
+    thread::sleep(LEASE * 3);
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+/// The worker that receives the reply runs the job, and no other worker takes over the I/O driver.
+#[tokio::test(flavor = "multi_thread", worker_threads = 8)]
+async fn a_hold_outlasts_one_blocked_worker_of_eight() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap().renewed(Duration::from_secs(3)).unwrap();
+    let job = tokio::spawn(async move { lock.run(async |_| thread::sleep(Duration::from_secs(4))).await });
+    assert_eq!(job.await.unwrap().unwrap().release.unwrap(), Outcome::Released);
+}
+
+#[tokio::test]
+async fn a_job_that_waited_outlasts_the_claim_time_without_yielding() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    let guard = acquire_by_hand_over(&server, &lock).await;
+    thread::sleep(Duration::from_secs(6));
+    assert!(client(&server).await.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+#[tokio::test]
+async fn a_hold_that_was_handed_over_gets_its_full_lease_early_and_survives_a_pause() {
+    let server = Server::own().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    let guard = acquire_by_hand_over(&server, &lock).await;
+    // The claim is due after 80 ms. A claim that waited for a third of the claim time would come after 1.7 s.
+    eventually("it has the full lease", ms(1_200), async || guard.remaining() > Duration::from_secs(20))
+        .await;
+    server.pause().await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    server.resume().await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+#[tokio::test]
+async fn an_expiry_is_reported_in_every_way_while_the_runtime_is_blocked() {
+    let server = Server::start().await;
+    let relay = Relay::to(&server);
+    let client = through(&relay, &server).lease(LEASE).connect().await.unwrap();
+    let guard = take(&client.lock("a").unwrap()).await;
+    let (token, states, held) = (guard.cancellation_token(), guard.states(), guard.held());
+    let lost = thread::spawn(move || current_thread_runtime().block_on(held.lost()));
+    relay.hold(Direction::Both);
+    // None of these reads the clock, so only the background thread can make them true.
+    block_until("the hold is at risk", SOON, || states.get() != HoldState::Safe);
+    block_until("the token is cancelled", SOON, || token.is_cancelled());
+    assert_eq!(states.get(), HoldState::Lost(LostReason::Unreachable));
+    assert_eq!(lost.join().unwrap(), LostReason::Unreachable);
+}
+
+#[tokio::test]
+async fn max_hold_ends_a_hold_whose_runtime_hangs() {
+    let server = Server::start().await;
+    let guard = take(&client(&server).await.lock("a").unwrap().max_hold(ms(500)).unwrap()).await;
+    let rival = options(&server);
+    let next = thread::spawn(move || {
+        current_thread_runtime().block_on(async {
+            let lock = rival.connect().await.unwrap().lock("a").unwrap();
+            soon(lock.acquire()).await.unwrap().token()
+        })
+    });
+    assert!(next.join().unwrap() > guard.token());
+    assert_eq!(guard.state(), HoldState::Lost(LostReason::MaxHold));
+}
+
+#[tokio::test]
+async fn a_deletion_is_reported_by_push_while_the_runtime_is_blocked() {
+    let server = Server::own().await;
+    // The first regular renewal comes long after the test has ended.
+    let lock = client(&server).await.lock("a").unwrap().renewed(Duration::from_secs(600)).unwrap();
+    let guard = take(&lock).await;
+    let token = guard.cancellation_token();
+    let mut eye = Eye::on(&server).await;
+    eventually("the key is tracked", SOON, async || {
+        eye.admin.call(&["INFO", "stats"]).await.text().contains("tracking_total_keys:1")
+    })
+    .await;
+    thread::scope(|threads| {
+        let delete = async { server.admin().await.call(&["DEL", lock.name()]).await };
+        threads.spawn(|| current_thread_runtime().block_on(delete));
+    });
+    block_until("the token is cancelled", SOON, || token.is_cancelled());
+    assert_eq!(guard.state(), HoldState::Lost(LostReason::Gone));
+}
+
+#[test]
+fn a_static_client_works_after_its_first_runtime_has_ended() {
+    static CLIENT: OnceLock<Client> = OnceLock::new();
+    let server = current_thread_runtime().block_on(Server::start());
+    let kept = current_thread_runtime().block_on(async {
+        let connected = options(&server).lease(LEASE).connect().await.unwrap();
+        take(&CLIENT.get_or_init(|| connected).lock("kept").unwrap()).await
+    });
+    thread::sleep(LEASE * 2);
+    for _ in 0..2 {
+        current_thread_runtime().block_on(async {
+            let lock = CLIENT.get().unwrap().lock("a").unwrap();
+            assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+            let guard = acquire_by_hand_over(&server, &lock).await;
+            assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+        });
+    }
+    assert_eq!(current_thread_runtime().block_on(kept.release()).unwrap(), Outcome::Released);
+}
+
+#[test]
+fn a_client_works_from_another_runtime_while_its_first_is_idle() {
+    let first = current_thread_runtime();
+    let server = first.block_on(Server::start());
+    let lock = first.block_on(client(&server)).lock("a").unwrap();
+    let outcome = current_thread_runtime().block_on(async { take(&lock).await.release().await });
+    assert_eq!(outcome.unwrap(), Outcome::Released);
+}

@@ -1,0 +1,159 @@
+//! A program that ends while it holds locks releases them.
+
+use std::future::pending;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use leasehold::Client;
+use leasehold_testkit::{Direction, Relay, Server, patience};
+use leasehold_tests::eye::Eye;
+use leasehold_tests::{client, take};
+use tokio::runtime::Runtime;
+
+use crate::{SOON, current_thread_runtime, ms, through};
+
+const PROGRAM: &str = "LEASEHOLD_TEST_PROGRAM";
+
+/// The program, when this binary is started by [`leaves_no_lock`]. It does what `#[tokio::main]` does.
+#[test]
+fn program() {
+    let Ok(arguments) = env::var(PROGRAM) else { return };
+    let [flavor, place, url, prefix] = arguments.split(' ').collect::<Vec<_>>()[..] else {
+        panic!("{arguments}")
+    };
+    let new_runtime = || if flavor == "current" { current_thread_runtime() } else { Runtime::new().unwrap() };
+    let runtime = new_runtime();
+    let client = runtime.block_on(Client::builder(url).prefix(prefix).connect()).unwrap();
+    // As in a `static`.
+    let client: &'static Client = Box::leak(Box::new(client));
+    let hold = async |name: &str| take(&client.lock(name).unwrap()).await;
+    match place {
+        "main" => runtime.block_on(async { drop(hold("a").await) }),
+        "outside" => drop(runtime.block_on(hold("a"))),
+        "tasks" => runtime.block_on(async {
+            let mut guards = tokio::task::JoinSet::new();
+            for n in 0..50 {
+                guards.spawn(async move { hold(&format!("a{n}")).await });
+            }
+            for guard in guards.join_all().await {
+                tokio::spawn(async move {
+                    let _guard = guard;
+                    pending::<()>().await;
+                });
+            }
+        }),
+        "later-runtime" => {
+            drop(runtime);
+            new_runtime().block_on(async { drop(hold("a").await) });
+            std::process::exit(0);
+        }
+        "outside-later-runtime" => {
+            drop(runtime);
+            let later = new_runtime();
+            drop(later.block_on(hold("a")));
+            drop(later);
+            std::process::exit(0);
+        }
+        "blocking-task" => {
+            let guards = runtime.block_on(async { [hold("a").await, hold("b").await] });
+            let (started, running) = std::sync::mpsc::channel();
+            runtime.spawn_blocking(move || {
+                started.send(()).unwrap();
+                // Both are dropped during the shutdown, further apart than it waits for releases.
+                for (guard, pause) in guards.into_iter().zip([200, 2_200]) {
+                    thread::sleep(ms(pause));
+                    drop(guard);
+                }
+            });
+            running.recv().unwrap();
+        }
+        _ => panic!("{place}"),
+    }
+    drop(runtime);
+    std::process::exit(0);
+}
+
+async fn leaves_no_lock(place: &str) {
+    for flavor in ["current", "multi"] {
+        let server = Server::own().await;
+        let relay = Relay::to(&server);
+        // The release script is not cached, so the program has to wait for a reply before it can release.
+        relay.delay(Direction::ToClient, ms(30));
+        let status = Command::new(env::current_exe().unwrap())
+            .args(["exit::program", "--exact", "--nocapture"])
+            .env(PROGRAM, format!("{flavor} {place} {} {}", relay.url(), server.prefix()))
+            .stdout(Stdio::null())
+            .status();
+        assert!(status.unwrap().success());
+        let mut eye = Eye::on(&server).await;
+        assert!(eye.stats().await.scripts() > 0, "the program took no lock");
+        eye.nothing_left(Duration::from_secs(5)).await;
+    }
+}
+
+#[tokio::test]
+async fn a_guard_in_main_is_released() {
+    leaves_no_lock("main").await;
+}
+
+#[tokio::test]
+async fn a_guard_dropped_outside_the_runtime_is_released() {
+    leaves_no_lock("outside").await;
+}
+
+#[tokio::test]
+async fn guards_in_spawned_tasks_are_released() {
+    leaves_no_lock("tasks").await;
+}
+
+#[tokio::test]
+async fn a_guard_on_a_later_runtime_is_released() {
+    leaves_no_lock("later-runtime").await;
+    leaves_no_lock("outside-later-runtime").await;
+}
+
+#[tokio::test]
+async fn guards_of_a_blocking_task_that_delays_the_shutdown_are_released() {
+    leaves_no_lock("blocking-task").await;
+}
+
+#[test]
+fn without_a_server_a_drop_does_not_block_and_shutdown_is_bounded() {
+    let runtime = current_thread_runtime();
+    let server = runtime.block_on(Server::start());
+    let relay = Relay::to(&server);
+    runtime.block_on(async {
+        let client =
+            through(&relay, &server).command_timeout(Duration::from_secs(60)).connect().await.unwrap();
+        let mut guards = Vec::new();
+        for n in 0..40 {
+            guards.push(take(&client.lock(&format!("a{n}")).unwrap()).await);
+        }
+        relay.hold(Direction::Both);
+        let began = Instant::now();
+        drop(guards.pop());
+        assert!(began.elapsed() < ms(900), "the drop waited for the server");
+        for guard in guards {
+            tokio::spawn(async move {
+                let _guard = guard;
+                pending::<()>().await;
+            });
+        }
+    });
+    let began = Instant::now();
+    drop(runtime);
+    assert!(began.elapsed() < patience(SOON), "the limit is for all guards together");
+}
+
+#[test]
+fn a_dropped_guard_is_released_while_its_runtime_is_idle() {
+    let runtime = current_thread_runtime();
+    let server = runtime.block_on(Server::own());
+    drop(runtime.block_on(async { take(&client(&server).await.lock("a").unwrap()).await }));
+    thread::scope(|threads| {
+        threads.spawn(|| {
+            current_thread_runtime().block_on(async { Eye::on(&server).await.nothing_left(SOON).await });
+        });
+    });
+}

@@ -1,0 +1,48 @@
+//! A job keeps its lock whatever its runtime does, and however slow the server is.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests fail by panicking")]
+
+mod blocked_runtime;
+mod connections;
+mod exit;
+mod late_server;
+mod own_holds;
+mod sharding_proxy;
+mod slow_link;
+mod zero_wait;
+
+use std::time::Duration;
+
+use leasehold::{Client, ClientBuilder, Guard, Lock};
+use leasehold_testkit::{Relay, Server, patience};
+use leasehold_tests::eye::Eye;
+use leasehold_tests::{holder, take};
+use tokio::runtime::{Builder, Runtime};
+
+/// Far longer than any step takes, and shorter than the default lease.
+const SOON: Duration = Duration::from_secs(20);
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+fn through(relay: &Relay, server: &Server) -> ClientBuilder {
+    Client::builder(&relay.url()).prefix(server.prefix())
+}
+
+fn current_thread_runtime() -> Runtime {
+    Builder::new_current_thread().enable_all().build().unwrap()
+}
+
+async fn soon<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(patience(SOON), future).await.expect("it completes")
+}
+
+/// Acquires `lock`, whose name is `a`, by a hand-over from another client.
+async fn acquire_by_hand_over(server: &Server, lock: &Lock) -> Guard {
+    let first = take(&holder(server).await.lock("a").unwrap()).await;
+    let release = async {
+        Eye::on(server).await.queue_is("a", 1).await;
+        first.release().await.unwrap()
+    };
+    soon(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap()
+}

@@ -1,0 +1,93 @@
+//! A client or a task that meets one of its own holds.
+
+use leasehold::Outcome;
+use leasehold_testkit::Server;
+use leasehold_tests::eye::Eye;
+use leasehold_tests::kinds::{KINDS, Kind};
+use leasehold_tests::log::Log;
+use leasehold_tests::{client, give_up, take};
+
+use crate::{ms, soon};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_try_after_a_drop_acquires() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    for kind in KINDS.map(Kind::whole) {
+        let handle = kind.of(&client, &format!("{kind:?}"));
+        for round in 0..200 {
+            let hold = handle.try_acquire().await.unwrap();
+            assert!(hold.is_some(), "{kind:?} is busy with its own dropped hold in round {round}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_try_after_a_cancelled_try_acquires() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    for _ in 0..50 {
+        tokio::select! {
+            biased;
+            _ = lock.try_acquire() => {}
+            () = std::future::ready(()) => {}
+        }
+        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+    }
+}
+
+#[tokio::test]
+async fn inspect_and_upgrade_do_not_see_a_dropped_hold() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let (lock, shared) = (client.lock("a").unwrap(), client.rw_lock("b").unwrap());
+    for _ in 0..50 {
+        drop(take(&lock).await);
+        assert!(lock.inspect().await.unwrap().is_free());
+        let reader = shared.read().await.unwrap();
+        drop(shared.read().await.unwrap());
+        assert!(reader.upgrade().await.unwrap());
+    }
+}
+
+#[tokio::test]
+async fn a_task_that_waits_for_its_own_lock_is_warned_once() {
+    let log = Log::keep();
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    let nested = async |_| tokio::time::timeout(ms(300), lock.run(async |_| ())).await.is_err();
+    let done = soon(lock.run(async |held| (nested(held).await, give_up(&lock).await))).await.unwrap();
+    assert!(done.output.0, "it does not re-enter");
+    let [warning] = &log.with("waiting for a lock that it acquired")[..] else {
+        panic!("{:?}", log.with(""))
+    };
+    for name in [lock.name(), "Held::scope", "Guard::reenter", "Lock::acquire_as"] {
+        assert!(warning.contains(name), "{warning}");
+    }
+}
+
+#[tokio::test]
+async fn a_spawned_reader_that_waits_to_write_is_warned() {
+    let log = Log::keep();
+    let server = Server::start().await;
+    let lock = client(&server).await.rw_lock("a").unwrap();
+    let task = tokio::spawn(async move {
+        let _reader = lock.read().await.unwrap();
+        lock.write().await.map(drop)
+    });
+    Eye::on(&server).await.queue_is("a", 1).await;
+    assert_eq!(log.with("waiting for a lock that it acquired").len(), 1);
+    task.abort();
+}
+
+#[tokio::test]
+async fn waiting_for_another_task_or_after_a_release_is_not_warned_about() {
+    let log = Log::keep();
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    drop(take(&lock).await);
+    let other = lock.clone();
+    let _theirs = tokio::spawn(async move { take(&other).await }).await.unwrap();
+    give_up(&lock).await;
+    assert_eq!(log.with("waiting for a lock that it acquired"), [""; 0]);
+}

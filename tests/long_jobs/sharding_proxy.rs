@@ -1,0 +1,78 @@
+//! Behind a proxy that routes a script by its first key, no call may mix hash tags.
+
+use std::time::Duration;
+
+use leasehold::{Client, Guard, Outcome};
+use leasehold_testkit::{Server, ShardingProxy};
+use leasehold_tests::eye::Eye;
+use leasehold_tests::{client, take};
+use tokio::task::JoinSet;
+
+use crate::{SOON, ms};
+
+const LEASE: Duration = ms(1_500);
+
+async fn cluster() -> ([Server; 2], ShardingProxy, [Client; 2]) {
+    let shards = [Server::own().await, Server::own().await];
+    let proxy = ShardingProxy::to(&shards);
+    let connect =
+        async || Client::builder(proxy.url()).prefix(shards[0].prefix()).lease(LEASE).connect().await;
+    let clients = [connect().await.unwrap(), connect().await.unwrap()];
+    (shards, proxy, clients)
+}
+
+async fn take_forty_at_once(client: &Client) -> Vec<Guard> {
+    let locks = (0..40).map(|n| client.lock(&format!("job:{n}")).unwrap());
+    locks.map(|lock| async move { take(&lock).await }).collect::<JoinSet<_>>().join_all().await
+}
+
+#[tokio::test]
+async fn locks_taken_at_once_have_one_holder_and_are_renewed_and_released() {
+    let (shards, _proxy, [one, two]) = cluster().await;
+    let guards = take_forty_at_once(&one).await;
+    for pause in [Duration::ZERO, LEASE * 2] {
+        tokio::time::sleep(pause).await;
+        for n in 0..40 {
+            let attempt = two.lock(&format!("job:{n}")).unwrap().try_acquire().await.unwrap();
+            assert!(attempt.is_busy(), "job:{n} has two holders after {pause:?}");
+        }
+    }
+    for outcome in guards.into_iter().map(Guard::release).collect::<JoinSet<_>>().join_all().await {
+        assert_eq!(outcome.unwrap(), Outcome::Released);
+    }
+    for shard in &shards {
+        let mut eye = Eye::on(shard).await;
+        assert!(eye.stats().await.scripts() > 0, "one shard has all the locks");
+        eye.nothing_left(SOON).await;
+    }
+}
+
+#[tokio::test]
+async fn holds_that_are_due_together_are_renewed_on_their_own_shards() {
+    let (_shards, _proxy, [one, _]) = cluster().await;
+    let guards = [take(&one.lock("job:0").unwrap()).await, take(&one.lock("job:1").unwrap()).await];
+    tokio::time::sleep(LEASE * 2).await;
+    assert!(guards.iter().all(|guard| guard.is_held()), "{guards:?}");
+}
+
+#[tokio::test]
+async fn a_multi_lock_takes_each_name_on_its_own_shard() {
+    let (_shards, _proxy, [one, two]) = cluster().await;
+    let both = one.all(["job:0", "job:1"]).unwrap();
+    let guard = both.try_acquire().await.unwrap().acquired().unwrap();
+    for name in ["job:0", "job:1"] {
+        assert!(two.lock(name).unwrap().try_acquire().await.unwrap().is_busy(), "{name} has two holders");
+    }
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+
+    let _second = take(&two.lock("job:1").unwrap()).await;
+    assert!(both.try_acquire().await.unwrap().is_busy());
+    assert!(one.lock("job:0").unwrap().inspect().await.unwrap().is_free(), "a busy try keeps a lock");
+}
+
+#[tokio::test]
+async fn a_standalone_server_still_gets_batches() {
+    let server = Server::own().await;
+    let _guards = take_forty_at_once(&client(&server).await).await;
+    assert!(Eye::on(&server).await.stats().await.scripts() < 30);
+}

@@ -1,0 +1,160 @@
+//! A slow or distant server costs time, not the lock.
+
+use std::time::Duration;
+
+use leasehold::{Client, ErrorKind, Outcome, QuorumClient};
+use leasehold_testkit::{Direction, Relay, Server, eventually};
+use leasehold_tests::eye::Eye;
+use leasehold_tests::{client, holder, take};
+use tokio::time::sleep;
+
+use crate::{SOON, acquire_by_hand_over, ms, soon, through};
+
+const SLOW: Duration = ms(1_200);
+
+/// Waits until the hold has been renewed `times` times, judging by its remaining time.
+async fn until_renewed(guard: &leasehold::Guard, times: u32) {
+    for _ in 0..times {
+        let mut before = guard.remaining();
+        eventually("it is renewed", SOON, async || {
+            assert!(guard.is_held(), "{guard:?}");
+            let now = guard.remaining();
+            std::mem::replace(&mut before, now) < now
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
+async fn the_default_lease_is_renewed_when_replies_become_slower_than_the_timeout() {
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    let guard = take(&through(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
+    relay.delay(Direction::ToClient, SLOW);
+    sleep(ms(100)).await;
+    until_renewed(&guard, 2).await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+/// The explicit timeout does not grow, so only a late reply can renew the hold.
+#[tokio::test]
+async fn a_late_reply_renews_from_the_time_it_was_requested() {
+    const LEASE: Duration = ms(4_000);
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    let client = through(&relay, &server).lease(LEASE).command_timeout(ms(400)).connect().await.unwrap();
+    let guard = take(&client.lock("a").unwrap()).await;
+    guard.confirm().await.unwrap();
+    relay.delay(Direction::ToClient, LEASE / 4);
+    let mut eye = Eye::on(&server).await;
+    for _ in 0..4 {
+        until_renewed(&guard, 1).await;
+        assert!(guard.remaining() + LEASE / 4 < LEASE * 9 / 10, "it counts from the reply");
+    }
+    assert_eq!(eye.holder("a").await, Some(guard.owner_id()));
+}
+
+#[tokio::test]
+async fn a_quorum_hold_is_renewed_by_late_replies() {
+    const LEASE: Duration = ms(4_000);
+    let servers = [Server::own().await, Server::own().await, Server::own().await];
+    let relays = servers.each_ref().map(Relay::to);
+    let builder = QuorumClient::builder(relays.iter().map(Relay::url)).prefix(servers[0].prefix());
+    let client =
+        builder.settle(Duration::ZERO).lease(LEASE).command_timeout(ms(400)).connect().await.unwrap();
+    let guard = soon(client.lock("a").unwrap().acquire()).await.unwrap();
+    guard.confirm().await.unwrap();
+    for relay in &relays {
+        relay.delay(Direction::ToClient, LEASE / 5);
+    }
+    until_renewed(&guard, 3).await;
+}
+
+#[tokio::test]
+async fn a_client_connects_and_locks_when_every_reply_is_slower_than_the_timeout() {
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    relay.delay(Direction::ToClient, SLOW);
+    let guard = take(&through(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+#[tokio::test]
+async fn the_default_timeout_adapts_to_a_link_that_becomes_slow_and_an_explicit_one_does_not() {
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    let adaptive = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
+    let fixed =
+        through(&relay, &server).command_timeout(ms(1_000)).connect().await.unwrap().lock("b").unwrap();
+    relay.delay(Direction::ToClient, SLOW);
+    let (guard, refused) = tokio::join!(soon(adaptive.acquire()), fixed.try_acquire());
+    assert_eq!(guard.unwrap().release().await.unwrap(), Outcome::Released);
+    assert_eq!(refused.unwrap_err().kind(), ErrorKind::TimedOut);
+}
+
+#[tokio::test]
+async fn a_distant_server_with_a_password_and_a_database_works_with_defaults() {
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    relay.delay(Direction::Both, ms(200));
+    let connect = |url: String| Client::builder(&format!("{url}/3")).prefix(server.prefix()).connect();
+    let (near, far) = (connect(server.url()).await.unwrap(), connect(relay.url()).await.unwrap());
+    for connection in relay.conns() {
+        assert!(connection.round_trips() <= 4, "the handshake took {}", connection.round_trips());
+    }
+    let (near, far) = (near.lock("a").unwrap(), far.lock("a").unwrap());
+    let first = take(&near).await;
+    let release = async {
+        eventually("it waits", SOON, async || near.inspect().await.unwrap().held().unwrap().waiters() == 1)
+            .await;
+        first.release().await.unwrap()
+    };
+    let guard = soon(async { tokio::join!(far.acquire(), release) }).await.0.unwrap();
+    assert!(near.try_acquire().await.unwrap().is_busy());
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+#[tokio::test]
+async fn a_bounded_wait_is_served_before_a_slow_push_connection_has_opened() {
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    relay.delay(Direction::Both, ms(200));
+    let lock = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
+    let commands = relay.conns();
+    // Only connections opened from now on are this slow.
+    relay.delay(Direction::Both, Duration::from_secs(5));
+    for connection in commands {
+        connection.delay(Direction::Both, ms(200));
+    }
+    let first = take(&holder(&server).await.lock("a").unwrap()).await;
+    let release = async {
+        Eye::on(&server).await.queue_is("a", 1).await;
+        first.release().await.unwrap()
+    };
+    let (attempt, _) = tokio::join!(lock.acquire_within(Duration::from_secs(6)), release);
+    assert!(!attempt.unwrap().is_busy());
+}
+
+/// The usual claim time of this lease is 1 s, which is over before the claim arrives.
+#[tokio::test]
+async fn a_distant_waiter_gets_enough_time_to_claim_its_grant() {
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    relay.delay(Direction::Both, SLOW / 2);
+    let lock =
+        through(&relay, &server).lease(Duration::from_secs(6)).connect().await.unwrap().lock("a").unwrap();
+    let rival = client(&server).await.lock("a").unwrap();
+    let behind = async {
+        Eye::on(&server).await.queue_is("a", 1).await;
+        // Keep trying until the distant waiter has the guard: the lock must never be free.
+        loop {
+            assert!(rival.try_acquire().await.unwrap().is_busy(), "the grant expired");
+            sleep(ms(20)).await;
+        }
+    };
+    let guard = tokio::select! {
+        guard = acquire_by_hand_over(&server, &lock) => guard,
+        () = behind => unreachable!(),
+    };
+    until_renewed(&guard, 1).await;
+}

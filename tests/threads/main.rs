@@ -1,0 +1,49 @@
+//! The background thread. This binary has one test, because it counts the threads of its process.
+#![cfg(test)]
+#![cfg(target_os = "linux")]
+
+use std::time::Duration;
+
+use leasehold_testkit::{Direction, Relay, Server, eventually};
+use leasehold_tests::eye::Eye;
+use leasehold_tests::{client, take};
+
+const SOON: Duration = Duration::from_secs(20);
+
+async fn until_threads(count: usize) {
+    eventually(&format!("the library has {count} threads"), SOON, async || {
+        let threads = std::fs::read_dir("/proc/self/task").unwrap().flatten();
+        let names = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("comm")).ok());
+        names.filter(|name| name.starts_with("leasehold")).count() == count
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
+    let server = Server::own().await;
+    let relay = Relay::to(&server);
+    until_threads(0).await;
+    // Twice, because the next client starts a new thread.
+    for _ in 0..2 {
+        let mut guards = Vec::new();
+        for n in 0..5 {
+            let client = client(&server).await;
+            for lock in 0..100 {
+                guards.push(take(&client.lock(&format!("a{n}-{lock}")).unwrap()).await);
+            }
+        }
+        let distant = leasehold::Client::builder(&relay.url()).prefix(server.prefix()).command_timeout(SOON);
+        guards.push(take(&distant.connect().await.unwrap().lock("distant").unwrap()).await);
+        until_threads(1).await;
+
+        relay.hold(Direction::ToServer);
+        drop(guards);
+        let mut eye = Eye::on(&server).await;
+        eventually("one release is pending", SOON, async || eye.left().await.len() == 1).await;
+        until_threads(1).await;
+        relay.let_go();
+        eye.nothing_left(SOON).await;
+        until_threads(0).await;
+    }
+}
