@@ -17,11 +17,17 @@ impl Settings {
     pub(crate) fn locks(&self) -> Result<ClientBuilder, Failure> {
         // Never connected: the library reads its configuration.
         let model = Builder::from_config(self.server.clone()).build()?;
-        let (connect, command) = self.timeouts;
-        Ok(Client::builder_from_fred(&model)
-            .prefix(&self.prefix)
-            .connect_timeout(connect)
-            .command_timeout(command))
+        let builder = Client::builder_from_fred(&model).prefix(&self.prefix);
+        Ok(match self.timeout {
+            Some(timeout) => builder.connect_timeout(timeout).command_timeout(timeout),
+            None => builder,
+        })
+    }
+
+    /// The limit for connecting, and for each command, on a plain connection. Unlike the library's timeouts it
+    /// does not adapt to a slow link, so its default is generous.
+    pub(crate) fn plain_timeout(&self) -> Duration {
+        self.timeout.unwrap_or(Duration::from_secs(10))
     }
 
     /// A client of locks, for one who only looks or who holds without a job.
@@ -30,7 +36,7 @@ impl Settings {
     }
 
     pub(crate) async fn plain(&self) -> Result<Server, Failure> {
-        Server::connect(self.server.clone(), self.timeouts).await
+        Server::connect(self.server.clone(), self.plain_timeout()).await
     }
 }
 
@@ -44,7 +50,7 @@ pub(crate) struct Server {
 impl Server {
     pub(crate) async fn connect(
         config: fred::types::config::Config,
-        (connect, within): (Duration, Duration),
+        within: Duration,
     ) -> Result<Self, Failure> {
         let client = Builder::from_config(config)
             .set_performance_config(PerformanceConfig {
@@ -52,8 +58,8 @@ impl Server {
                 ..Default::default()
             })
             .set_connection_config(ConnectionConfig {
-                connection_timeout: connect,
-                internal_command_timeout: connect,
+                connection_timeout: within,
+                internal_command_timeout: within,
                 tcp: TcpConfig { nodelay: Some(true), ..Default::default() },
                 ..Default::default()
             })

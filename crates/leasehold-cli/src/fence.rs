@@ -16,7 +16,7 @@ const KEEP_RAISED: Duration = Duration::from_secs(24 * 3600);
 
 pub(crate) async fn fence(settings: &Settings, command: &FenceCommand) -> Ended {
     let server = settings.plain().await?;
-    let issuer = Issuer::new(server.client()).timeout(settings.timeouts.1).keep_counters(KEEP_RAISED);
+    let issuer = Issuer::new(server.client()).timeout(settings.plain_timeout()).keep_counters(KEEP_RAISED);
     let key = |name: &str| format!("{}{name}", settings.prefix);
     let number = match command {
         FenceCommand::Show { name } => match issuer.current(&key(name)).await? {

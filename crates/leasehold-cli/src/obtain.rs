@@ -14,42 +14,33 @@ use crate::signals::{Signals, fatal};
 /// Between two attempts to connect, while there is time to wait.
 const AGAIN: Duration = Duration::from_millis(250);
 
-/// How long to wait.
-#[derive(Debug, Clone, Copy)]
-enum Patience {
-    None,
-    Until(Instant),
-    Endless,
-}
-
-impl Patience {
-    fn of(want: &Want) -> Self {
-        match want.wait.unwrap_or(ENDLESS) {
-            _ if want.no_wait => Self::None,
-            ENDLESS => Self::Endless,
-            time if time.is_zero() => Self::None,
-            // A limit further away than the clock can tell is none.
-            time => Instant::now().checked_add(time).map_or(Self::Endless, Self::Until),
-        }
-    }
-}
-
-/// Connects. A server that cannot be reached is tried again for as long as a time to wait was given:
-/// without one, a wrong address would look like a lock that is taken.
-async fn connect(settings: &Settings, patience: Patience) -> Result<Client, Failure> {
+/// Connects, and returns the client with what is left of `wait`. [`ENDLESS`] means no limit.
+///
+/// An unreachable server is retried only if `--wait` was given: otherwise a wrong address would look like a busy
+/// lock. The attempt that succeeds does not count against the wait, or a distant server would leave none.
+pub(crate) async fn connect(
+    settings: &Settings,
+    wait: Option<Duration>,
+) -> Result<(Client, Duration), Failure> {
+    let began = Instant::now();
+    let mut reported = false;
     loop {
+        let left =
+            wait.filter(|wait| *wait != ENDLESS).map_or(ENDLESS, |wait| wait.saturating_sub(began.elapsed()));
         let error = match settings.locks()?.connect().await {
-            Ok(client) => return Ok(client),
+            Ok(client) => return Ok((client, left)),
             Err(error) => error,
         };
         let temporary = matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut);
-        match patience {
-            Patience::Until(end) if temporary && Instant::now() + AGAIN < end => {
-                debug!("{error}; trying again");
-                sleep(AGAIN).await;
-            }
-            _ => return Err(error.into()),
+        if !temporary || wait.is_none_or(|wait| began.elapsed() + AGAIN >= wait) {
+            return Err(error.into());
         }
+        if std::mem::replace(&mut reported, true) {
+            debug!("waiting for the server: {error}");
+        } else {
+            info!("waiting for the server: {error}");
+        }
+        sleep(AGAIN).await;
     }
 }
 
@@ -81,16 +72,16 @@ pub(crate) async fn get(
     min_hold: Duration,
     signals: &Signals,
 ) -> Result<Got, Failure> {
-    let patience = Patience::of(want);
-    let client = tokio::select! {
-        client = connect(settings, patience) => client?,
+    let wait = if want.no_wait { Some(Duration::ZERO) } else { want.wait };
+    let (client, left) = tokio::select! {
+        connected = connect(settings, wait) => connected?,
         signal = fatal(signals) => return signal.map(Got::Signal),
     };
     let lock = lock(&client, settings, name, want)?.min_hold(min_hold)?;
     let got = tokio::select! {
-        attempt = obtain(&lock, patience) => match attempt {
+        attempt = obtain(&lock, left) => match attempt {
             Ok(Attempt::Acquired(guard)) => return Ok(Got::Guard(client, guard)),
-            Ok(Attempt::Busy(busy)) if matches!(patience, Patience::None) => return Ok(Got::Busy(busy)),
+            Ok(Attempt::Busy(busy)) if left.is_zero() => return Ok(Got::Busy(busy)),
             Ok(Attempt::Busy(busy)) => Ok(Got::Busy(busy)),
             Err(error) => Err(error.into()),
         },
@@ -101,14 +92,11 @@ pub(crate) async fn get(
     got
 }
 
-async fn obtain(lock: &Lock, patience: Patience) -> Result<Attempt, leasehold::Error> {
-    match patience {
-        Patience::None => lock.try_acquire().await,
-        Patience::Endless => lock.acquire().await.map(Attempt::Acquired),
-        Patience::Until(end) => {
-            let left = end.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
-            lock.acquire_within(left).await
-        }
+async fn obtain(lock: &Lock, wait: Duration) -> Result<Attempt, leasehold::Error> {
+    if wait == ENDLESS {
+        lock.acquire().await.map(Attempt::Acquired)
+    } else {
+        lock.acquire_within(wait).await
     }
 }
 

@@ -7,7 +7,8 @@ use crate::text::parse_span;
 /// What `run` and `acquire` have in common.
 #[derive(clap::Args)]
 pub(crate) struct Want {
-    /// Wait for the lock, this long at the most [default: for ever]
+    /// Wait for the lock and for an unreachable server, at most this long [default: no limit for the lock, no
+    /// wait for the server]
     #[arg(
         short, long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "",
         value_parser = parse_wait,

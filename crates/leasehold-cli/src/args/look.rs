@@ -34,7 +34,8 @@ pub(crate) struct Wait {
     /// The lock's name
     pub(crate) name: String,
 
-    /// How long to wait at the most [default: for ever]
+    /// Wait for the lock and for an unreachable server, at most this long [default: no limit for the lock, no
+    /// wait for the server]
     #[arg(short, long, value_name = "TIME", value_parser = parse_span)]
     pub(crate) wait: Option<Duration>,
 }

@@ -38,7 +38,7 @@ pub(crate) struct Server {
     #[arg(long, global = true, value_name = "TEXT", env = "LEASEHOLD_PREFIX", hide_env_values = true)]
     pub(crate) prefix: Option<String>,
 
-    /// How long the server may take to answer [default: 2s to connect, 1s for a command]
+    /// How long the server may take to answer [default: 10s to connect; for a lock command 1s, or more on a slow link]
     #[arg(
         long, global = true, value_name = "TIME", value_parser = parse_span, env = "LEASEHOLD_TIMEOUT",
         hide_env_values = true

@@ -91,7 +91,7 @@ fn last(reply: Value) -> Option<String> {
 async fn replica(settings: &Settings, host: &str, port: u16) -> Option<Offset> {
     let mut config = settings.server.clone();
     config.server = ServerConfig::Centralized { server: Address::new(host, port) };
-    offset(&Server::connect(config, settings.timeouts).await.ok()?).await
+    offset(&Server::connect(config, settings.plain_timeout()).await.ok()?).await
 }
 
 /// The best of a few: what the answer took is all that can be wrong with it.

@@ -1,9 +1,10 @@
 //! `show` and `wait`.
 
+use leasehold::Seen;
 use tokio::time::timeout;
 
 use super::row::{Kind, Row};
-use crate::args::{ENDLESS, Name, Wait};
+use crate::args::{Name, Wait};
 use crate::exit::{self, Ended, Failure};
 use crate::obtain;
 use crate::settings::Settings;
@@ -60,14 +61,21 @@ fn tell(row: &Row) -> Result<(), Failure> {
 /// Everyone who has or wants the lock now has had it when this ends.
 pub(crate) async fn wait(settings: &Settings, wait: &Wait, heard: Heard) -> Ended {
     let signals = heard.listen().map_err(|error| Failure::system("signals cannot be heard", error))?;
-    let client = settings.connect().await?;
+    let (client, left) = tokio::select! {
+        connected = obtain::connect(settings, wait.wait) => connected?,
+        signal = fatal(&signals) => return signal,
+    };
     let lock = client.lock(&wait.name)?;
     let code = tokio::select! {
-        ended = timeout(wait.wait.unwrap_or(ENDLESS), lock.wait_until_free()) => match ended {
+        ended = timeout(left, lock.wait_until_free()) => match ended {
             Ok(Ok(())) => Ok(exit::OK),
             Ok(Err(error)) => Err(error.into()),
-            // Or the server is away, which is another answer.
-            Err(_) => lock.inspect().await.map(|_| exit::BUSY).map_err(Into::into),
+            // The wait may have been shorter than a round trip, or the server may be unreachable.
+            Err(_) => match lock.inspect().await {
+                Ok(Seen::Free { waiters: 0 }) => Ok(exit::OK),
+                Ok(_) => Ok(exit::BUSY),
+                Err(error) => Err(error.into()),
+            },
         },
         signal = fatal(&signals) => signal,
     };

@@ -25,8 +25,8 @@ pub(crate) struct Settings {
     /// How to reach the server and log in.
     pub(crate) server: Config,
     pub(crate) prefix: String,
-    /// For a connection, then for a command.
-    pub(crate) timeouts: (Duration, Duration),
+    /// The limit for connecting and for each command, if the user has set one.
+    pub(crate) timeout: Option<Duration>,
     pub(crate) file: File,
 }
 
@@ -81,7 +81,7 @@ impl Settings {
         Ok(Self {
             server: config,
             prefix: server.prefix.clone().or_else(|| file.prefix.clone()).unwrap_or_default(),
-            timeouts: timeout.map_or((Duration::from_secs(2), Duration::from_secs(1)), |time| (time, time)),
+            timeout,
             file,
         })
     }

@@ -14,5 +14,6 @@ mod saved_files;
 mod secrets;
 mod settings;
 mod signals;
+mod slow_server;
 mod support;
 mod url;

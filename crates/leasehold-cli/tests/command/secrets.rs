@@ -230,7 +230,7 @@ async fn verbose_logs_and_doctor_print_neither_a_right_nor_a_wrong_password() {
 
 /// A server or proxy that does not know a command repeats its arguments in the error.
 #[tokio::test]
-async fn doctor_does_not_print_a_password_that_the_server_repeats() {
+async fn a_password_that_the_server_repeats_is_not_printed() {
     let proxy = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("redis://:{PASSWORD}@{}", proxy.local_addr().unwrap());
     tokio::spawn(async move {
@@ -241,6 +241,9 @@ async fn doctor_does_not_print_a_password_that_the_server_repeats() {
             }
         }
     });
-    let mut command = bare(&["-vv", "--timeout", "60s", "doctor"]);
-    assert_refused(command.env("REDIS_URL", url), 69, "unknown command 'AUTH'", PASSWORD).await;
+    for arguments in [&["doctor"][..], &["show", "a"]] {
+        let mut command = bare(&["-vv", "--timeout", "60s"]);
+        command.args(arguments).env("REDIS_URL", &url);
+        assert_refused(&mut command, 69, "unknown command 'AUTH'", PASSWORD).await;
+    }
 }
