@@ -11,7 +11,8 @@
 
 use std::error::Error;
 
-#[tokio::main]
+// One thread, so that the report below blocks the whole runtime.
+#[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
     match staging::role() {
         staging::Role::Replica { name, url } => staging::replica(&name, &url).await,
@@ -21,7 +22,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
 /// The part to copy.
 mod service {
-    use std::time::Duration;
+    use std::time::{Duration, Instant};
 
     use leasehold::{Attempt, Client, Error, Holder, Outcome, Token};
 
@@ -49,14 +50,16 @@ mod service {
         };
         say(guard.token().sequence(), "has lock:daily-report and writes the report");
 
-        // This takes longer than several leases. There is nothing to do for it: the lease is renewed
-        // in the background as long as the guard lives.
+        // Five seconds of computation, more than three leases, without a single await. The library's background
+        // thread renews the lease for as long as the guard lives.
+        let mut next_number = 2;
         for page in 1..=10 {
-            write_page(page, &guard.token()).await;
+            let primes = count_primes(&mut next_number, Duration::from_millis(500));
             if !guard.is_held() {
                 say(guard.token().sequence(), "has lost the lock, and stops");
                 return Ok(());
             }
+            write_page(page, primes, &guard.token());
         }
 
         // Anything but `Released`: somebody else may have worked at the same time. What protects the
@@ -69,10 +72,20 @@ mod service {
         Ok(())
     }
 
-    async fn write_page(page: u32, token: &Token) {
-        // Here the write goes out, with its token, to a store that refuses smaller ones.
-        tokio::time::sleep(Duration::from_millis(500)).await;
-        say(token.sequence(), &format!("page {page} of the report is written"));
+    /// The report's work: keeps the CPU busy for `duration`, and returns the number of primes it found.
+    fn count_primes(next_number: &mut u64, duration: Duration) -> u64 {
+        let (began, mut primes) = (Instant::now(), 0);
+        while began.elapsed() < duration {
+            let number = *next_number;
+            primes += u64::from((2..=number.isqrt()).all(|divisor| !number.is_multiple_of(divisor)));
+            *next_number += 1;
+        }
+        primes
+    }
+
+    fn write_page(page: u32, primes: u64, token: &Token) {
+        // A real program sends the token with the write, to a store that refuses smaller ones.
+        say(token.sequence(), &format!("page {page} of the report is written ({primes} primes)"));
     }
 
     /// Every replica sends its invoices, one after the other, in the order in which they came.
