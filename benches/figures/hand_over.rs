@@ -28,7 +28,7 @@ const REST: Duration = Duration::from_millis(1);
 const CAREFUL: u64 = 5;
 
 const LATE: &str = "a grant that came late is claimed first, which is one call more";
-const HOPS: &str = "the release's script runs 13 commands before it tells the next holder: 153,000 instructions of the server, beside 22,000, by callgrind";
+const HOPS: &str = "the release's script runs 14 commands before it publishes the grant, and the client's background thread then has to wake the waiter's thread";
 /// Without a hold in between, everybody is back in the queue at once.
 const CROWD: &str = "by a trace, the server first answers whoever released before and asks again, and so do the clients, on one core, before they read the message";
 

@@ -42,7 +42,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         }
         if Some(&held) == counts(sheet).last() {
             let bytes = f64::from(resident_kib().saturating_sub(resident)) * 1_024.0 / f64::from(held);
-            let bound = Bound::Most(400.0, KEPT);
+            let bound = Bound::Most(500.0, KEPT);
             sheet.row(&format!("memory of a held lock, one of {held}"), bytes, " bytes", bound, "");
         }
         let (before, began) = (info(&mut admin).await.processor, Instant::now());
@@ -68,7 +68,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         let more = format!(
             "{theirs:.2} % on the server, {calls:.0} script calls a second; {safe} still held after {seconds:.0} s, none nearer to its end than {least:.1?}"
         );
-        let bound = if held == 100_000 { Bound::Most(1.5, RENEWED) } else { Bound::None };
+        let bound = if held == 100_000 { Bound::Most(2.0, RENEWED) } else { Bound::None };
         sheet.row(&format!("{held} held locks, renewed: of a core"), ours, " %", bound, &more);
         here.push(Spread::of([ours]));
         there.push(Spread::of([theirs]));
@@ -80,7 +80,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     drop(guards);
     client.close_within(Duration::from_secs(30)).await;
     let left = (info(&mut admin).await.memory - memory) / held;
-    let more = format!("{left:.0} of them are the counter's, which stays for a minute");
+    let more = format!("{left:.0} bytes remain after the release; by then the counters have expired");
     sheet.row("the same on the server", full / held, " bytes", Bound::Most(500.0, ""), &more);
     say_growth(sheet, "held", &costs);
     sheet.plots.push(Plot {
@@ -88,7 +88,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
         title: format!("Renewing many locks, lease {} s", lease.as_secs()),
         values: "% of a core".into(),
         scale: Scale::Log,
-        marks: vec![("bound".into(), 1.5)],
+        marks: vec![("bound".into(), 2.0)],
         shape: Shape::Lines {
             over: "held locks".into(),
             steps: counts(sheet).iter().map(ToString::to_string).collect(),

@@ -11,6 +11,7 @@ mod operation;
 mod peers;
 mod queue;
 mod quorum;
+mod release;
 mod server_time;
 mod startup;
 mod starvation;
@@ -50,13 +51,14 @@ impl Part {
 }
 
 /// In the order in which they are measured. The first of those that install other libraries waits some minutes for that.
-pub(crate) const PARTS: [Part; 13] = [
+pub(crate) const PARTS: [Part; 14] = [
     Part::new("hand_over", 200, |sheet| Box::pin(hand_over::measure(sheet))),
     Part::new("starvation", 100, |sheet| Box::pin(starvation::measure(sheet))),
     Part::new("peers", 540, |sheet| Box::pin(peers::measure(sheet))).installing(),
     Part::new("crash", 70, |sheet| Box::pin(crash::measure(sheet))).installing(),
     Part::new("loss", 70, |sheet| Box::pin(loss::measure(sheet))).installing(),
     Part::new("uncontended", 120, |sheet| Box::pin(uncontended::measure(sheet))),
+    Part::new("release", 240, |sheet| Box::pin(release::measure(sheet))),
     Part::new("server_time", 90, |sheet| Box::pin(server_time::measure(sheet))),
     Part::new("token", 10, |sheet| Box::pin(token::measure(sheet))),
     Part::new("startup", 5, |sheet| Box::pin(startup::measure(sheet))),

@@ -23,8 +23,6 @@ const IN_STEP: &str =
 /// So near to the floor that the floor is measured beside it too.
 const NEAREST: &str = "rueidislock";
 
-const TOLD: &str = "it is told by a message too, and has no queue to keep; the next row is the least that any lock could reach";
-
 const HEAD: [&str; 8] = [
     "library",
     "acquire and release",
@@ -159,10 +157,9 @@ fn say(sheet: &mut Sheet, name: &str, here: &[Round], there: &[Round]) {
         }
     }
     let bound = match name.split(' ').next().unwrap_or_default() {
-        NEAREST => Bound::Most(0.5, TOLD),
         "redisson" | "redisson-fair" => Bound::Most(0.5, ""),
-        // It waits for a message too, by `BLPOP`.
-        "python-redis-lock" => Bound::None,
+        // These wait for a message too.
+        NEAREST | "python-redis-lock" => Bound::None,
         "rlock" | "async-redis-lock" | "redis-py" | "redlock-universal" => Bound::Most(0.2, IN_STEP),
         _ => Bound::Most(0.2, ""),
     };

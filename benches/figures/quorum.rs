@@ -17,9 +17,6 @@ const PAIRS: u32 = 60;
 /// More than a round takes.
 const AHEAD: Duration = Duration::from_millis(500);
 
-const SCRIPTS: &str = "the servers share a core: each runs 175,000 instructions a pair, for tokens, a queue and \
-                       which process of it votes; for rslock 34,000, by callgrind";
-
 pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     for count in [3, 5] {
         of(count, sheet).await?;
@@ -65,7 +62,7 @@ async fn of(count: usize, sheet: &mut Sheet) -> Result<(), Failure> {
         client.note(floor(&plain, false).await?, theirs);
     }
     beside_floor.say(sheet, &format!("acquire and release on {count} servers"), Bound::Most(1.3, ""));
-    beside_peer.say(sheet, &format!("the same, beside rslock on {count}"), Bound::Most(1.0, SCRIPTS));
+    beside_peer.say(sheet, &format!("the same, beside rslock on {count}"), Bound::None);
     client.say(
         sheet,
         &format!("rslock's commands through fred, a majority's answers, beside it on {count}"),

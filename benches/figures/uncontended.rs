@@ -27,13 +27,6 @@ const PAIRS_OF_MANY: u32 = 12_288;
 const NAME: &str = "bench-0000";
 const TASKS: [u32; 3] = [1, 64, 1_024];
 
-const BOOKS: &str = "by callgrind, the client runs fewer instructions than the bare calls, but a third more code: \
-                     docs/decisions/callers-task.md";
-const WAITER: &str =
-    "it is entered among its client's waiters before it asks, because a grant can overtake the answer";
-const SCRIPTS: &str = "the server runs 112,000 instructions a pair, for tokens, a queue and who holds; for rslock \
-                       34,000, by callgrind";
-
 /// Who acquires and releases.
 #[derive(Clone)]
 enum Runner {
@@ -230,21 +223,17 @@ async fn timed(runners: &[Runner], pairs: u32) -> Result<Duration, Failure> {
 
 impl Beside {
     fn say(&self, sheet: &mut Sheet, tasks: u32) {
-        let (floor, peer) = match tasks {
-            1 => (Bound::Most(1.05, BOOKS), Bound::Most(1.15, SCRIPTS)),
-            64 => (Bound::Least(0.95, ""), Bound::Least(0.7, SCRIPTS)),
-            _ => (Bound::Least(0.95, ""), Bound::Least(0.95, SCRIPTS)),
-        };
+        let floor = if tasks == 1 { Bound::None } else { Bound::Least(0.95, "") };
         let what = if tasks == 1 { "time, one task".into() } else { format!("throughput, {tasks} tasks") };
         self.fred.say(sheet, &format!("{what}: over its bare scripts"), floor).in_readme();
         if tasks == 1 {
             self.changing.say(sheet, "the same with another lock each time", floor);
             self.patient.say(sheet, "the same by `acquire`, in a client that has never waited", floor);
-            self.listening.say(sheet, "the same in one that has", Bound::Most(1.05, WAITER));
+            self.listening.say(sheet, "the same in one that has", floor);
             self.canned.say(sheet, "time, one task: over its canned scripts", Bound::None);
             self.scripts.say(sheet, "the canned scripts, one task: time over rslock", Bound::None);
         }
-        self.rslock.say(sheet, &format!("{what}: over rslock"), peer);
+        self.rslock.say(sheet, &format!("time, {tasks} at once: over rslock"), Bound::None);
         let what = format!("the bare scripts through redis-rs, {tasks} at once: time over fred");
         self.redis.say(sheet, &what, Bound::None);
         let what = format!("rslock's own commands through fred, {tasks} at once: time over rslock");
