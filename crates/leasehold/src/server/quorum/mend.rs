@@ -80,6 +80,6 @@ async fn vote_again(at: usize, server: Arc<dyn Server>, vote: Arc<Vote>, parting
     // Whether it has it now is seen at the next renewal.
     if !parting.note(|ballot| ballot.unheard |= u64::from(unheard) << at) {
         // Released meanwhile: that may have been sent before this.
-        parting.later(server);
+        parting.later(at, server);
     }
 }

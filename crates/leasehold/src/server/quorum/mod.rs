@@ -18,6 +18,7 @@ mod member;
 mod mend;
 mod parting;
 mod release;
+mod retries;
 #[cfg(test)]
 mod tests;
 mod votes;
@@ -37,6 +38,7 @@ use tokio_util::sync::CancellationToken;
 use self::answers::{Answers, Asked};
 use self::member::Member;
 use self::parting::Parting;
+use self::retries::Retries;
 use self::votes::{Votes, majority};
 use super::{Connector, Endpoint, Fault, Pushes, Raise, Reply, Server, ServerTime, Tuning, Vote, Voted, Why};
 use crate::background::Background;
@@ -59,6 +61,7 @@ pub(crate) struct Quorum {
     partings: watch::Sender<()>,
     closed: CancellationToken,
     background: Background,
+    retries: Arc<Retries>,
     address: String,
 }
 
@@ -147,6 +150,7 @@ impl Quorum {
         let (least, ballots) = (AtomicU64::new(0), Ballots::default());
         let partings = watch::Sender::new(());
         let quorum = Self {
+            retries: Arc::new(Retries::new(members.len())),
             members,
             majority,
             born,
@@ -327,7 +331,7 @@ impl Quorum {
         let given: Vec<usize> = given.filter(|server| Some(*server) != but).collect();
         let parting = self.parting(keys, owner);
         let at = |server: usize| Parting { bit: 1 << server, ..parting.clone() };
-        let mut answers = self.ask(given.iter().copied(), |server, one| at(server).at(one, within));
+        let mut answers = self.ask(given.iter().copied(), |server, one| at(server).at(server, one, within));
         while let Some((server, answer)) = answers.next().await {
             self.note_ballot(owner, |ballot| match answer {
                 Ok(_) => ballot.asked &= !(1 << server) | ballot.unheard,
@@ -343,7 +347,7 @@ impl Quorum {
         for server in (0..self.members.len()).filter(unknown) {
             self.note_ballot(owner, |ballot| ballot.unsure |= 1 << server);
             if let Some(one) = self.members[server].owned() {
-                at(server).later(one);
+                at(server).later(server, one);
             }
         }
     }
@@ -363,6 +367,7 @@ impl Quorum {
             lease: self.ballot(owner).lease,
             closed: self.closed.clone(),
             background: self.background.clone(),
+            retries: self.retries.clone(),
         }
     }
 
@@ -370,8 +375,8 @@ impl Quorum {
     fn forget_all_of(&self, keys: &Keys, owner: OwnerId) {
         let unheard = self.forget(owner).map_or(0, |ballot| ballot.unheard);
         for server in (0..self.members.len()).filter(|server| unheard & 1 << server != 0) {
-            if let Some(server) = self.members[server].owned() {
-                Parting { queued: true, unsure: true, ..self.parting(keys, owner) }.later(server);
+            if let Some(one) = self.members[server].owned() {
+                Parting { queued: true, unsure: true, ..self.parting(keys, owner) }.later(server, one);
             }
         }
     }

@@ -4,12 +4,13 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
+use super::retries::Retries;
 use super::{Ballot, Ballots, reply};
 use crate::background::Background;
-use crate::clock;
 use crate::key::Keys;
 use crate::owner::OwnerId;
 use crate::server::{Fault, Pass, Passed, Push, Pushes, Reply, Server, Target};
@@ -39,15 +40,21 @@ pub(super) struct Parting {
     pub(super) lease: Duration,
     pub(super) closed: CancellationToken,
     pub(super) background: Background,
+    pub(super) retries: Arc<Retries>,
 }
 
 impl Parting {
     /// Ends the owner there. If the server does not answer `within` that time, its answer is the error, and it is
     /// asked again in the background until it does.
-    pub(super) async fn at(self, server: Arc<dyn Server>, within: Duration) -> Result<Reply<Passed>, Fault> {
+    pub(super) async fn at(
+        self,
+        index: usize,
+        server: Arc<dyn Server>,
+        within: Duration,
+    ) -> Result<Reply<Passed>, Fault> {
         let answer = self.pass(&*server, within).await;
         if answer.as_ref().is_err_and(Fault::is_temporary) {
-            self.later(server);
+            self.later(index, server);
         }
         answer
     }
@@ -69,20 +76,20 @@ impl Parting {
     }
 
     /// The owner can never win there from then on.
-    pub(super) fn later(mut self, server: Arc<dyn Server>) {
+    pub(super) fn later(mut self, index: usize, server: Arc<dyn Server>) {
+        let registration = self.retries.register(index, self.owner);
+        // The caller retries a failed release too. An owner that lives on needs its own task, to clear its bit.
+        if registration.is_none() && self.bit == 0 {
+            return;
+        }
         self.unsure = true;
         self.note(|ballot| ballot.parting |= self.bit);
         let (closed, background) = (self.closed.clone(), self.background.clone());
         let again = async move {
-            let end = clock::now() + self.lease.max(GIVE_UP);
-            let mut delay = Duration::from_millis(50);
-            while let Err(fault) = self.pass(&*server, Duration::from_secs(1)).await {
-                if !fault.is_temporary() || clock::now() + delay >= end {
-                    debug!(lock = self.keys.name(), server = server.address(), %fault, "left to its lease");
-                    break;
-                }
-                tokio::time::sleep(delay).await;
-                delay = (delay * 2).min(Duration::from_secs(1));
+            let _registration = registration;
+            let released = timeout(self.lease.max(GIVE_UP), self.retry(index, &*server)).await;
+            if !matches!(released, Ok(Ok(()))) {
+                debug!(lock = self.keys.name(), server = server.address(), ?released, "left to its lease");
             }
             // The tombstone outlives whatever else is on its way. Without one, a late pass shows at the next renewal.
             self.note(|ballot| ballot.parting &= !self.bit);
@@ -90,6 +97,18 @@ impl Parting {
         background.spawn(async move {
             closed.run_until_cancelled(again).await;
         });
+    }
+
+    /// Sends the release until the server replies, or fails permanently.
+    async fn retry(&self, index: usize, server: &dyn Server) -> Result<(), Fault> {
+        let mut delay = Duration::from_millis(50);
+        loop {
+            match self.retries.throttle(index, self.pass(server, Duration::from_secs(1))).await {
+                Err(fault) if fault.is_temporary() => sleep(delay).await,
+                outcome => return outcome.map(drop),
+            }
+            delay = (delay * 2).min(Duration::from_secs(1));
+        }
     }
 
     /// False if the owner has ended.

@@ -31,7 +31,7 @@ impl Quorum {
         let parting = Parting { tombstone, min_hold, lease, ..self.parting(pass.keys, owner) };
         let mut answers = self.ask(asked, |server, one| {
             let (queued, unsure) = (server == leader, unsure & 1 << server != 0);
-            Parting { queued, unsure, ..parting.clone() }.at(one, within)
+            Parting { queued, unsure, ..parting.clone() }.at(server, one, within)
         });
         let (mut released, mut answered, mut heard_leader) = (0, 0, false);
         let (mut freed, mut refused) = (None, None);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use leasehold_testkit::{Server as TestServer, eventually};
+use leasehold_testkit::{Server as TestServer, eventually, stats};
 use uuid::Uuid;
 
 use super::Quorum;
@@ -91,6 +91,34 @@ async fn an_owner_that_is_being_ended_somewhere_tries_no_more() {
     assert!(matches!(again, Ok(Taken::Void)), "its tombstones may come behind its votes: {again:?}");
     let next = scene.attempt(scene.owner(2)).await;
     assert!(matches!(next, Ok(Taken::Held { .. })), "{next:?}");
+}
+
+#[tokio::test]
+async fn a_release_that_fails_repeatedly_leaves_one_background_retry_per_server() {
+    let scene = Scene::new().await;
+    let owner = scene.owner(1);
+    assert!(matches!(scene.attempt(owner).await, Ok(Taken::Held { .. })));
+    let mut admins = [scene.servers[0].admin().await, scene.servers[1].admin().await];
+    for admin in &mut admins {
+        admin.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
+    }
+    for _ in 0..20 {
+        assert!(scene.pass(owner, WITHIN).await.unwrap_err().is_temporary());
+    }
+    // The longest pause between retries is one second.
+    let before = stats(&mut admins[0]).await;
+    let start = std::time::Instant::now();
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    let retries = (stats(&mut admins[0]).await - before).scripts();
+    let one_loop = 6 + start.elapsed().as_secs();
+    assert!(retries <= one_loop, "{retries} retries");
+
+    for admin in &mut admins {
+        admin.call(&["CONFIG", "SET", "min-replicas-to-write", "0"]).await;
+        let key = scene.keys.name();
+        eventually("the retry succeeds", WITHIN, async || admin.call(&["EXISTS", key]).await.int() == 0)
+            .await;
+    }
 }
 
 #[tokio::test]
