@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Attempt, ErrorKind, Evicted, Outcome};
 use leasehold_testkit::{Relay, Server, eventually};
+use leasehold_tests::eye::Eye;
 use leasehold_tests::{client, options, take};
 
 use crate::support::{SOON, busy, exists, key, ms, pttl, seen, until_waiting};
@@ -228,7 +229,7 @@ async fn conf_1_reentrancy() {
 #[tokio::test]
 async fn conf_1_single_pub_sub() {
     let server = Server::own().await;
-    let mut admin = server.admin().await;
+    let mut eye = Eye::on(&server).await;
     let (one, two) = (client(&server).await, options(&server).connect().await.unwrap());
     let held = [take(&one.lock("a").unwrap()).await, take(&one.lock("b").unwrap()).await];
     let waiters = ["a", "b"].map(|name| {
@@ -237,8 +238,9 @@ async fn conf_1_single_pub_sub() {
     });
     for name in ["a", "b"] {
         until_waiting(&one.lock(name).unwrap(), 1).await;
+        eye.none_polls(name).await;
     }
-    assert_eq!(admin.call(&["PUBSUB", "CHANNELS"]).await.array().len(), 1, "one channel for both names");
+    assert_eq!(eye.channels().await.len(), 1, "one channel for both names");
     for guard in held {
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }

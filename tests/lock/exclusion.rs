@@ -188,7 +188,9 @@ async fn a_try_costs_one_command_whether_it_wins_or_not() {
     assert_eq!(sent.scripts(), 50, "one for each busy try: {sent:?}");
     let before = stats(&mut admin).await;
     for n in 0..50 {
-        drop(take(&one.lock(&format!("b{n}")).unwrap()).await);
+        // Awaited, because the releases of dropped guards may be batched.
+        let guard = take(&one.lock(&format!("b{n}")).unwrap()).await;
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
     drop(guard);
     one.close_within(SOON).await;

@@ -4,6 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use leasehold::{Attempt, Evicted, HoldState, Holder, LostReason, Outcome, Remaining, Seen};
 use leasehold_testkit::{Server, eventually, stats};
+use leasehold_tests::eye::Eye;
 use leasehold_tests::{client, options, take};
 
 use crate::support::{SOON, busy, exists, key, ms, pttl, record, seen, until_free, until_waiting};
@@ -167,10 +168,13 @@ async fn an_evicted_holder_is_told_by_push_long_before_its_next_renewal() {
     let (one, two) = (client(&server).await, client(&server).await);
     // Its push channel is opened by its first wait.
     let first = take(&two.lock("warm").unwrap()).await;
-    let Attempt::Busy(_) = one.lock("warm").unwrap().acquire_within(ms(300)).await.unwrap() else {
-        panic!("two holders")
-    };
+    let warm = one.lock("warm").unwrap();
+    let waiter = tokio::spawn(async move { warm.acquire().await.unwrap() });
+    let mut eye = Eye::on(&server).await;
+    eye.queue_is("warm", 1).await;
+    eye.none_polls("warm").await;
     drop(first);
+    drop(waiter.await.unwrap());
 
     // Renewals are 10 s apart.
     let guard = take(&one.lock("a").unwrap()).await;

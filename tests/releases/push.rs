@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Evicted, Guard, LostReason, Outcome};
 use leasehold_testkit::Server;
+use leasehold_tests::eye::Eye;
 use leasehold_tests::take;
 
 use crate::old::{CLAIM, Message, OldClient, Resource, Taken};
@@ -21,6 +22,7 @@ async fn assert_woken_by_push(
 ) {
     let (holder, _) = old.acquire(resource).await;
     let waiter = spawn_waiter(old, resource, waiter).await;
+    Eye::on(server).await.none_polls(&resource.name).await;
     // The scripts do not count a pattern subscription as a subscriber.
     let mut observer = server.admin().await;
     observer.call(&["PSUBSCRIBE", "*"]).await;

@@ -90,6 +90,8 @@ async fn case_x18_a_hold_that_was_deleted_or_taken_is_lost_at_the_next_renewal()
     assert_eq!(lost(&guard).await, LostReason::Taken);
     assert_eq!(other.release().await.unwrap(), Outcome::Released);
     log.until("lock lost", 2).await;
+    // An attempt waits for the client's background release of the same lock.
+    assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
     quiet(&mut admin, LEASE).await;
 }
 

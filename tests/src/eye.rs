@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use leasehold_testkit::{Admin, Server, Stats, keys, patience, stats};
+use leasehold_testkit::{Admin, Server, Stats, eventually, keys, patience, stats};
 
 /// An eye on one server's locks.
 pub struct Eye {
@@ -48,6 +48,17 @@ impl Eye {
             tokio::task::yield_now().await;
             now = self.queued(lock).await;
         }
+    }
+
+    /// Waits until no queued client of `lock` is registered as polling. On a busy machine, a client polls while
+    /// its push connection opens.
+    pub async fn none_polls(&mut self, lock: &str) {
+        let waiters = self.side(lock, "waiters");
+        eventually("every waiter has subscribed", Duration::from_secs(20), async || {
+            let entries = self.admin.call(&["HVALS", &waiters]).await.texts();
+            entries.iter().all(|entry| entry.split(' ').nth(1) != Some("p"))
+        })
+        .await;
     }
 
     /// The holder's owner id.

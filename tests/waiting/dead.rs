@@ -72,6 +72,7 @@ async fn must_4_ten_killed_waiters_in_front_do_not_delay_a_live_one() {
     let mut dead = Child::start(Part::Waiters(10), &server, "a", LEASE);
     eye.queue_is("a", 10).await;
     let live = line_up(&mut eye, "a", &two.lock("a").unwrap(), 11).await;
+    eye.none_polls("a").await;
     dead.kill();
     eventually("their connections are closed", LONG, async || eye.channels().await.len() == 1).await;
     assert_eq!(eye.queued("a").await, 11, "they are still in front");
@@ -94,6 +95,7 @@ async fn case_q6_case_q9_case_q13_a_killed_head_is_passed_over_and_leaves_nothin
     let mut head = Child::start(Part::Waiters(1), &server, "a", LEASE);
     eye.queue_is("a", 1).await;
     let live = line_up(&mut eye, "a", &two.lock("a").unwrap(), 2).await;
+    eye.none_polls("a").await;
     head.kill();
     eventually("its connection is closed", LONG, async || eye.channels().await.len() == 1).await;
     let _ = guard.release().await.unwrap();

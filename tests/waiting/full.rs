@@ -58,6 +58,7 @@ async fn a_full_queue_of_killed_clients_refuses_nobody() {
     let guard = take(&one.lock("a").unwrap()).await;
     let mut dead = Child::start(Part::Waiters(2), &server, "a", Duration::from_secs(30));
     eye.queue_is("a", 2).await;
+    eye.none_polls("a").await;
     dead.kill();
     eventually("their connections are closed", LONG, async || eye.channels().await.is_empty()).await;
     let waiter = line_up(&mut eye, "a", &two.lock("a").unwrap().max_waiters(2).unwrap(), 3).await;

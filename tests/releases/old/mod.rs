@@ -30,7 +30,7 @@ pub(crate) const WRITER: u64 = 1 << 32;
 /// A named primitive and the share of it that an owner requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Resource {
-    name: String,
+    pub(crate) name: String,
     kind: &'static str,
     share: u64,
     capacity: u64,
