@@ -5,6 +5,8 @@ mod faults;
 #[cfg(test)]
 mod force;
 #[cfg(test)]
+mod late_vote;
+#[cfg(test)]
 mod mend;
 #[cfg(test)]
 mod order;

@@ -13,6 +13,7 @@
 
 mod acquire;
 mod answers;
+mod ballot;
 mod calls;
 mod member;
 mod mend;
@@ -23,11 +24,11 @@ mod retries;
 mod tests;
 mod votes;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -36,6 +37,7 @@ use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use self::answers::{Answers, Asked};
+use self::ballot::{Ballot, Ballots};
 use self::member::Member;
 use self::parting::Parting;
 use self::retries::Retries;
@@ -65,29 +67,6 @@ pub(crate) struct Quorum {
     address: String,
 }
 
-type Ballots = Arc<Mutex<HashMap<u64, Ballot>>>;
-
-/// Sets of servers, a bit each.
-#[derive(Debug, Clone, Default)]
-struct Ballot {
-    /// Where it queued.
-    leader: usize,
-    /// Where something of it may be. What was asked and not waited for is ended by a pass behind it.
-    asked: u64,
-    /// A vote failed there that may run still. It gets a tombstone while the owner lives, and is not asked again.
-    unsure: u64,
-    /// A pass that ends the owner there is on its way, and would end what it wins meanwhile.
-    parting: u64,
-    /// Another request did: the owner goes on there, and ends with a tombstone.
-    unheard: u64,
-    /// They answered a renewal that they have no hold of it.
-    missing: u64,
-    /// What others are shown of it.
-    who: Option<Arc<str>>,
-    /// What it asked for: so long its votes may stand.
-    lease: Duration,
-}
-
 impl Quorum {
     /// Connects to all of them. With a minority out of reach it goes on trying in the background.
     pub(crate) async fn connect(
@@ -99,8 +78,6 @@ impl Quorum {
         let connector = Connector {
             // A majority decides about a loss, so one server's notification is of no use.
             tuning: Tuning { watch: false, ..connector.tuning.clone() },
-            // One connection for each server: a release must not overtake a vote that was not waited for.
-            foreground: None,
             ..connector.clone()
         };
         endpoints.sort_by(|a, b| a.address().cmp(b.address()));
@@ -256,12 +233,20 @@ impl Quorum {
         let bits = servers.iter().fold(0, |bits, server| bits | 1 << server);
         self.note_ballot(vote.owner, |ballot| {
             ballot.asked |= bits;
+            ballot.note_votes_sent(servers);
             (ballot.who, ballot.lease) = (Some(vote.who.clone()), vote.lease);
         });
         let sent = clock::now();
-        let mut answers = self.ask(servers.iter().copied(), |_, server| {
-            let vote = vote.clone();
-            async move { server.vote(&vote, within).await }
+        let mut answers = self.ask(servers.iter().copied(), |index, server| {
+            let (vote, ballots) = (vote.clone(), self.ballots.clone());
+            async move {
+                let reply = server.vote(&vote, within).await?;
+                let mut ballots = ballots.lock().unwrap_or_else(PoisonError::into_inner);
+                if let Some(ballot) = ballots.get_mut(&vote.owner.count) {
+                    ballot.note_vote_answered(index);
+                }
+                Ok(reply)
+            }
         });
         while let Some((server, answer)) = answers.next().await {
             match answer {

@@ -25,7 +25,7 @@ impl Quorum {
             })
             .collect();
         let lease = ballot.as_ref().map_or(Duration::ZERO, |ballot| ballot.lease);
-        let unsure = ballot.map_or(0, |ballot| ballot.unsure | ballot.unheard);
+        let unsure = ballot.map_or(0, |ballot| ballot.unsure | ballot.unheard | ballot.may_overtake());
         let (all, wanted) = (asked.len(), self.majority.min(asked.len()));
         let Pass { min_hold, tombstone, .. } = pass;
         let parting = Parting { tombstone, min_hold, lease, ..self.parting(pass.keys, owner) };
