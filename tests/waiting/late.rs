@@ -108,6 +108,7 @@ async fn case_x40_noise_and_losses_make_a_waiter_neither_busy_nor_deaf() {
     let lease = Duration::from_secs(2);
     let guard = take(&one.lock("a").unwrap().renewed(lease).unwrap()).await;
     let waiter = line_up(&mut eye, "a", &two.lock("a").unwrap(), 1).await;
+    eye.none_polls("a").await;
     let channel = eye.channels().await.remove(0);
     let before = eye.stats().await.scripts();
     for n in 0..1_000 {

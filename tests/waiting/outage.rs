@@ -73,12 +73,13 @@ async fn a_restart_with_waiters_of_many_locks_serves_them_all() {
         }
     }
     server.restart().await;
-    // Their checks are due in 30 s; the reconnect brings them at once. Two for one lock, one after
-    // the other.
+    // Their checks are due in 30 s; the reconnect brings them at once. The queues are gone, so either waiter of a
+    // lock may come first.
+    let mut served = JoinSet::new();
     for waiter in waiters {
-        let guard = within("everybody is served", LONG, waiter).await.unwrap();
-        let _ = guard.release().await.unwrap();
+        served.spawn(async move { waiter.await.unwrap().release().await.unwrap() });
     }
+    within("everybody is served", LONG, served.join_all()).await;
     for guard in held {
         let lost = within("every holder is told", LONG, guard.lost()).await;
         assert!(matches!(lost, LostReason::Gone | LostReason::Taken), "{lost}");

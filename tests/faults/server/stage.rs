@@ -24,14 +24,14 @@ pub(crate) struct Row {
     clocked: bool,
     excused: Vec<ErrorKind>,
     forgets: bool,
-    keeps_long_holds: bool,
+    long_lease: Option<Duration>,
 }
 
 impl Row {
     /// On such a server.
     pub(crate) fn on(server: Builder) -> Self {
         let excused = vec![ErrorKind::Unavailable, ErrorKind::TimedOut];
-        Self { server: server.own(), clocked: false, excused, forgets: false, keeps_long_holds: false }
+        Self { server: server.own(), clocked: false, excused, forgets: false, long_lease: None }
     }
 
     /// Calls may fail so, too.
@@ -46,9 +46,9 @@ impl Row {
         self
     }
 
-    /// The holds of [`Phase::Holding`] must survive the fault.
-    pub(crate) fn keeps_long_holds(mut self) -> Self {
-        self.keeps_long_holds = true;
+    /// The holds of [`Phase::Holding`] get this lease, and must survive the fault.
+    pub(crate) fn keeps_long_holds(mut self, lease: Duration) -> Self {
+        self.long_lease = Some(lease);
         self
     }
 
@@ -75,7 +75,7 @@ impl Row {
         } else {
             (self.server.clone().start().await, None)
         };
-        let mut stage = Stage::set(server, clock, phases).await;
+        let mut stage = Stage::set(server, clock, phases, self.long_lease).await;
         stage.goes_on().await;
         fault(&mut stage).await;
         stage.crew.recorder.note("", Event::Calm);
@@ -99,7 +99,12 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    async fn set(server: Server, clock: Option<Clock>, phases: &[Phase]) -> Self {
+    async fn set(
+        server: Server,
+        clock: Option<Clock>,
+        phases: &[Phase],
+        long_lease: Option<Duration>,
+    ) -> Self {
         let relay = Relay::to(&server);
         let connect = || {
             let client = Client::builder(&relay.url()).prefix(server.prefix());
@@ -119,6 +124,7 @@ impl Stage {
         };
         for phase in phases {
             let Cast { locks, tasks, lease, span } = phase.cast();
+            let lease = long_lease.filter(|_| *phase == Phase::Holding).unwrap_or(lease);
             for lock in 0..locks {
                 let name = format!("{phase:?}{lock}");
                 let kinds = KINDS[lock % KINDS.len()];
@@ -195,9 +201,10 @@ impl Stage {
         }
         let history = self.crew.recorder.history();
         must_hold(&history, &rules);
-        if row.keeps_long_holds && phases.contains(&Phase::Holding) {
-            let long_holds = history.holds().iter().filter(|hold| hold.lock.contains("Holding")).count();
-            assert_eq!(long_holds, Phase::Holding.cast().locks, "a long hold was lost and acquired again");
+        if row.long_lease.is_some() && phases.contains(&Phase::Holding) {
+            let holds = history.holds();
+            let long: Vec<_> = holds.iter().filter(|hold| hold.lock.contains("Holding")).collect();
+            assert_eq!(long.len(), Phase::Holding.cast().locks, "a long hold was lost: {long:?}");
         }
         tally(
             &format!("{} {phases:?}", std::thread::current().name().unwrap_or("?")),
