@@ -69,7 +69,8 @@ async fn without_token(text: &str, take: &Call, admin: &mut Admin) -> Result<Cal
 }
 
 fn without(text: &str, part: &str, instead: &str) -> Result<String, Failure> {
-    let part: String = part.split_inclusive('\n').filter(|line| !line.starts_with("--")).collect();
+    let part: String =
+        part.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("--")).collect();
     if text.contains(&part) {
         Ok(text.replace(&part, instead))
     } else {
