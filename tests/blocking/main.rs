@@ -12,7 +12,7 @@ use std::{env, fs, thread};
 use leasehold::blocking::{Client, QuorumClient};
 use leasehold::{ClientBuilder, ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 
 const LEASE: Duration = Duration::from_millis(1_500);
 const SOON: Duration = Duration::from_secs(20);
@@ -32,7 +32,7 @@ fn two_clients() -> (Server, Client, Client) {
 }
 
 fn until_queued(server: &Server, name: &str) {
-    run(async { Eye::on(server).await.queue_is(name, 1).await });
+    run(async { Inspector::on(server).await.queue_is(name, 1).await });
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn a_job_keeps_its_lock_for_several_leases_and_then_hands_it_over() {
     let rival = two.lock("a").unwrap();
     let job = |held: leasehold::blocking::Held| {
         assert!(rival.acquire_within(Duration::from_millis(500)).unwrap().is_busy());
-        run(async { Eye::on(&server).await.queue_is("a", 0).await });
+        run(async { Inspector::on(&server).await.queue_is("a", 0).await });
         let rival = rival.clone();
         let waiter = thread::spawn(move || rival.acquire().unwrap());
         until_queued(&server, "a");
@@ -209,7 +209,7 @@ fn a_guard_is_released_when_main_returns() {
         .stdout(Stdio::null())
         .status();
     assert!(status.unwrap().success());
-    run(async { Eye::on(&server).await.nothing_left(Duration::from_secs(5)).await });
+    run(async { Inspector::on(&server).await.nothing_left(Duration::from_secs(5)).await });
 }
 
 /// The names of the functions in `files` that are declared after one of `markers`.

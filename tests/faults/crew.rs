@@ -8,8 +8,8 @@ use leasehold::Error;
 use leasehold_testkit::checkers::{Rule, must_hold};
 use leasehold_testkit::{Recorder, Server, patience};
 use leasehold_tests::kinds::{Handle, Kind};
+use leasehold_tests::recording::{How, Told};
 use leasehold_tests::store::Store;
-use leasehold_tests::told::{How, Told};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 

@@ -10,6 +10,7 @@
 
 mod crew;
 mod play;
+mod process;
 mod quorum;
 mod scene;
 mod seed;

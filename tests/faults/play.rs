@@ -5,10 +5,10 @@ use std::time::Duration;
 use leasehold::{Client, Latch};
 use leasehold_testkit::checkers::{Rule, must_hold};
 use leasehold_testkit::{Event, Fault, Proxy, PushFault, Recorder, Server, patience};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
+use leasehold_tests::recording::{How, Told};
 use leasehold_tests::store::Store;
-use leasehold_tests::told::{How, Told};
 
 use crate::LONG;
 use crate::scene::Scene;
@@ -65,7 +65,7 @@ pub(crate) struct Side {
 pub(crate) struct Set {
     pub(crate) sides: [Side; 2],
     pub(crate) name: String,
-    pub(crate) eye: Eye,
+    pub(crate) inspector: Inspector,
     pub(crate) recorder: Recorder,
 }
 
@@ -114,7 +114,7 @@ impl Play {
         let mut set = Set {
             sides,
             name: name.to_owned(),
-            eye: Eye::on(&house.server).await,
+            inspector: Inspector::on(&house.server).await,
             recorder: recorder.clone(),
         };
         Box::pin(self.scene.play(&mut set)).await;
@@ -131,7 +131,7 @@ impl Play {
             hold.write().await;
             let _outcome = hold.release().await;
         }
-        for what in left(&mut set.eye, name).await {
+        for what in left(&mut set.inspector, name).await {
             recorder.note("", Event::Left { what });
         }
         house.store.tell(&[next.lock.name().to_owned()], &recorder).await;
@@ -185,10 +185,10 @@ impl Play {
 }
 
 /// What is left of the lock after a while in which clean-up and leases have done their part.
-async fn left(eye: &mut Eye, lock: &str) -> Vec<String> {
+async fn left(inspector: &mut Inspector, lock: &str) -> Vec<String> {
     let begun = std::time::Instant::now();
     loop {
-        let left = eye.left_of(lock).await;
+        let left = inspector.left_of(lock).await;
         if left.is_empty() || begun.elapsed() > patience(LONG) {
             return left;
         }

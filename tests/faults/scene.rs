@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Error, ErrorKind};
 use leasehold_testkit::{Event, patience};
 use leasehold_tests::kinds::Kind;
-use leasehold_tests::told::{How, Told};
+use leasehold_tests::recording::{How, Told};
 use tokio::time::{sleep, timeout};
 
 use crate::LONG;
@@ -111,7 +111,7 @@ impl Scene {
             Self::Robbed => {
                 if let Ok(Some(hold)) = one.acquire(How::Wait).await {
                     let lock = one.lock.name().to_owned();
-                    set.eye.admin.call(&["DEL", &lock]).await;
+                    set.inspector.admin.call(&["DEL", &lock]).await;
                     set.recorder.note("", Event::Removed { lock });
                     // A late copy of its own take may give it back what it lost: then it is never told.
                     let _told = timeout(LEASE * 2, hold.lost()).await;

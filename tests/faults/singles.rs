@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use leasehold_testkit::{Fault, PushFault, Recorder};
-use leasehold_tests::dice::Dice;
+use leasehold_tests::rng::Rng;
 use tokio::task::JoinSet;
 
 use crate::play::{Count, House, Play, REPLY, Strike};
@@ -112,17 +112,17 @@ async fn fault_f15_every_single_fault_of_every_request_and_push_of_ten_scenes() 
 async fn fault_f15_several_faults_at_random_places() {
     let house = Arc::new(House::open().await);
     rounds("several faults", 1, async |seed| {
-        let mut dice = Dice::new(seed);
+        let mut rng = Rng::new(seed);
         let plays = (0..200).map(|_| {
-            let scene = *dice.one_of(&SCENES);
-            let strikes = (0..2 + dice.below(2)).map(|_| {
-                let nth = usize::try_from(dice.below(8)).unwrap();
-                let strike = match dice.below(8) {
-                    0 => Strike::Push(nth / 4, *dice.one_of(&PUSH_FAULTS)),
-                    1 => Strike::Other(nth, dice.one_of(&faults()).clone()),
-                    _ => Strike::Script(nth, dice.one_of(&faults()).clone()),
+            let scene = *rng.one_of(&SCENES);
+            let strikes = (0..2 + rng.below(2)).map(|_| {
+                let nth = usize::try_from(rng.below(8)).unwrap();
+                let strike = match rng.below(8) {
+                    0 => Strike::Push(nth / 4, *rng.one_of(&PUSH_FAULTS)),
+                    1 => Strike::Other(nth, rng.one_of(&faults()).clone()),
+                    _ => Strike::Script(nth, rng.one_of(&faults()).clone()),
                 };
-                (usize::try_from(dice.below(2)).unwrap(), strike)
+                (usize::try_from(rng.below(2)).unwrap(), strike)
             });
             Play { scene, strikes: strikes.collect() }
         });

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use leasehold_testkit::checkers::{Rule, must_hold};
 use leasehold_testkit::{Event, Fault, History, Proxy, PushFault, Recorder, Server, patience};
 use leasehold_tests::client;
-use leasehold_tests::dice::Dice;
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
 use rustix::process::Signal;
 use tokio::task::JoinSet;
@@ -39,7 +39,7 @@ struct Storm {
     /// Every history that was begun.
     books: Vec<Book>,
     recorder: Recorder,
-    dice: Dice,
+    rng: Rng,
 }
 
 impl Storm {
@@ -55,7 +55,7 @@ impl Storm {
             workers: Vec::new(),
             books: Vec::new(),
             recorder: Recorder::new("storm"),
-            dice: Dice::new(seed),
+            rng: Rng::new(seed),
         };
         for place in 0..WORKERS {
             let worker = storm.worker(place);
@@ -66,7 +66,7 @@ impl Storm {
 
     fn worker(&mut self, place: usize) -> Worker {
         let name = format!("w{}", self.books.len());
-        let (proxies, seed) = (&self.proxies[place], self.dice.below(1 << 30));
+        let (proxies, seed) = (&self.proxies[place], self.rng.below(1 << 30));
         let path = self.folder.join(&name);
         let worker = Worker::start(&name, &path, &self.server, &self.shelf, proxies, seed);
         self.books.push(Book { path, read: 0, holds: 0 });
@@ -80,7 +80,7 @@ impl Storm {
     /// One request in so many is struck, and one push in ten times less.
     fn arm(&mut self, one_in: u64) {
         for proxy in self.proxies.iter().flatten() {
-            let (mut requests, mut pushes) = (self.dice.split(), self.dice.split());
+            let (mut requests, mut pushes) = (self.rng.split(), self.rng.split());
             proxy.on_request(move |_| requests.once_in(one_in).then(|| fault(&mut requests)));
             proxy.on_push(move |_| pushes.once_in(one_in / 10).then(|| push_fault(&mut pushes)));
         }
@@ -89,12 +89,12 @@ impl Storm {
     /// Something happens to a process, a connection or the server.
     async fn strike(&mut self, weather: Weather) {
         self.workers.iter_mut().for_each(Worker::must_live);
-        let place = usize::try_from(self.dice.below(WORKERS as u64)).unwrap();
+        let place = usize::try_from(self.rng.below(WORKERS as u64)).unwrap();
         // Mostly short, and up to three leases.
-        let tenths = self.dice.below(30) * self.dice.below(30) / 30;
+        let tenths = self.rng.below(30) * self.rng.below(30) / 30;
         let span = LEASE * u32::try_from(tenths).unwrap() / 10;
         let kinds = if weather == Weather::Cruel { 12 } else { 8 };
-        let kind = self.dice.below(kinds);
+        let kind = self.rng.below(kinds);
         self.note(format!("strike {kind} at worker {place} for {span:?}"));
         match kind {
             0 | 1 => {
@@ -126,7 +126,7 @@ impl Storm {
             8 => self.ask(&["FLUSHALL"]).await,
             9 => self.server.restart().await,
             _ => {
-                let lock = format!("{}s{}", self.server.prefix(), self.dice.below(LOCKS));
+                let lock = format!("{}s{}", self.server.prefix(), self.rng.below(LOCKS));
                 self.recorder.note("", Event::Removed { lock: lock.clone() });
                 self.ask(&["DEL", &lock]).await;
             }
@@ -159,7 +159,7 @@ impl Storm {
         }
         // Dead waiters of killed processes stand in nobody's way, and no hold is left.
         let after = client(&self.server).await;
-        let mut eye = Eye::on(&self.server).await;
+        let mut inspector = Inspector::on(&self.server).await;
         let locks: Vec<String> = (0..LOCKS).map(|lock| format!("s{lock}")).collect();
         let mut served = JoinSet::new();
         for (name, lock) in locks.iter().zip(0..) {
@@ -172,12 +172,12 @@ impl Storm {
         }
         let _outcomes = served.join_all().await;
         for lock in &locks {
-            for holder in eye.holders(lock).await {
-                self.recorder.note("", Event::Standing { lock: eye.key(lock), holder });
+            for holder in inspector.holders(lock).await {
+                self.recorder.note("", Event::Standing { lock: inspector.key(lock), holder });
             }
         }
         let store = Store::on(&self.shelf).await;
-        let keys: Vec<String> = locks.iter().map(|lock| eye.key(lock)).collect();
+        let keys: Vec<String> = locks.iter().map(|lock| inspector.key(lock)).collect();
         store.tell(&keys, &self.recorder).await;
         let books = self.books.iter().map(|book| {
             let text = std::fs::read_to_string(&book.path).unwrap_or_default();
@@ -218,9 +218,9 @@ impl Drop for Storm {
     }
 }
 
-pub(crate) fn fault(dice: &mut Dice) -> Fault {
-    let span = Duration::from_millis(dice.below(700));
-    match dice.below(6) {
+pub(crate) fn fault(rng: &mut Rng) -> Fault {
+    let span = Duration::from_millis(rng.below(700));
+    match rng.below(6) {
         0 => Fault::Lost,
         1 => Fault::Unanswered,
         2 => Fault::Late(span),
@@ -229,9 +229,9 @@ pub(crate) fn fault(dice: &mut Dice) -> Fault {
     }
 }
 
-pub(crate) fn push_fault(dice: &mut Dice) -> PushFault {
-    let span = Duration::from_millis(dice.below(1_500));
-    match dice.below(4) {
+pub(crate) fn push_fault(rng: &mut Rng) -> PushFault {
+    let span = Duration::from_millis(rng.below(1_500));
+    match rng.below(4) {
         0 => PushFault::Lost,
         1 => PushFault::Late(span),
         2 => PushFault::Twice,
@@ -247,7 +247,7 @@ async fn storm(seed: u64, weather: Weather, holds: usize) {
     let (mut strikes, mut served, mut last) = (0, 0, Instant::now());
     while served < holds {
         for _ in 0..4 {
-            let pause = Duration::from_millis(storm.dice.below(300));
+            let pause = Duration::from_millis(storm.rng.below(300));
             sleep(pause).await;
             storm.strike(weather).await;
             strikes += 1;

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Client, ErrorKind};
 use leasehold_testkit::{Proxy, Recorder, Server, patience};
-use leasehold_tests::dice::Dice;
 use leasehold_tests::kinds::Kind;
+use leasehold_tests::recording::{How, Told, Turn};
+use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
-use leasehold_tests::told::{How, Told, Turn};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::AsyncReadExt as _;
 use tokio::task::JoinSet;
@@ -116,7 +116,7 @@ async fn work(part: &str) {
     let [one, two, prefix, shelf, name, seed] = words[..] else { panic!("a part of {words:?}") };
     let recorder = Recorder::to_file(name, Path::new(&env::var("LEASEHOLD_TEST_BOOK").unwrap())).unwrap();
     let store = Store::at(shelf).await;
-    let mut dice = Dice::new(seed.parse().unwrap());
+    let mut rng = Rng::new(seed.parse().unwrap());
     let over = Arc::new(AtomicBool::new(false));
     let (mut clients, mut tasks) = (Vec::new(), JoinSet::new());
     for url in [one, two] {
@@ -130,12 +130,12 @@ async fn work(part: &str) {
                 kinds(lock).iter().map(one).collect()
             };
             let locks: Vec<Vec<Told>> = (0..LOCKS).map(told).collect();
-            let (mut dice, over) = (dice.split(), over.clone());
+            let (mut rng, over) = (rng.split(), over.clone());
             tasks.spawn(async move {
                 while !over.load(Ordering::Relaxed) {
-                    let kinds = dice.one_of(&locks);
-                    let lock = dice.one_of(kinds);
-                    once(lock, &mut dice).await;
+                    let kinds = rng.one_of(&locks);
+                    let lock = rng.one_of(kinds);
+                    once(lock, &mut rng).await;
                 }
             });
         }
@@ -175,15 +175,15 @@ fn excused(kind: ErrorKind) -> bool {
 }
 
 /// One acquisition in one of many ways, and one of many ways to hold.
-pub(crate) async fn once(lock: &Told, dice: &mut Dice) {
+pub(crate) async fn once(lock: &Told, rng: &mut Rng) {
     let ms = |count| Duration::from_millis(count);
-    let how = match dice.below(5) {
+    let how = match rng.below(5) {
         0 => How::Try,
-        1 => How::Within(ms(1 + dice.below(300))),
+        1 => How::Within(ms(1 + rng.below(300))),
         _ => How::Wait,
     };
     // Some waits are cancelled, at any moment.
-    let patience = if dice.once_in(5) { ms(dice.below(150)) } else { Duration::MAX };
+    let patience = if rng.once_in(5) { ms(rng.below(150)) } else { Duration::MAX };
     let hold = match timeout(patience, lock.acquire(how)).await {
         Ok(Ok(Some(hold))) => hold,
         Ok(Err(error)) => {
@@ -192,14 +192,14 @@ pub(crate) async fn once(lock: &Told, dice: &mut Dice) {
         }
         Ok(Ok(None)) | Err(_) => return,
     };
-    held(hold, dice).await;
+    held(hold, rng).await;
 }
 
-async fn held(mut hold: Turn, dice: &mut Dice) {
-    if dice.once_in(4) {
+async fn held(mut hold: Turn, rng: &mut Rng) {
+    if rng.once_in(4) {
         hold.write().await;
     }
-    match dice.below(200) {
+    match rng.below(200) {
         // Longer than its lease, and looked at.
         0 => {
             for _ in 0..10 {
@@ -208,17 +208,17 @@ async fn held(mut hold: Turn, dice: &mut Dice) {
             }
         }
         // Synchronous work that blocks a worker thread, for up to two leases.
-        1 => std::thread::sleep(LEASE * u32::try_from(dice.below(3) * dice.below(3)).unwrap() / 2),
-        _ => sleep(Duration::from_micros(dice.below(2_000))).await,
+        1 => std::thread::sleep(LEASE * u32::try_from(rng.below(3) * rng.below(3)).unwrap() / 2),
+        _ => sleep(Duration::from_micros(rng.below(2_000))).await,
     }
     hold.look();
-    if dice.once_in(6) {
+    if rng.once_in(6) {
         // Held or not: the store decides.
         hold.write().await;
     }
-    match dice.below(6) {
+    match rng.below(6) {
         0 => drop(hold),
-        1 => drop(timeout(Duration::from_micros(dice.below(500)), hold.release()).await),
+        1 => drop(timeout(Duration::from_micros(rng.below(500)), hold.release()).await),
         _ => drop(hold.release().await),
     }
 }

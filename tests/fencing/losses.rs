@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Client, Outcome, Token};
 use leasehold_fencing::{FenceError, Memory, claim_repairing};
 use leasehold_testkit::Server;
-use leasehold_tests::{client, eye::Eye, options};
+use leasehold_tests::{client, inspector::Inspector, options};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -34,16 +34,16 @@ impl Ledger {
 async fn p3_tokens_rise_over_what_is_deleted_and_over_a_power_failure() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let client = client(&server).await;
-    let mut eye = Eye::on(&server).await;
-    let fence = eye.side("job", "fence");
+    let mut inspector = Inspector::on(&server).await;
+    let fence = inspector.side("job", "fence");
     let mut ledger = Ledger::default();
     for _ in 0..2 {
         ledger.five_more(&client, "the power failure").await;
-        eye.admin.call(&["DEL", &fence]).await;
+        inspector.admin.call(&["DEL", &fence]).await;
         ledger.five_more(&client, "the loss of the counter").await;
-        eye.admin.call(&["FLUSHALL"]).await;
+        inspector.admin.call(&["FLUSHALL"]).await;
         ledger.five_more(&client, "the flush").await;
-        eye.admin.call(&["PEXPIRE", &fence, "0"]).await;
+        inspector.admin.call(&["PEXPIRE", &fence, "0"]).await;
         ledger.five_more(&client, "the counter's end").await;
 
         if server.shut_in() {
@@ -52,8 +52,8 @@ async fn p3_tokens_rise_over_what_is_deleted_and_over_a_power_failure() {
         let synced = server.synced().await;
         ledger.five_more(&client, "nothing").await;
         server.lose_power(&synced).await;
-        eye = Eye::on(&server).await;
-        let count = eye.admin.call(&["GET", &fence]).await.text().parse::<u64>().unwrap();
+        inspector = Inspector::on(&server).await;
+        let count = inspector.admin.call(&["GET", &fence]).await.text().parse::<u64>().unwrap();
         assert!(count < ledger.0.last().unwrap().sequence(), "the last tokens are forgotten");
     }
     ledger.five_more(&client, "the power failure").await;
@@ -69,13 +69,16 @@ async fn p3_tokens_rise_over_an_empty_restart_and_an_eviction() {
         server.restart().await;
         ledger.five_more(&client, "the restart").await;
 
-        let mut eye = Eye::on(&server).await;
-        let fence = eye.side("job", "fence");
-        eye.admin.call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1"]).await;
+        let mut inspector = Inspector::on(&server).await;
+        let fence = inspector.side("job", "fence");
+        inspector
+            .admin
+            .call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1"])
+            .await;
         // Nothing can be written, and everything goes that can.
-        eye.admin.call(&["SET", "filler", "x"]).await;
-        assert_eq!(eye.pttl(&fence).await, -2, "evicted");
-        eye.admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
+        inspector.admin.call(&["SET", "filler", "x"]).await;
+        assert_eq!(inspector.pttl(&fence).await, -2, "evicted");
+        inspector.admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
     }
     ledger.five_more(&client, "the eviction").await;
 }
@@ -104,14 +107,14 @@ async fn p3_tokens_rise_over_a_promotion_and_on_both_sides_of_a_split() {
 async fn p3_a_clock_that_is_behind_costs_the_time_that_it_is_behind() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let client = client(&server).await;
-    let mut eye = Eye::on(&server).await;
-    let fence = eye.side("job", "fence");
+    let mut inspector = Inspector::on(&server).await;
+    let fence = inspector.side("job", "fence");
     let mut ledger = Ledger::default();
     ledger.five_more(&client, "nothing").await;
     let behind = Duration::from_secs(2);
     clock.behind(&server, behind).await;
     ledger.five_more(&client, "the step, with its counter").await;
-    eye.admin.call(&["DEL", &fence]).await;
+    inspector.admin.call(&["DEL", &fence]).await;
     tokio::time::sleep(behind).await;
     ledger.five_more(&client, "the step, without").await;
 }
@@ -142,12 +145,12 @@ async fn p3_after_a_promotion_to_a_clock_that_is_behind_no_number_is_given_twice
 #[tokio::test]
 async fn p3_beyond_the_bound_the_store_refuses_and_three_rounds_repair() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     for (name, client) in [
         ("floored", client(&server).await),
         ("plain", options(&server).plain_tokens().connect().await.unwrap()),
     ] {
-        let (key, fence) = (eye.key(name), eye.side(name, "fence"));
+        let (key, fence) = (inspector.key(name), inspector.side(name, "fence"));
         let lock = client.lock(name).unwrap();
         let stock: Memory<u32> = Memory::new();
         let mut last = None;
@@ -158,7 +161,7 @@ async fn p3_beyond_the_bound_the_store_refuses_and_three_rounds_repair() {
             assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         }
         clock.behind(&server, HOUR).await;
-        eye.admin.call(&["DEL", &key, &fence]).await;
+        inspector.admin.call(&["DEL", &key, &fence]).await;
         let last = last.unwrap();
         let wanted = if name == "plain" { ["stale", "stale", "duplicate"] } else { ["stale"; 3] };
         for (nth, wanted) in wanted.into_iter().enumerate() {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use leasehold::{Error, ErrorKind, Guard, Outcome, Token};
 use leasehold_fencing::{FenceError, Memory, RepairError, claim_repairing};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::{client, eye::Eye, log::Log, options, take};
+use leasehold_tests::{client, inspector::Inspector, log::Log, options, take};
 
 const HOUR: u64 = 3_600_000_000;
 
@@ -86,21 +86,21 @@ async fn a_duplicate_is_repaired_like_a_stale_token() {
 #[tokio::test]
 async fn a_zombie_gets_nothing_and_the_counter_stays() {
     let server = Server::start().await;
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("stock").unwrap();
     let zombie = take(&lock).await;
     let stock = Memory::new();
-    let key = eye.key("stock");
-    eye.admin.call(&["DEL", &key]).await;
+    let key = inspector.key("stock");
+    inspector.admin.call(&["DEL", &key]).await;
     let guard = take(&lock).await;
     stock.claim(&guard.token()).unwrap();
     let (asked, claimed) = claim(&zombie, &stock).await;
     let Err(RepairError::Reissue(error)) = claimed else { panic!("{claimed:?}") };
     assert_eq!((asked, error.kind()), (1, ErrorKind::Lost), "the store was right: {error}");
     assert!(!zombie.is_held(), "and the zombie knows by now");
-    let fence = eye.side("stock", "fence");
-    assert_eq!(eye.admin.call(&["GET", &fence]).await.text(), guard.token().sequence().to_string());
+    let fence = inspector.side("stock", "fence");
+    assert_eq!(inspector.admin.call(&["GET", &fence]).await.text(), guard.token().sequence().to_string());
 
     // Of another lock: refused before any command.
     let other = take(&client.lock("other").unwrap()).await;
@@ -113,7 +113,7 @@ async fn a_zombie_gets_nothing_and_the_counter_stays() {
 #[tokio::test]
 async fn a_lost_answer_is_made_good_by_the_next_renewal() {
     let server = Server::own().await;
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
     let client = leasehold::Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap();
     let guard = take(&client.lock("stock").unwrap()).await;
@@ -122,12 +122,12 @@ async fn a_lost_answer_is_made_good_by_the_next_renewal() {
     // The server knows the script from then on: it would ask for its text otherwise, and be heard.
     let first = claim(&guard, &stock).await.1.unwrap();
     relay.hold(Direction::ToClient);
-    let key = eye.key("stock");
+    let key = inspector.key("stock");
     {
         let ahead = seen(&stock, &guard);
         let repair = claim(&guard, &stock);
         let written = eventually("the new token is written", Duration::from_secs(5), async || {
-            let facts = eye.admin.call(&["HGET", &key, "f"]).await.text();
+            let facts = inspector.admin.call(&["HGET", &key, "f"]).await.text();
             facts.starts_with(&format!("t{} ", ahead.sequence() + 1))
         });
         // The caller gives up when it is.

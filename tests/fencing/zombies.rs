@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use leasehold::{Client, Guard, Token};
 use leasehold_testkit::Server;
-use leasehold_tests::{eye::Eye, options};
+use leasehold_tests::{inspector::Inspector, options};
 use object_store::memory::InMemory;
 use tokio::sync::{mpsc, oneshot};
 
@@ -172,9 +172,9 @@ impl Locks {
         let lock = self.clients[1].lock(name).unwrap();
         if twice {
             // The server has lost everything.
-            let mut eye = Eye::on(&self.server).await;
-            let keys = [eye.key(name), eye.side(name, "fence")];
-            eye.admin.call(&["DEL", &keys[0], &keys[1]]).await;
+            let mut inspector = Inspector::on(&self.server).await;
+            let keys = [inspector.key(name), inspector.side(name, "fence")];
+            inspector.admin.call(&["DEL", &keys[0], &keys[1]]).await;
         } else {
             // By force: a lease that ends makes the same zombie, and takes its time.
             lock.force_release(&lock.inspect().await.unwrap()).await.unwrap();

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Client, HoldState, LostReason, Outcome, QuorumClient};
 use leasehold_testkit::{Direction, Relay, Server, eventually, patience};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 use leasehold_tests::{client, options, take};
 
@@ -120,9 +120,9 @@ async fn a_deletion_is_reported_by_push_while_the_runtime_is_blocked() {
     let lock = client(&server).await.lock("a").unwrap().renewed(Duration::from_secs(600)).unwrap();
     let guard = take(&lock).await;
     let token = guard.cancellation_token();
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     eventually("the key is tracked", SOON, async || {
-        eye.admin.call(&["INFO", "stats"]).await.text().contains("tracking_total_keys:1")
+        inspector.admin.call(&["INFO", "stats"]).await.text().contains("tracking_total_keys:1")
     })
     .await;
     thread::scope(|threads| {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, holder, options, take};
 use tokio::time::sleep;
 
@@ -20,10 +20,10 @@ fn forget_connections(relay: &Relay) {
 }
 
 /// Lets the server accept `more` further connections.
-async fn allow_connections(eye: &mut Eye, more: usize) {
-    let open = eye.admin.call(&["CLIENT", "LIST"]).await.text().lines().count();
+async fn allow_connections(inspector: &mut Inspector, more: usize) {
+    let open = inspector.admin.call(&["CLIENT", "LIST"]).await.text().lines().count();
     assert_eq!(
-        eye.admin.call(&["CONFIG", "SET", "maxclients", &(open + more).to_string()]).await.error(),
+        inspector.admin.call(&["CONFIG", "SET", "maxclients", &(open + more).to_string()]).await.error(),
         None
     );
 }
@@ -53,11 +53,11 @@ async fn a_hold_is_renewed_after_its_connections_were_forgotten() {
 #[tokio::test]
 async fn a_client_works_with_the_last_connection_that_the_server_allows() {
     let server = Server::own().await;
-    let mut eye = Eye::on(&server).await;
-    allow_connections(&mut eye, 1).await;
+    let mut inspector = Inspector::on(&server).await;
+    allow_connections(&mut inspector, 1).await;
     let guard = take(&options(&server).lease(LEASE).connect().await.unwrap().lock("a").unwrap()).await;
     sleep(LEASE * 2).await;
-    assert_eq!(eye.connections().await.len(), 1);
+    assert_eq!(inspector.connections().await.len(), 1);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
@@ -90,10 +90,10 @@ async fn a_waiter_polls_when_the_push_connection_cannot_log_in() {
     let server = Server::own().await;
     let (first, lock) = (holder(&server).await, client(&server).await.lock("a").unwrap());
     let first = take(&first.lock("a").unwrap()).await;
-    let mut eye = Eye::on(&server).await;
-    eye.admin.call(&["ACL", "SETUSER", server.user(), "resetpass", ">new"]).await;
+    let mut inspector = Inspector::on(&server).await;
+    inspector.admin.call(&["ACL", "SETUSER", server.user(), "resetpass", ">new"]).await;
     let release = async {
-        eye.queue_is("a", 1).await;
+        inspector.queue_is("a", 1).await;
         first.release().await.unwrap()
     };
     let guard =
@@ -107,18 +107,18 @@ async fn a_waiter_that_loses_its_push_connection_polls_and_later_subscribes_agai
     let relay = Relay::to(&server);
     let lock = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
     let first = take(&holder(&server).await.lock("a").unwrap()).await;
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     let release = async {
-        eye.queue_is("a", 1).await;
-        eventually("it subscribes", SOON, async || eye.channels().await.len() == 1).await;
+        inspector.queue_is("a", 1).await;
+        eventually("it subscribes", SOON, async || inspector.channels().await.len() == 1).await;
         relay.refuse();
-        eye.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
+        inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
         first.release().await.unwrap()
     };
     let guard = soon(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     relay.accept();
-    eventually("it subscribes again", SOON, async || eye.channels().await.len() == 1).await;
+    eventually("it subscribes again", SOON, async || inspector.channels().await.len() == 1).await;
 }
 
 #[tokio::test]
@@ -126,15 +126,15 @@ async fn a_long_write_pause_does_not_pile_up_connections() {
     let server = Server::own().await;
     let client = options(&server).without_push().command_timeout(ms(50)).retry(ms(10), ms(50), ms(10));
     let guard = take(&client.lease(Duration::from_secs(9)).connect().await.unwrap().lock("a").unwrap()).await;
-    let mut eye = Eye::on(&server).await;
-    eye.admin.call(&["CLIENT", "PAUSE", "60000", "WRITE"]).await;
+    let mut inspector = Inspector::on(&server).await;
+    inspector.admin.call(&["CLIENT", "PAUSE", "60000", "WRITE"]).await;
     eventually("a renewal is overdue", SOON, async || guard.state().is_at_risk()).await;
     let mut most = 0;
     for _ in 0..100 {
-        most = most.max(eye.connections().await.len());
+        most = most.max(inspector.connections().await.len());
         sleep(ms(20)).await;
     }
-    eye.admin.call(&["CLIENT", "UNPAUSE"]).await;
+    inspector.admin.call(&["CLIENT", "UNPAUSE"]).await;
     // For each link: the current one, two that drain, a replacement, and one that is being closed.
     assert!(most <= 10, "{most} connections");
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -150,16 +150,20 @@ fn a_call_that_timed_out_in_an_idle_runtime_is_never_sent() {
         let relay = Relay::to(&server);
         let client = first.block_on(through(&relay, &server).command_timeout(ms(100)).connect()).unwrap();
         let lock = client.lock("a").unwrap();
-        let mut eye = first.block_on(Eye::on(&server));
+        let mut inspector = first.block_on(Inspector::on(&server));
         let (_, calls) =
-            first.block_on(async { (lock.inspect().await.unwrap(), eye.stats().await.scripts()) });
+            first.block_on(async { (lock.inspect().await.unwrap(), inspector.stats().await.scripts()) });
         relay.refuse();
         relay.conn(lost).cut();
         std::thread::sleep(ms(200));
         let answered = current_thread_runtime().block_on(lock.inspect()).is_ok();
         first.block_on(async {
             sleep(ms(200)).await;
-            assert_eq!(eye.stats().await.scripts() - calls, u64::from(answered), "without connection {lost}");
+            assert_eq!(
+                inspector.stats().await.scripts() - calls,
+                u64::from(answered),
+                "without connection {lost}"
+            );
         });
     }
 }

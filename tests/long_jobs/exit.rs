@@ -7,7 +7,7 @@ use std::{env, thread};
 
 use leasehold::Client;
 use leasehold_testkit::{Direction, Relay, Server, patience};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, take};
 use tokio::runtime::Runtime;
 
@@ -86,9 +86,9 @@ async fn leaves_no_lock(place: &str) {
             .stdout(Stdio::null())
             .status();
         assert!(status.unwrap().success());
-        let mut eye = Eye::on(&server).await;
-        assert!(eye.stats().await.scripts() > 0, "the program took no lock");
-        eye.nothing_left(Duration::from_secs(5)).await;
+        let mut inspector = Inspector::on(&server).await;
+        assert!(inspector.stats().await.scripts() > 0, "the program took no lock");
+        inspector.nothing_left(Duration::from_secs(5)).await;
     }
 }
 
@@ -153,7 +153,8 @@ fn a_dropped_guard_is_released_while_its_runtime_is_idle() {
     drop(runtime.block_on(async { take(&client(&server).await.lock("a").unwrap()).await }));
     thread::scope(|threads| {
         threads.spawn(|| {
-            current_thread_runtime().block_on(async { Eye::on(&server).await.nothing_left(SOON).await });
+            current_thread_runtime()
+                .block_on(async { Inspector::on(&server).await.nothing_left(SOON).await });
         });
     });
 }

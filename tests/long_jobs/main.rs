@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use leasehold::{Client, ClientBuilder, Guard, Lock};
 use leasehold_testkit::{Relay, Server, patience};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{holder, take};
 use tokio::runtime::{Builder, Runtime};
 
@@ -41,7 +41,7 @@ async fn soon<T>(future: impl Future<Output = T>) -> T {
 async fn acquire_by_hand_over(server: &Server, lock: &Lock) -> Guard {
     let first = take(&holder(server).await.lock("a").unwrap()).await;
     let release = async {
-        Eye::on(server).await.queue_is("a", 1).await;
+        Inspector::on(server).await.queue_is("a", 1).await;
         first.release().await.unwrap()
     };
     soon(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap()

@@ -2,7 +2,7 @@
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{KINDS, Kind};
 use leasehold_tests::log::Log;
 use leasehold_tests::{client, give_up, take};
@@ -75,7 +75,7 @@ async fn a_spawned_reader_that_waits_to_write_is_warned() {
         let _reader = lock.read().await.unwrap();
         lock.write().await.map(drop)
     });
-    Eye::on(&server).await.queue_is("a", 1).await;
+    Inspector::on(&server).await.queue_is("a", 1).await;
     assert_eq!(log.with("waiting for a lock that it acquired").len(), 1);
     task.abort();
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Server, ShardingProxy};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, take};
 use tokio::task::JoinSet;
 
@@ -41,9 +41,9 @@ async fn locks_taken_at_once_have_one_holder_and_are_renewed_and_released() {
         assert_eq!(outcome.unwrap(), Outcome::Released);
     }
     for shard in &shards {
-        let mut eye = Eye::on(shard).await;
-        assert!(eye.stats().await.scripts() > 0, "one shard has all the locks");
-        eye.nothing_left(SOON).await;
+        let mut inspector = Inspector::on(shard).await;
+        assert!(inspector.stats().await.scripts() > 0, "one shard has all the locks");
+        inspector.nothing_left(SOON).await;
     }
 }
 
@@ -74,5 +74,5 @@ async fn a_multi_lock_takes_each_name_on_its_own_shard() {
 async fn a_standalone_server_still_gets_batches() {
     let server = Server::own().await;
     let _guards = take_forty_at_once(&client(&server).await).await;
-    assert!(Eye::on(&server).await.stats().await.scripts() < 30);
+    assert!(Inspector::on(&server).await.stats().await.scripts() < 30);
 }

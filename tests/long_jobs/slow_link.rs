@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Client, ErrorKind, Outcome, QuorumClient};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, holder, take};
 use tokio::time::sleep;
 
@@ -46,12 +46,12 @@ async fn a_late_reply_renews_from_the_time_it_was_requested() {
     let guard = take(&client.lock("a").unwrap()).await;
     guard.confirm().await.unwrap();
     relay.delay(Direction::ToClient, LEASE / 4);
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     for _ in 0..4 {
         until_renewed(&guard, 1).await;
         assert!(guard.remaining() + LEASE / 4 < LEASE * 9 / 10, "it counts from the reply");
     }
-    assert_eq!(eye.holder("a").await, Some(guard.owner_id()));
+    assert_eq!(inspector.holder("a").await, Some(guard.owner_id()));
 }
 
 #[tokio::test]
@@ -128,7 +128,7 @@ async fn a_bounded_wait_is_served_before_a_slow_push_connection_has_opened() {
     }
     let first = take(&holder(&server).await.lock("a").unwrap()).await;
     let release = async {
-        Eye::on(&server).await.queue_is("a", 1).await;
+        Inspector::on(&server).await.queue_is("a", 1).await;
         first.release().await.unwrap()
     };
     let (attempt, _) = tokio::join!(lock.acquire_within(Duration::from_secs(6)), release);
@@ -145,7 +145,7 @@ async fn a_distant_waiter_gets_enough_time_to_claim_its_grant() {
         through(&relay, &server).lease(Duration::from_secs(6)).connect().await.unwrap().lock("a").unwrap();
     let rival = client(&server).await.lock("a").unwrap();
     let behind = async {
-        Eye::on(&server).await.queue_is("a", 1).await;
+        Inspector::on(&server).await.queue_is("a", 1).await;
         // Keep trying until the distant waiter has the guard: the lock must never be free.
         loop {
             assert!(rival.try_acquire().await.unwrap().is_busy(), "the grant expired");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::client;
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 
 use crate::{SOON, soon};
@@ -14,7 +14,7 @@ use crate::{SOON, soon};
 async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
     let server = Server::own().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     for kind in KINDS {
         let name = format!("{kind:?}");
         let hold = kind.of(&one, &name).acquire_within(Duration::ZERO).await.unwrap().expect("it is free");
@@ -22,7 +22,7 @@ async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
         let _rival = kind.rival(&two, &name).take().await;
         assert!(kind.of(&one, &name).acquire_within(Duration::ZERO).await.unwrap().is_none(), "{kind:?}");
     }
-    assert_eq!(eye.stats().await.of("zadd"), 0);
+    assert_eq!(inspector.stats().await.of("zadd"), 0);
 }
 
 #[tokio::test]
@@ -33,7 +33,7 @@ async fn a_latch_reports_whether_it_is_open() {
     assert!(!latch.wait_within(Duration::ZERO).await.unwrap());
     assert_eq!(latch.count_down().await.unwrap(), 0);
     assert!(latch.wait_within(Duration::ZERO).await.unwrap());
-    Eye::on(&server).await.nothing_left(SOON).await;
+    Inspector::on(&server).await.nothing_left(SOON).await;
 }
 
 #[tokio::test]
@@ -41,11 +41,11 @@ async fn a_barrier_is_passed_only_by_the_last_party() {
     let server = Server::own().await;
     let [one, two] =
         [client(&server).await, client(&server).await].map(|client| client.barrier("a", 2).unwrap());
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     assert!(!one.wait_within(Duration::ZERO).await.unwrap());
-    eye.queue_is("a", 0).await;
+    inspector.queue_is("a", 0).await;
     let last = async {
-        eye.queue_is("a", 1).await;
+        inspector.queue_is("a", 1).await;
         one.wait_within(Duration::ZERO).await.unwrap()
     };
     let (first, passed) = soon(async { tokio::join!(two.wait(), last) }).await;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use leasehold::{LostReason, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, take};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
 
@@ -71,7 +71,7 @@ async fn each_metric_moves_and_is_listed() {
 async fn everything_happens(told: &mut Told) {
     let server = Server::own().await;
     let mut admin = server.admin().await;
-    let mut eye = Eye::on(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap().metrics_class("orders");
     let guard = take(&lock).await;
@@ -88,7 +88,7 @@ async fn everything_happens(told: &mut Told) {
     });
     told.until("leasehold_waiters{class=orders}", 1.0).await;
     // The push connection is there as soon as the waiter is in the queue.
-    eye.queue_is("a", 1).await;
+    inspector.queue_is("a", 1).await;
     waiter.abort();
     told.until("leasehold_waiters{class=orders}", 0.0).await;
     told.until("leasehold_acquisitions_total{class=orders,outcome=cancelled}", 1.0).await;
@@ -104,7 +104,7 @@ async fn everything_happens(told: &mut Told) {
     }
     told.until("leasehold_waiters{class=orders}", 0.0).await;
 
-    admin.call(&["SET", &eye.key("text"), "x"]).await;
+    admin.call(&["SET", &inspector.key("text"), "x"]).await;
     client.lock("text").unwrap().try_acquire().await.unwrap_err();
     told.until("leasehold_acquisitions_total{outcome=failed}", 1.0).await;
 
@@ -118,7 +118,7 @@ async fn everything_happens(told: &mut Told) {
     told.until_some("leasehold_reconnects_total{connection=pushes}").await;
 
     let gone = take(&client.lock("b").unwrap().renewed(LEASE).unwrap()).await;
-    admin.call(&["DEL", &eye.key("b")]).await;
+    admin.call(&["DEL", &inspector.key("b")]).await;
     told.until("leasehold_losses_total{reason=gone}", 1.0).await;
     told.until("leasehold_renewals_total{outcome=lost}", 1.0).await;
     told.until_some("leasehold_renewals_total{outcome=renewed}").await;
@@ -128,7 +128,7 @@ async fn everything_happens(told: &mut Told) {
     // In its first second nobody watches it, and the release is the first to know.
     for (n, dropped) in [(2.0, false), (3.0, true)] {
         let gone = take(&client.lock("b").unwrap()).await;
-        admin.call(&["DEL", &eye.key("b")]).await;
+        admin.call(&["DEL", &inspector.key("b")]).await;
         if dropped {
             drop(gone);
         } else {

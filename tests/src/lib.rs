@@ -1,14 +1,14 @@
 //! Promises, proved on real servers: what the suites share.
 #![allow(clippy::expect_used, reason = "a test that cannot set itself up says so by panicking")]
 
+pub mod cancel;
 pub mod child;
-pub mod cut;
-pub mod dice;
-pub mod eye;
+pub mod inspector;
 pub mod kinds;
 pub mod log;
+pub mod recording;
+pub mod rng;
 pub mod store;
-pub mod told;
 
 use std::time::Duration;
 

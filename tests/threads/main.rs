@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, take};
 
 const SOON: Duration = Duration::from_secs(20);
@@ -39,11 +39,11 @@ async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
 
         relay.hold(Direction::ToServer);
         drop(guards);
-        let mut eye = Eye::on(&server).await;
-        eventually("one release is pending", SOON, async || eye.left().await.len() == 1).await;
+        let mut inspector = Inspector::on(&server).await;
+        eventually("one release is pending", SOON, async || inspector.left().await.len() == 1).await;
         until_threads(1).await;
         relay.let_go();
-        eye.nothing_left(SOON).await;
+        inspector.nothing_left(SOON).await;
         until_threads(0).await;
     }
 }

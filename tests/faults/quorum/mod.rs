@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use leasehold::QuorumClient;
 use leasehold_testkit::{Clock, Fault, Proxy, Server, eventually};
-use leasehold_tests::eye::Eye;
+use leasehold_tests::inspector::Inspector;
 
 use crate::LONG;
 
@@ -96,7 +96,7 @@ impl Servers {
                 (Server::own().await, None)
             };
             // Else its first lock waits until it has settled.
-            Eye::on(&server).await.has_settled().await;
+            Inspector::on(&server).await.has_settled().await;
             let proxy = Proxy::to(&server);
             members.push(Member { server, proxy, clock });
         }
@@ -116,10 +116,10 @@ impl Servers {
     /// Returns when neither a holder nor a waiter of these locks is left anywhere.
     async fn nothing_left(&self, locks: &[String]) {
         for Member { server, .. } in &self.0 {
-            let mut eye = Eye::on(server).await;
+            let mut inspector = Inspector::on(server).await;
             for lock in locks {
                 eventually("neither holder nor waiter is left", LONG, async || {
-                    eye.left_of(lock).await.is_empty()
+                    inspector.left_of(lock).await.is_empty()
                 })
                 .await;
             }

@@ -6,10 +6,10 @@ use std::time::Instant;
 
 use leasehold_testkit::checkers::{Rule, must_hold};
 use leasehold_testkit::{Event, Recorder, Server, patience};
-use leasehold_tests::dice::Dice;
 use leasehold_tests::kinds::{Handle, Kind};
+use leasehold_tests::recording::Told;
+use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
-use leasehold_tests::told::Told;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -27,29 +27,29 @@ const TASKS: usize = 6;
 const LOCKS: usize = 6;
 
 /// Single requests and pushes of it are struck as well.
-fn arm(member: &Member, dice: &mut Dice) {
-    let (mut requests, mut pushes) = (dice.split(), dice.split());
+fn arm(member: &Member, rng: &mut Rng) {
+    let (mut requests, mut pushes) = (rng.split(), rng.split());
     member.proxy.on_request(move |_| requests.once_in(20).then(|| fault(&mut requests)));
     member.proxy.on_push(move |_| pushes.once_in(5).then(|| push_fault(&mut pushes)));
 }
 
 /// One or more of a minority are struck, for up to three leases.
-async fn strike(servers: &Servers, dice: &mut Dice, told: &Recorder) -> usize {
+async fn strike(servers: &Servers, rng: &mut Rng, told: &Recorder) -> usize {
     let count = servers.0.len();
-    let first = usize::try_from(dice.below(count as u64)).unwrap();
-    let many = 1 + usize::try_from(dice.below(count as u64 / 2)).unwrap();
+    let first = usize::try_from(rng.below(count as u64)).unwrap();
+    let many = 1 + usize::try_from(rng.below(count as u64 / 2)).unwrap();
     let mut struck = Vec::new();
     for n in (first..first + many).map(|n| n % count) {
         // Every third has single faults only.
-        let strike = (!dice.once_in(3)).then(|| *dice.one_of(&STRIKES));
+        let strike = (!rng.once_in(3)).then(|| *rng.one_of(&STRIKES));
         told.note("", Event::Note { text: format!("server {n}: {strike:?}") });
-        arm(&servers.0[n], dice);
+        arm(&servers.0[n], rng);
         if let Some(strike) = strike {
             servers.0[n].strike(strike).await;
         }
         struck.push((n, strike));
     }
-    sleep(LEASE * u32::try_from(dice.below(30)).unwrap() / 10).await;
+    sleep(LEASE * u32::try_from(rng.below(30)).unwrap() / 10).await;
     for (n, strike) in &struck {
         if let Some(strike) = strike {
             servers.0[*n].heal(*strike).await;
@@ -65,12 +65,12 @@ async fn strike(servers: &Servers, dice: &mut Dice, told: &Recorder) -> usize {
 }
 
 /// The clocks of any of them are set, up to five leases ahead or behind.
-async fn step(servers: &Servers, dice: &mut Dice, told: &Recorder) -> usize {
+async fn step(servers: &Servers, rng: &mut Rng, told: &Recorder) -> usize {
     let mut steps = 0;
     for (n, Member { server, clock, .. }) in servers.0.iter().enumerate() {
-        let Some(clock) = clock.as_ref().filter(|_| dice.once_in(2)) else { continue };
-        let span = LEASE * u32::try_from(dice.below(50)).unwrap() / 10;
-        let ahead = dice.once_in(2);
+        let Some(clock) = clock.as_ref().filter(|_| rng.once_in(2)) else { continue };
+        let span = LEASE * u32::try_from(rng.below(50)).unwrap() / 10;
+        let ahead = rng.once_in(2);
         told.note("", Event::Note { text: format!("clock {n}: {span:?}, ahead: {ahead}") });
         if ahead {
             clock.ahead(server, span).await;
@@ -79,14 +79,14 @@ async fn step(servers: &Servers, dice: &mut Dice, told: &Recorder) -> usize {
         }
         steps += 1;
     }
-    sleep(LEASE * u32::try_from(dice.below(10)).unwrap() / 10).await;
+    sleep(LEASE * u32::try_from(rng.below(10)).unwrap() / 10).await;
     steps
 }
 
 async fn storm(seed: u64, count: usize, clocks: bool, wanted: usize) {
     let begun = Instant::now();
     let Some(servers) = Servers::start(count, clocks).await else { return };
-    let (shelf, told, mut dice) = (Server::own().await, Recorder::new("q"), Dice::new(seed));
+    let (shelf, told, mut rng) = (Server::own().await, Recorder::new("q"), Rng::new(seed));
     let store = Store::on(&shelf).await;
     let over = Arc::new(AtomicBool::new(false));
     let mut tasks = JoinSet::new();
@@ -99,11 +99,11 @@ async fn storm(seed: u64, count: usize, clocks: bool, wanted: usize) {
         });
         let locks: Vec<Told> = locks.collect();
         for _ in 0..TASKS {
-            let (locks, over, mut dice) = (locks.clone(), over.clone(), dice.split());
+            let (locks, over, mut rng) = (locks.clone(), over.clone(), rng.split());
             tasks.spawn(async move {
                 while !over.load(Ordering::Relaxed) {
-                    let lock = dice.one_of(&locks);
-                    once(lock, &mut dice).await;
+                    let lock = rng.one_of(&locks);
+                    once(lock, &mut rng).await;
                 }
             });
         }
@@ -112,9 +112,9 @@ async fn storm(seed: u64, count: usize, clocks: bool, wanted: usize) {
     while holds < wanted {
         assert!(tasks.try_join_next().is_none(), "a task has ended; its words are above");
         let strikes = if clocks {
-            step(&servers, &mut dice, &told).await
+            step(&servers, &mut rng, &told).await
         } else {
-            strike(&servers, &mut dice, &told).await
+            strike(&servers, &mut rng, &told).await
         };
         faults += strikes;
         let now = told.history().holds().len();

@@ -115,7 +115,7 @@ async fn fault_f31_others_write_to_the_locks_keys() {
             for lock in &locks {
                 // Renaming what is not there is an error, and no harm.
                 let words = [&change[..1], &[lock.as_str()], &change[1..]].concat();
-                stage.eye.admin.call(&words).await;
+                stage.inspector.admin.call(&words).await;
             }
             sleep(A_WHILE).await;
             if change[0] == "SET" {

@@ -62,7 +62,7 @@ async fn fault_f4_it_is_loading() {
         stage.ask(&["EVAL", "for n = 1, 60000 do redis.call('SET', 'x' .. n, n) end", "0"]).await;
         // Only a snapshot is loaded with pauses in which it answers; a log has one in 1,024 commands.
         stage.ask(&["BGREWRITEAOF"]).await;
-        let admin = &mut stage.eye.admin;
+        let admin = &mut stage.inspector.admin;
         eventually("the log begins with a snapshot", LONG, async || {
             let facts = admin.call(&["INFO", "persistence"]).await.text();
             facts.contains("aof_rewrite_in_progress:0") && facts.contains("aof_rewrite_scheduled:0")

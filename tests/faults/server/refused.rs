@@ -61,7 +61,7 @@ async fn fault_f10_it_cannot_write_its_snapshot() {
         if stage.server.shut_in() {
             return;
         }
-        let folder = stage.eye.admin.call(&["CONFIG", "GET", "dir"]).await.texts().remove(1);
+        let folder = stage.inspector.admin.call(&["CONFIG", "GET", "dir"]).await.texts().remove(1);
         // No file can take the place of a folder.
         let in_the_way = format!("{folder}/dump.rdb");
         std::fs::create_dir(&in_the_way).unwrap();
@@ -92,7 +92,7 @@ async fn fault_f32_the_fence_counters_are_broken() {
     row.strike(async |stage| {
         for broken in ["LPUSH", "SET"] {
             let mut locks = stage.locks();
-            locks.push(stage.eye.key("probe"));
+            locks.push(stage.inspector.key("probe"));
             let counters: Vec<String> = locks.iter().map(|lock| format!("{{{lock}}}:fence")).collect();
             // At once: it is made again by the next who takes the lock.
             let text = "redis.call('DEL', KEYS[1]) redis.call(ARGV[1], KEYS[1], '9223372036854775807')";

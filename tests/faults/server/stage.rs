@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, ErrorKind};
 use leasehold_testkit::checkers::{Rule, must_hold};
 use leasehold_testkit::{Builder, Clock, Event, Relay, Server, patience};
-use leasehold_tests::eye::Eye;
 use leasehold_tests::full;
+use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
-use leasehold_tests::told::{How, Told};
+use leasehold_tests::recording::{How, Told};
 use tokio::time::sleep;
 
 use crate::LONG;
@@ -88,7 +88,7 @@ impl Row {
 pub(crate) struct Stage {
     pub(crate) server: Server,
     pub(crate) relay: Relay,
-    pub(crate) eye: Eye,
+    pub(crate) inspector: Inspector,
     clock: Option<Clock>,
     crew: Crew,
     clients: Vec<Client>,
@@ -114,7 +114,7 @@ impl Stage {
         let clients = vec![connect().await.unwrap(), connect().await.unwrap()];
         let mut stage = Self {
             idle: connect().await.unwrap(),
-            eye: Eye::on(&server).await,
+            inspector: Inspector::on(&server).await,
             crew: Crew::new("s").await,
             names: Vec::new(),
             server,
@@ -146,13 +146,13 @@ impl Stage {
 
     /// One command as the server's own people.
     pub(crate) async fn ask(&mut self, words: &[&str]) {
-        let reply = self.eye.admin.call(words).await;
+        let reply = self.inspector.admin.call(words).await;
         assert_eq!(reply.error(), None, "{words:?}");
     }
 
     /// The same on a connection of today: the old one ended with the server.
     pub(crate) async fn look_again(&mut self) {
-        self.eye = Eye::on(&self.server).await;
+        self.inspector = Inspector::on(&self.server).await;
     }
 
     pub(crate) fn clock(&self) -> &Clock {
@@ -161,7 +161,7 @@ impl Stage {
 
     /// The keys of all locks in use.
     pub(crate) fn locks(&self) -> Vec<String> {
-        self.names.iter().map(|name| self.eye.key(name)).collect()
+        self.names.iter().map(|name| self.inspector.key(name)).collect()
     }
 
     /// Returns when a free lock cannot be had for this reason, in these words of the server.
@@ -191,7 +191,7 @@ impl Stage {
         assert!(hold.look());
         drop(hold);
         self.look_again().await;
-        self.eye.nothing_left(LONG).await;
+        self.inspector.nothing_left(LONG).await;
         let locks = self.locks();
         self.crew.store.tell(&locks, &self.crew.recorder).await;
         let mut rules =
