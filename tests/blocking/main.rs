@@ -12,22 +12,23 @@ use std::{env, fs, thread};
 use leasehold::blocking::{Client, QuorumClient};
 use leasehold::{ClientBuilder, ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server};
+use leasehold_tests::current_thread_runtime;
 use leasehold_tests::inspector::Inspector;
 
 const LEASE: Duration = Duration::from_millis(1_500);
 const SOON: Duration = Duration::from_secs(20);
 
 fn run<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
+    current_thread_runtime().block_on(future)
 }
 
-fn options(server: &Server) -> ClientBuilder<Client> {
+fn builder(server: &Server) -> ClientBuilder<Client> {
     Client::builder(&server.url()).prefix(server.prefix())
 }
 
 fn two_clients() -> (Server, Client, Client) {
     let server = run(Server::own());
-    let (one, two) = (options(&server).connect().unwrap(), options(&server).connect_lazy().unwrap());
+    let (one, two) = (builder(&server).connect().unwrap(), builder(&server).connect_lazy().unwrap());
     (server, one, two)
 }
 
@@ -150,11 +151,11 @@ fn closing_the_client_ends_a_wait_on_another_thread() {
     assert_eq!(two.lock("a").unwrap().try_acquire().unwrap_err().kind(), ErrorKind::Closed);
 }
 
-/// More calls than a task's cooperative budget allows without yielding.
+/// Makes more calls than a task's cooperative budget allows without yielding.
 #[tokio::test]
 async fn calls_from_an_async_task_neither_panic_nor_hang() {
     let server = Server::start().await;
-    let lock = options(&server).connect().unwrap().lock("a").unwrap();
+    let lock = builder(&server).connect().unwrap().lock("a").unwrap();
     let task = tokio::spawn(async move { (0..300).all(|_| lock.acquire().unwrap().is_held()) });
     assert!(task.await.unwrap());
 }
@@ -212,9 +213,17 @@ fn a_guard_is_released_when_main_returns() {
     run(async { Inspector::on(&server).await.nothing_left(Duration::from_secs(5)).await });
 }
 
-/// The names of the functions in `files` that are declared after one of `markers`.
-fn functions(files: impl Iterator<Item = std::path::PathBuf>, markers: &[&str]) -> BTreeSet<String> {
-    let source: String = files.filter_map(|file| fs::read_to_string(file).ok()).collect();
+/// Concatenates the files below `dir`, except those in directories named `skip`.
+fn read_sources(dir: &Path, skip: Option<&str>) -> String {
+    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let paths = paths.filter(|path| !skip.is_some_and(|name| path.ends_with(name)));
+    paths
+        .map(|path| if path.is_dir() { read_sources(&path, skip) } else { fs::read_to_string(path).unwrap() })
+        .collect()
+}
+
+/// Returns the names of the functions in `source` whose declaration starts with one of `markers`.
+fn functions(source: &str, markers: &[&str]) -> BTreeSet<String> {
     let names =
         source.lines().filter_map(|line| markers.iter().find_map(|marker| line.trim().strip_prefix(marker)));
     names.filter_map(|rest| rest.split(['(', '<']).next()).map(str::to_owned).collect()
@@ -223,9 +232,8 @@ fn functions(files: impl Iterator<Item = std::path::PathBuf>, markers: &[&str]) 
 #[test]
 fn every_async_method_has_a_blocking_counterpart() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/leasehold/src");
-    let files = |folder: &str| fs::read_dir(source.join(folder)).unwrap().map(|entry| entry.unwrap().path());
-    let asynchronous = functions(files(".").chain(files("all")), &["pub async fn "]);
-    let blocking = functions(files("blocking"), &["pub fn ", "wait fn "]);
+    let asynchronous = functions(&read_sources(&source, Some("blocking")), &["pub async fn "]);
+    let blocking = functions(&read_sources(&source.join("blocking"), None), &["pub fn ", "wait fn "]);
     assert!(asynchronous.len() > 30, "{asynchronous:?}");
     // `timeout` cancels a future, which has no blocking equivalent.
     assert_eq!(asynchronous.difference(&blocking).collect::<Vec<_>>(), ["timeout"]);

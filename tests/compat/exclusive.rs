@@ -6,7 +6,7 @@ use leasehold::{Attempt, Holder, Outcome};
 use leasehold_tests::take;
 use tokio::task::JoinSet;
 
-use crate::old::{LEASE, Resource, Taken};
+use crate::old::{AcquireResult, LEASE, Resource};
 use crate::{HOUR, Pair, join, raise, spawn_waiter};
 
 #[tokio::test]
@@ -40,11 +40,11 @@ async fn new_holder_excludes_old_client() {
         let guard = take(&lock).await;
         let token = guard.token().sequence();
 
-        assert_eq!(old.try_acquire(&job).await, Taken::Busy);
+        assert_eq!(old.try_acquire(&job).await, AcquireResult::Busy);
         let holder = old.inspect(&job).await.holders.remove(0);
         assert_eq!((holder.owner, holder.token, holder.lease_ms), (guard.owner_id(), token, 90_000));
         let process = format!("p{}@", std::process::id());
-        assert!(holder.who.starts_with(&process) && holder.who.ends_with("/new"), "{}", holder.who);
+        assert!(holder.info.starts_with(&process) && holder.info.ends_with("/new"), "{}", holder.info);
 
         // Late requests from a former holder leave the hold alone.
         assert_eq!(old.renew(&stale).await, None);
@@ -151,7 +151,7 @@ async fn overlapping_lock_sets_exclude_each_other() {
         let guard = set.try_acquire().await.unwrap().acquired().unwrap();
         let first = old.inspect(&b).await.holders[0].token;
         let owners = [old.owner(&a), old.owner(&b)];
-        assert_eq!(old.take_all(&owners).await, Taken::Busy);
+        assert_eq!(old.take_all(&owners).await, AcquireResult::Busy);
         assert!(new.lock("a").unwrap().inspect().await.unwrap().is_free());
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
@@ -176,7 +176,7 @@ async fn new_client_adopts_old_hand_off() {
         assert_eq!(old.renew(&giver).await, None);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         // The tombstone stops a delayed copy of the giver's request.
-        assert_eq!(old.take(&giver, "try").await, Taken::Void);
+        assert_eq!(old.take(&giver, "try").await, AcquireResult::Void);
     }
 }
 
@@ -237,7 +237,7 @@ async fn minimum_hold_time_applies_to_both_versions() {
 
         let lock = new.lock("b").unwrap().min_hold(Duration::from_secs(600)).unwrap();
         assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
-        assert_eq!(old.try_acquire(&Resource::lock("b")).await, Taken::Busy);
+        assert_eq!(old.try_acquire(&Resource::lock("b")).await, AcquireResult::Busy);
         assert!(old.inspect(&Resource::lock("b")).await.resting);
     }
 }

@@ -11,19 +11,16 @@ mod quorum;
 mod record;
 mod shared;
 mod snapshot;
-
-use std::time::Duration;
+mod timeout;
 
 use leasehold::{Client, Guard};
 use leasehold_fencing::{Mark, Reissue as _};
-use leasehold_testkit::{Server, eventually, patience};
+use leasehold_testkit::{Server, eventually};
 use tokio::task::JoinHandle;
 
 use old::{OldClient, Resource};
 use snapshot::Snapshot;
-
-/// Ends a test that would otherwise hang. No test relies on it to tell right from wrong.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use timeout::{TIMEOUT, finish};
 
 /// An hour in microseconds, the unit of tokens. A counter raised by this much stays ahead of the server's clock.
 const HOUR: u64 = 3_600_000_000;
@@ -64,11 +61,6 @@ async fn spawn_waiter<T: Send + 'static>(
     eventually("the new waiter is queued", TIMEOUT, async || old.inspect(resource).await.waiters > before)
         .await;
     task
-}
-
-async fn finish<F: Future>(what: &str, future: F) -> F::Output {
-    let result = tokio::time::timeout(patience(TIMEOUT), future).await;
-    result.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }
 
 async fn join<T>(waiter: JoinHandle<T>) -> T {

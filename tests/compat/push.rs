@@ -7,7 +7,7 @@ use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::take;
 
-use crate::old::{CLAIM, Message, OldClient, Resource, Taken};
+use crate::old::{AcquireResult, CLAIM, Message, OldClient, Resource};
 use crate::{Pair, finish, join, spawn_waiter};
 
 /// Checks that a release by the old client wakes `waiter` with a message.
@@ -32,7 +32,7 @@ async fn assert_woken_by_push(
     let guard = join(waiter).await;
     assert_eq!((guard.owner_id(), guard.token().sequence()), (message.owner, message.token));
     guard.confirm().await.unwrap();
-    assert_eq!(old.try_acquire(resource).await, Taken::Busy);
+    assert_eq!(old.try_acquire(resource).await, AcquireResult::Busy);
 }
 
 #[tokio::test]
@@ -133,12 +133,12 @@ async fn polling_old_waiter_finds_new_grant() {
         let waiter = old.enqueue(&Resource::lock("job")).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         let token = old.inspect(&Resource::lock("job")).await.holders[0].token;
-        assert_eq!(old.take(&waiter, "wait").await, Taken::Held(token));
+        assert_eq!(old.take(&waiter, "wait").await, AcquireResult::Held(token));
 
         // A barrier leaves no hold behind, so the waiter depends on the mailbox entry.
         let waiter = old.enqueue(&Resource::barrier("start", 2)).await;
         finish("the barrier to open", new.barrier("start", 2).unwrap().wait()).await.unwrap();
-        assert_eq!(old.take(&waiter, "wait").await, Taken::Held(0));
+        assert_eq!(old.take(&waiter, "wait").await, AcquireResult::Held(0));
     }
 }
 
@@ -157,6 +157,6 @@ async fn polling_new_waiter_finds_old_grant() {
         let last = old.owner(&start);
         old.take(&last, "wait").await;
         join(waiter).await;
-        assert_eq!(old.take(&last, "wait").await, Taken::Held(0));
+        assert_eq!(old.take(&last, "wait").await, AcquireResult::Held(0));
     }
 }

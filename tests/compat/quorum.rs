@@ -6,7 +6,7 @@ use leasehold::{Outcome, QuorumClient};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::take;
 
-use crate::old::{OldClient, Owner, Resource, Taken};
+use crate::old::{AcquireResult, OldClient, Owner, Resource};
 use crate::snapshot::Snapshot;
 use crate::{HOUR, TIMEOUT, join, spawn_waiter};
 
@@ -102,7 +102,7 @@ async fn new_majority_excludes_old_client() {
 
         let rival = old.0[0].owner(&job);
         for member in &mut old.0 {
-            assert_eq!(member.vote(&rival, token).await.0, Taken::Busy);
+            assert_eq!(member.vote(&rival, token).await.0, AcquireResult::Busy);
             assert!(!member.unvote(&rival).await);
         }
         guard.confirm().await.unwrap();

@@ -3,7 +3,7 @@
 use leasehold::{ErrorKind, Evicted, Outcome};
 use leasehold_tests::take;
 
-use crate::old::{Resource, Taken, WRITER};
+use crate::old::{AcquireResult, Resource, WRITER};
 use crate::{HOUR, Pair, finish, join, raise, spawn_waiter};
 
 #[tokio::test]
@@ -19,7 +19,7 @@ async fn readers_share_and_writers_exclude() {
         assert_eq!(lock.inspect().await.unwrap().holds().len(), 2);
         assert_eq!(old.inspect(&read).await.holders.len(), 2);
         assert!(old.release(&reader).await);
-        assert_eq!(old.try_acquire(&write).await, Taken::Busy);
+        assert_eq!(old.try_acquire(&write).await, AcquireResult::Busy);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
         let (writer, _) = old.acquire(&write).await;
@@ -28,7 +28,7 @@ async fn readers_share_and_writers_exclude() {
         assert!(old.release(&writer).await);
 
         let _guard = lock.try_write().await.unwrap().acquired().unwrap();
-        assert_eq!(old.try_acquire(&read).await, Taken::Busy);
+        assert_eq!(old.try_acquire(&read).await, AcquireResult::Busy);
     }
 }
 
@@ -46,7 +46,7 @@ async fn queued_writer_blocks_later_readers_of_the_other_version() {
 
         let (reader, token) = old.acquire(&read).await;
         let waiter = spawn_waiter(&mut old, &read, async move { lock.write().await.unwrap() }).await;
-        assert_eq!(old.try_acquire(&read).await, Taken::Busy);
+        assert_eq!(old.try_acquire(&read).await, AcquireResult::Busy);
         assert!(old.release(&reader).await);
         assert!(join(waiter).await.token().sequence() > token);
     }
@@ -80,7 +80,7 @@ async fn semaphore_counts_permits_of_both_versions() {
         let (owner, token) = old.acquire(&permits(2)).await;
         assert!(semaphore.try_acquire_many(4).await.unwrap().is_busy());
         let guard = semaphore.try_acquire_many(3).await.unwrap().acquired().unwrap();
-        assert_eq!(old.try_acquire(&permits(1)).await, Taken::Busy);
+        assert_eq!(old.try_acquire(&permits(1)).await, AcquireResult::Busy);
         assert_eq!(old.inspect(&permits(1)).await.used, 5);
 
         let seen = semaphore.inspect().await.unwrap();
@@ -109,7 +109,7 @@ async fn semaphore_size_applies_to_both_versions() {
         semaphore.resize(4).await.unwrap();
         assert!(old.claim(&waiter).await.is_some());
         old.acquire(&permit).await;
-        assert_eq!(old.try_acquire(&permit).await, Taken::Busy);
+        assert_eq!(old.try_acquire(&permit).await, AcquireResult::Busy);
     }
 }
 
@@ -170,11 +170,11 @@ async fn barrier_opens_whichever_version_arrives_last() {
         let message = old.message().await;
         assert_eq!((&*message.kind, &message.owner, message.key), ("gb", &first.id, old.key(&start)));
         // A waiter that missed the message must not be counted again in the next round.
-        assert_eq!(old.take(&first, "wait").await, Taken::Held(0));
+        assert_eq!(old.take(&first, "wait").await, AcquireResult::Held(0));
 
         let waiter = spawn_waiter(&mut old, &start, async move { barrier.wait().await.unwrap() }).await;
         let last = old.owner(&start);
-        assert_eq!(old.take(&last, "wait").await, Taken::Held(0));
+        assert_eq!(old.take(&last, "wait").await, AcquireResult::Held(0));
         join(waiter).await;
     }
 }
@@ -191,7 +191,13 @@ async fn name_in_use_by_another_kind_is_refused() {
 
         let _lock = take(&new.lock("new-lock").unwrap()).await;
         let _reader = new.rw_lock("new-rw").unwrap().read().await.unwrap();
-        assert_eq!(old.try_acquire(&Resource::reader("new-lock")).await, Taken::WrongKind("x".to_owned()));
-        assert_eq!(old.try_acquire(&Resource::lock("new-rw")).await, Taken::WrongKind("r".to_owned()));
+        assert_eq!(
+            old.try_acquire(&Resource::reader("new-lock")).await,
+            AcquireResult::WrongKind("x".to_owned())
+        );
+        assert_eq!(
+            old.try_acquire(&Resource::lock("new-rw")).await,
+            AcquireResult::WrongKind("r".to_owned())
+        );
     }
 }

@@ -1,25 +1,24 @@
-//! Every fault that one machine can show, and what must hold under it.
+//! Injects faults into requests, servers and client processes, and checks the recorded histories.
 //!
-//! | variable                      | for                                                                  |
-//! |-------------------------------|----------------------------------------------------------------------|
-//! | `LEASEHOLD_TEST_SEED=7`       | the random tests with that seed, which they print                    |
-//! | `LEASEHOLD_TEST_MINUTES=60`   | the random tests for so long, with ever new seeds                    |
-//! | `LEASEHOLD_TEST_PLAY=TEXT`    | only the plays (`singles.rs`) whose names contain it                 |
-//! | `CI_FULL=1`                   | every server fault in each phase alone as well, and many more seeds  |
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test says by a panic what went wrong")]
+//! | Variable                    | Effect                                                                      |
+//! |-----------------------------|-----------------------------------------------------------------------------|
+//! | `LEASEHOLD_TEST_SEED=7`     | Runs the random tests with this seed. They print every seed that they use.  |
+//! | `LEASEHOLD_TEST_MINUTES=60` | Runs each random test for this long, with a new seed in every round.        |
+//! | `LEASEHOLD_TEST_PLAY=TEXT`  | Runs only the cases in `requests/` whose description contains `TEXT`.       |
+//! | `CI_FULL=1`                 | Also runs each server fault in each phase alone, and five times the seeds.  |
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests fail by panicking")]
 
-mod crew;
-mod play;
+mod chaos;
 mod process;
 mod quorum;
-mod scene;
-mod seed;
+mod random;
+mod requests;
 mod server;
-mod singles;
-mod storm;
+mod summary;
 mod worker;
+mod workload;
 
 use std::time::Duration;
 
-/// Far above what anything takes here; only what sleeps for ever is slower.
-const LONG: Duration = Duration::from_secs(45);
+/// Much longer than any step takes. Only a hang reaches it.
+const TIMEOUT: Duration = Duration::from_secs(45);

@@ -8,17 +8,17 @@ use leasehold::{Client, HoldState, LostReason, Outcome, QuorumClient};
 use leasehold_testkit::{Direction, Relay, Server, eventually, patience};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{builder_via, client, current_thread_runtime, ms, options, take};
 
-use crate::{SOON, acquire_by_hand_over, current_thread_runtime, ms, soon, through};
+use crate::{SOON, acquire_by_hand_over, with_timeout};
 
 const LEASE: Duration = ms(1_500);
 
 /// Blocks the thread, and with it a current-thread runtime, until `condition` holds.
 fn block_until(what: &str, limit: Duration, condition: impl Fn() -> bool) {
-    let began = Instant::now();
+    let start = Instant::now();
     while !condition() {
-        assert!(began.elapsed() < patience(limit), "not within {limit:?}: {what}");
+        assert!(start.elapsed() < patience(limit), "not within {limit:?}: {what}");
         thread::sleep(ms(5));
     }
 }
@@ -44,7 +44,7 @@ async fn a_quorum_hold_outlasts_a_blocked_runtime() {
     let servers = [Server::own().await, Server::own().await, Server::own().await];
     let builder = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
     let client = builder.settle(Duration::ZERO).lease(LEASE).connect().await.unwrap();
-    let guard = soon(client.lock("a").unwrap().acquire()).await.unwrap();
+    let guard = with_timeout(client.lock("a").unwrap().acquire()).await.unwrap();
     thread::sleep(LEASE * 3);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
@@ -74,8 +74,10 @@ async fn a_hold_that_was_handed_over_gets_its_full_lease_early_and_survives_a_pa
     let lock = client(&server).await.lock("a").unwrap();
     let guard = acquire_by_hand_over(&server, &lock).await;
     // The claim is due after 80 ms. A claim that waited for a third of the claim time would come after 1.7 s.
-    eventually("it has the full lease", ms(1_200), async || guard.remaining() > Duration::from_secs(20))
-        .await;
+    eventually("the hold has its full lease", ms(1_200), async || {
+        guard.remaining() > Duration::from_secs(20)
+    })
+    .await;
     server.pause().await;
     tokio::time::sleep(Duration::from_secs(5)).await;
     server.resume().await;
@@ -86,7 +88,7 @@ async fn a_hold_that_was_handed_over_gets_its_full_lease_early_and_survives_a_pa
 async fn an_expiry_is_reported_in_every_way_while_the_runtime_is_blocked() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).lease(LEASE).connect().await.unwrap();
+    let client = builder_via(&relay, &server).lease(LEASE).connect().await.unwrap();
     let guard = take(&client.lock("a").unwrap()).await;
     let (token, states, held) = (guard.cancellation_token(), guard.states(), guard.held());
     let lost = thread::spawn(move || current_thread_runtime().block_on(held.lost()));
@@ -106,7 +108,7 @@ async fn max_hold_ends_a_hold_whose_runtime_hangs() {
     let next = thread::spawn(move || {
         current_thread_runtime().block_on(async {
             let lock = rival.connect().await.unwrap().lock("a").unwrap();
-            soon(lock.acquire()).await.unwrap().token()
+            with_timeout(lock.acquire()).await.unwrap().token()
         })
     });
     assert!(next.join().unwrap() > guard.token());

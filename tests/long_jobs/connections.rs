@@ -5,21 +5,21 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, options, take};
+use leasehold_tests::{builder_via, client, current_thread_runtime, holder, ms, options, take};
 use tokio::time::sleep;
 
-use crate::{SOON, acquire_by_hand_over, current_thread_runtime, ms, soon, through};
+use crate::{SOON, acquire_by_hand_over, with_timeout};
 
 const LEASE: Duration = ms(1_500);
 
 /// Drops all traffic of the open connections without closing them, as a load balancer that has forgotten them does.
-fn forget_connections(relay: &Relay) {
+fn black_hole_connections(relay: &Relay) {
     for connection in relay.conns() {
         connection.hold(Direction::Both);
     }
 }
 
-/// Lets the server accept `more` further connections.
+/// Sets `maxclients` so that the server accepts only `more` additional connections.
 async fn allow_connections(inspector: &mut Inspector, more: usize) {
     let open = inspector.admin.call(&["CLIENT", "LIST"]).await.text().lines().count();
     assert_eq!(
@@ -29,23 +29,23 @@ async fn allow_connections(inspector: &mut Inspector, more: usize) {
 }
 
 #[tokio::test]
-async fn a_try_and_a_release_succeed_after_their_connection_was_forgotten() {
+async fn try_acquire_and_release_survive_silently_dropped_connections() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let lock = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
-    forget_connections(&relay);
+    let lock = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
+    black_hole_connections(&relay);
     let guard = take(&lock).await;
-    forget_connections(&relay);
+    black_hole_connections(&relay);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
-async fn a_hold_is_renewed_after_its_connections_were_forgotten() {
+async fn renewal_survives_silently_dropped_connections() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let guard =
-        take(&through(&relay, &server).lease(LEASE).connect().await.unwrap().lock("a").unwrap()).await;
-    forget_connections(&relay);
+        take(&builder_via(&relay, &server).lease(LEASE).connect().await.unwrap().lock("a").unwrap()).await;
+    black_hole_connections(&relay);
     sleep(LEASE * 2).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
@@ -67,7 +67,7 @@ async fn a_hold_is_renewed_over_the_remaining_connection_after_the_password_expi
     for lost in 0..2 {
         let server = Server::own().await;
         let relay = Relay::to(&server);
-        let client = through(&relay, &server).lease(LEASE).without_push().connect().await.unwrap();
+        let client = builder_via(&relay, &server).lease(LEASE).without_push().connect().await.unwrap();
         let guard = take(&client.lock("a").unwrap()).await;
         server.admin().await.call(&["ACL", "SETUSER", server.user(), "resetpass", ">new"]).await;
         relay.conn(lost).cut();
@@ -80,7 +80,7 @@ async fn a_hold_is_renewed_over_the_remaining_connection_after_the_password_expi
 async fn a_waiter_polls_when_the_push_connection_is_refused() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let lock = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
+    let lock = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
     relay.refuse();
     assert_eq!(acquire_by_hand_over(&server, &lock).await.release().await.unwrap(), Outcome::Released);
 }
@@ -96,8 +96,10 @@ async fn a_waiter_polls_when_the_push_connection_cannot_log_in() {
         inspector.queue_is("a", 1).await;
         first.release().await.unwrap()
     };
-    let guard =
-        soon(async { tokio::try_join!(lock.acquire(), async { Ok(release.await) }) }).await.unwrap().0;
+    let guard = with_timeout(async { tokio::try_join!(lock.acquire(), async { Ok(release.await) }) })
+        .await
+        .unwrap()
+        .0;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
@@ -105,20 +107,20 @@ async fn a_waiter_polls_when_the_push_connection_cannot_log_in() {
 async fn a_waiter_that_loses_its_push_connection_polls_and_later_subscribes_again() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
-    let lock = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
+    let lock = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
     let first = take(&holder(&server).await.lock("a").unwrap()).await;
     let mut inspector = Inspector::on(&server).await;
     let release = async {
         inspector.queue_is("a", 1).await;
-        eventually("it subscribes", SOON, async || inspector.channels().await.len() == 1).await;
+        eventually("the waiter subscribes", SOON, async || inspector.channels().await.len() == 1).await;
         relay.refuse();
         inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
         first.release().await.unwrap()
     };
-    let guard = soon(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap();
+    let guard = with_timeout(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     relay.accept();
-    eventually("it subscribes again", SOON, async || inspector.channels().await.len() == 1).await;
+    eventually("the waiter subscribes again", SOON, async || inspector.channels().await.len() == 1).await;
 }
 
 #[tokio::test]
@@ -129,14 +131,14 @@ async fn a_long_write_pause_does_not_pile_up_connections() {
     let mut inspector = Inspector::on(&server).await;
     inspector.admin.call(&["CLIENT", "PAUSE", "60000", "WRITE"]).await;
     eventually("a renewal is overdue", SOON, async || guard.state().is_at_risk()).await;
-    let mut most = 0;
+    let mut peak = 0;
     for _ in 0..100 {
-        most = most.max(inspector.connections().await.len());
+        peak = peak.max(inspector.connections().await.len());
         sleep(ms(20)).await;
     }
     inspector.admin.call(&["CLIENT", "UNPAUSE"]).await;
     // For each link: the current one, two that drain, a replacement, and one that is being closed.
-    assert!(most <= 10, "{most} connections");
+    assert!(peak <= 10, "{peak} connections");
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
@@ -148,7 +150,7 @@ fn a_call_that_timed_out_in_an_idle_runtime_is_never_sent() {
         let first = current_thread_runtime();
         let server = first.block_on(Server::own());
         let relay = Relay::to(&server);
-        let client = first.block_on(through(&relay, &server).command_timeout(ms(100)).connect()).unwrap();
+        let client = first.block_on(builder_via(&relay, &server).command_timeout(ms(100)).connect()).unwrap();
         let lock = client.lock("a").unwrap();
         let mut inspector = first.block_on(Inspector::on(&server));
         let (_, calls) =

@@ -8,27 +8,28 @@ use std::{env, thread};
 use leasehold::Client;
 use leasehold_testkit::{Direction, Relay, Server, patience};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{builder_via, client, current_thread_runtime, ms, take};
 use tokio::runtime::Runtime;
 
-use crate::{SOON, current_thread_runtime, ms, through};
+use crate::SOON;
 
 const PROGRAM: &str = "LEASEHOLD_TEST_PROGRAM";
 
-/// The program, when this binary is started by [`leaves_no_lock`]. It does what `#[tokio::main]` does.
+/// The entry point of the child process that [`assert_exit_releases`] starts. It creates and drops its
+/// runtime as `#[tokio::main]` does, and does nothing in a normal test run.
 #[test]
 fn program() {
     let Ok(arguments) = env::var(PROGRAM) else { return };
-    let [flavor, place, url, prefix] = arguments.split(' ').collect::<Vec<_>>()[..] else {
+    let [flavor, scenario, url, prefix] = arguments.split(' ').collect::<Vec<_>>()[..] else {
         panic!("{arguments}")
     };
     let new_runtime = || if flavor == "current" { current_thread_runtime() } else { Runtime::new().unwrap() };
     let runtime = new_runtime();
     let client = runtime.block_on(Client::builder(url).prefix(prefix).connect()).unwrap();
-    // As in a `static`.
+    // The client is never dropped, as if it were in a `static`.
     let client: &'static Client = Box::leak(Box::new(client));
     let hold = async |name: &str| take(&client.lock(name).unwrap()).await;
-    match place {
+    match scenario {
         "main" => runtime.block_on(async { drop(hold("a").await) }),
         "outside" => drop(runtime.block_on(hold("a"))),
         "tasks" => runtime.block_on(async {
@@ -60,7 +61,8 @@ fn program() {
             let (started, running) = std::sync::mpsc::channel();
             runtime.spawn_blocking(move || {
                 started.send(()).unwrap();
-                // Both are dropped during the shutdown, further apart than it waits for releases.
+                // Both guards are dropped during shutdown, with a gap longer than the shutdown's wait for
+                // releases.
                 for (guard, pause) in guards.into_iter().zip([200, 2_200]) {
                     thread::sleep(ms(pause));
                     drop(guard);
@@ -68,13 +70,13 @@ fn program() {
             });
             running.recv().unwrap();
         }
-        _ => panic!("{place}"),
+        _ => panic!("{scenario}"),
     }
     drop(runtime);
     std::process::exit(0);
 }
 
-async fn leaves_no_lock(place: &str) {
+async fn assert_exit_releases(scenario: &str) {
     for flavor in ["current", "multi"] {
         let server = Server::own().await;
         let relay = Relay::to(&server);
@@ -82,40 +84,40 @@ async fn leaves_no_lock(place: &str) {
         relay.delay(Direction::ToClient, ms(30));
         let status = Command::new(env::current_exe().unwrap())
             .args(["exit::program", "--exact", "--nocapture"])
-            .env(PROGRAM, format!("{flavor} {place} {} {}", relay.url(), server.prefix()))
+            .env(PROGRAM, format!("{flavor} {scenario} {} {}", relay.url(), server.prefix()))
             .stdout(Stdio::null())
             .status();
         assert!(status.unwrap().success());
         let mut inspector = Inspector::on(&server).await;
-        assert!(inspector.stats().await.scripts() > 0, "the program took no lock");
+        assert!(inspector.stats().await.scripts() > 0, "the program acquired no lock");
         inspector.nothing_left(Duration::from_secs(5)).await;
     }
 }
 
 #[tokio::test]
 async fn a_guard_in_main_is_released() {
-    leaves_no_lock("main").await;
+    assert_exit_releases("main").await;
 }
 
 #[tokio::test]
 async fn a_guard_dropped_outside_the_runtime_is_released() {
-    leaves_no_lock("outside").await;
+    assert_exit_releases("outside").await;
 }
 
 #[tokio::test]
 async fn guards_in_spawned_tasks_are_released() {
-    leaves_no_lock("tasks").await;
+    assert_exit_releases("tasks").await;
 }
 
 #[tokio::test]
 async fn a_guard_on_a_later_runtime_is_released() {
-    leaves_no_lock("later-runtime").await;
-    leaves_no_lock("outside-later-runtime").await;
+    assert_exit_releases("later-runtime").await;
+    assert_exit_releases("outside-later-runtime").await;
 }
 
 #[tokio::test]
 async fn guards_of_a_blocking_task_that_delays_the_shutdown_are_released() {
-    leaves_no_lock("blocking-task").await;
+    assert_exit_releases("blocking-task").await;
 }
 
 #[test]
@@ -125,15 +127,15 @@ fn without_a_server_a_drop_does_not_block_and_shutdown_is_bounded() {
     let relay = Relay::to(&server);
     runtime.block_on(async {
         let client =
-            through(&relay, &server).command_timeout(Duration::from_secs(60)).connect().await.unwrap();
+            builder_via(&relay, &server).command_timeout(Duration::from_secs(60)).connect().await.unwrap();
         let mut guards = Vec::new();
         for n in 0..40 {
             guards.push(take(&client.lock(&format!("a{n}")).unwrap()).await);
         }
         relay.hold(Direction::Both);
-        let began = Instant::now();
+        let start = Instant::now();
         drop(guards.pop());
-        assert!(began.elapsed() < ms(900), "the drop waited for the server");
+        assert!(start.elapsed() < ms(900), "the drop waited for the server");
         for guard in guards {
             tokio::spawn(async move {
                 let _guard = guard;
@@ -141,9 +143,9 @@ fn without_a_server_a_drop_does_not_block_and_shutdown_is_bounded() {
             });
         }
     });
-    let began = Instant::now();
+    let start = Instant::now();
     drop(runtime);
-    assert!(began.elapsed() < patience(SOON), "the limit is for all guards together");
+    assert!(start.elapsed() < patience(SOON), "the shutdown timeout must cover all guards together");
 }
 
 #[test]

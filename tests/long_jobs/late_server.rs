@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use leasehold::{Client, ErrorKind, Outcome, QuorumClient};
 use leasehold_testkit::Server;
-use leasehold_tests::{options, take};
+use leasehold_tests::{current_thread_runtime, ms, options, take};
 use tokio::time::sleep;
 
-use crate::{SOON, current_thread_runtime, ms, soon};
+use crate::{SOON, with_timeout};
 
 async fn restart_later(server: &Server) {
     sleep(ms(1_000)).await;
@@ -29,7 +29,7 @@ async fn a_quorum_client_waits_for_a_majority() {
     servers[0].kill().await;
     servers[1].kill().await;
     let builder = QuorumClient::builder(servers.iter().map(Server::url)).wait_for_server(Duration::MAX);
-    let (client, ()) = tokio::join!(soon(builder.connect()), restart_later(&servers[0]));
+    let (client, ()) = tokio::join!(with_timeout(builder.connect()), restart_later(&servers[0]));
     assert!(client.is_ok(), "{client:?}");
 }
 
@@ -37,7 +37,7 @@ async fn a_quorum_client_waits_for_a_majority() {
 async fn the_wait_for_the_server_ends_with_the_last_error() {
     let server = Server::own().await;
     server.kill().await;
-    let error = soon(options(&server).wait_for_server(ms(300)).connect()).await.unwrap_err();
+    let error = with_timeout(options(&server).wait_for_server(ms(300)).connect()).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
     assert!(error.elapsed().unwrap() >= ms(300) && error.to_string().contains("cannot connect"), "{error}");
 }
@@ -46,10 +46,10 @@ async fn the_wait_for_the_server_ends_with_the_last_error() {
 async fn a_wrong_password_is_reported_without_waiting() {
     let server = Server::start().await;
     let builder = || options(&server).credentials(server.user(), "wrong");
-    let error = soon(builder().wait_for_server(Duration::MAX).connect()).await.unwrap_err();
+    let error = with_timeout(builder().wait_for_server(Duration::MAX).connect()).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
     let lazy = builder().connect_lazy().unwrap();
-    let error = soon(lazy.lock("a").unwrap().acquire()).await.unwrap_err();
+    let error = with_timeout(lazy.lock("a").unwrap().acquire()).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
 }
 
@@ -60,7 +60,7 @@ fn a_lazy_client_needs_neither_a_runtime_nor_a_server_at_first() {
     runtime.block_on(server.kill());
     let lock = options(&server).connect_lazy().unwrap().lock("a").unwrap();
     runtime.block_on(async {
-        let (guard, ()) = tokio::join!(soon(lock.acquire()), restart_later(&server));
+        let (guard, ()) = tokio::join!(with_timeout(lock.acquire()), restart_later(&server));
         assert_eq!(guard.unwrap().release().await.unwrap(), Outcome::Released);
     });
     assert_eq!(Client::builder("http://host").connect_lazy().unwrap_err().kind(), ErrorKind::Invalid);

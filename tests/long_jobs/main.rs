@@ -12,29 +12,16 @@ mod zero_wait;
 
 use std::time::Duration;
 
-use leasehold::{Client, ClientBuilder, Guard, Lock};
-use leasehold_testkit::{Relay, Server, patience};
+use leasehold::{Guard, Lock};
+use leasehold_testkit::{Server, patience};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{holder, take};
-use tokio::runtime::{Builder, Runtime};
 
 /// Far longer than any step takes, and shorter than the default lease.
 const SOON: Duration = Duration::from_secs(20);
 
-const fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}
-
-fn through(relay: &Relay, server: &Server) -> ClientBuilder {
-    Client::builder(&relay.url()).prefix(server.prefix())
-}
-
-fn current_thread_runtime() -> Runtime {
-    Builder::new_current_thread().enable_all().build().unwrap()
-}
-
-async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(patience(SOON), future).await.expect("it completes")
+async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(patience(SOON), future).await.expect("timed out")
 }
 
 /// Acquires `lock`, whose name is `a`, by a hand-over from another client.
@@ -44,5 +31,5 @@ async fn acquire_by_hand_over(server: &Server, lock: &Lock) -> Guard {
         Inspector::on(server).await.queue_is("a", 1).await;
         first.release().await.unwrap()
     };
-    soon(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap()
+    with_timeout(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap()
 }

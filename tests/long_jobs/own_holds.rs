@@ -1,13 +1,13 @@
-//! A client or a task that meets one of its own holds.
+//! A client or a task that conflicts with one of its own holds.
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{KINDS, Kind};
 use leasehold_tests::log::Log;
-use leasehold_tests::{client, give_up, take};
+use leasehold_tests::{client, give_up, ms, take};
 
-use crate::{ms, soon};
+use crate::with_timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_try_after_a_drop_acquires() {
@@ -56,8 +56,8 @@ async fn a_task_that_waits_for_its_own_lock_is_warned_once() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("a").unwrap();
     let nested = async |_| tokio::time::timeout(ms(300), lock.run(async |_| ())).await.is_err();
-    let done = soon(lock.run(async |held| (nested(held).await, give_up(&lock).await))).await.unwrap();
-    assert!(done.output.0, "it does not re-enter");
+    let done = with_timeout(lock.run(async |held| (nested(held).await, give_up(&lock).await))).await.unwrap();
+    assert!(done.output.0, "the nested call must not re-enter");
     let [warning] = &log.with("waiting for a lock that it acquired")[..] else {
         panic!("{:?}", log.with(""))
     };
@@ -87,7 +87,7 @@ async fn waiting_for_another_task_or_after_a_release_is_not_warned_about() {
     let lock = client(&server).await.lock("a").unwrap();
     drop(take(&lock).await);
     let other = lock.clone();
-    let _theirs = tokio::spawn(async move { take(&other).await }).await.unwrap();
+    let _other_guard = tokio::spawn(async move { take(&other).await }).await.unwrap();
     give_up(&lock).await;
     assert_eq!(log.with("waiting for a lock that it acquired"), [""; 0]);
 }

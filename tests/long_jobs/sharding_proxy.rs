@@ -5,10 +5,10 @@ use std::time::Duration;
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Server, ShardingProxy};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{client, ms, take};
 use tokio::task::JoinSet;
 
-use crate::{SOON, ms};
+use crate::SOON;
 
 const LEASE: Duration = ms(1_500);
 
@@ -21,15 +21,15 @@ async fn cluster() -> ([Server; 2], ShardingProxy, [Client; 2]) {
     (shards, proxy, clients)
 }
 
-async fn take_forty_at_once(client: &Client) -> Vec<Guard> {
+async fn acquire_forty_concurrently(client: &Client) -> Vec<Guard> {
     let locks = (0..40).map(|n| client.lock(&format!("job:{n}")).unwrap());
     locks.map(|lock| async move { take(&lock).await }).collect::<JoinSet<_>>().join_all().await
 }
 
 #[tokio::test]
-async fn locks_taken_at_once_have_one_holder_and_are_renewed_and_released() {
+async fn concurrently_acquired_locks_are_exclusive_renewed_and_released() {
     let (shards, _proxy, [one, two]) = cluster().await;
-    let guards = take_forty_at_once(&one).await;
+    let guards = acquire_forty_concurrently(&one).await;
     for pause in [Duration::ZERO, LEASE * 2] {
         tokio::time::sleep(pause).await;
         for n in 0..40 {
@@ -56,7 +56,7 @@ async fn holds_that_are_due_together_are_renewed_on_their_own_shards() {
 }
 
 #[tokio::test]
-async fn a_multi_lock_takes_each_name_on_its_own_shard() {
+async fn a_multi_lock_acquires_each_name_on_its_own_shard() {
     let (_shards, _proxy, [one, two]) = cluster().await;
     let both = one.all(["job:0", "job:1"]).unwrap();
     let guard = both.try_acquire().await.unwrap().acquired().unwrap();
@@ -67,12 +67,15 @@ async fn a_multi_lock_takes_each_name_on_its_own_shard() {
 
     let _second = take(&two.lock("job:1").unwrap()).await;
     assert!(both.try_acquire().await.unwrap().is_busy());
-    assert!(one.lock("job:0").unwrap().inspect().await.unwrap().is_free(), "a busy try keeps a lock");
+    assert!(
+        one.lock("job:0").unwrap().inspect().await.unwrap().is_free(),
+        "a failed attempt kept one of the locks"
+    );
 }
 
 #[tokio::test]
 async fn a_standalone_server_still_gets_batches() {
     let server = Server::own().await;
-    let _guards = take_forty_at_once(&client(&server).await).await;
+    let _guards = acquire_forty_concurrently(&client(&server).await).await;
     assert!(Inspector::on(&server).await.stats().await.scripts() < 30);
 }

@@ -1,14 +1,14 @@
-//! A slow or distant server costs time, not the lock.
+//! A slow or distant server delays calls but does not cause the loss of a lock.
 
 use std::time::Duration;
 
 use leasehold::{Client, ErrorKind, Outcome, QuorumClient};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{builder_via, client, holder, ms, take, wait_for_waiters};
 use tokio::time::sleep;
 
-use crate::{SOON, acquire_by_hand_over, ms, soon, through};
+use crate::{SOON, acquire_by_hand_over, with_timeout};
 
 const SLOW: Duration = ms(1_200);
 
@@ -16,7 +16,7 @@ const SLOW: Duration = ms(1_200);
 async fn until_renewed(guard: &leasehold::Guard, times: u32) {
     for _ in 0..times {
         let mut before = guard.remaining();
-        eventually("it is renewed", SOON, async || {
+        eventually("the hold is renewed", SOON, async || {
             assert!(guard.is_held(), "{guard:?}");
             let now = guard.remaining();
             std::mem::replace(&mut before, now) < now
@@ -29,7 +29,7 @@ async fn until_renewed(guard: &leasehold::Guard, times: u32) {
 async fn the_default_lease_is_renewed_when_replies_become_slower_than_the_timeout() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
-    let guard = take(&through(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
+    let guard = take(&builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
     relay.delay(Direction::ToClient, SLOW);
     sleep(ms(100)).await;
     until_renewed(&guard, 2).await;
@@ -42,14 +42,17 @@ async fn a_late_reply_renews_from_the_time_it_was_requested() {
     const LEASE: Duration = ms(4_000);
     let server = Server::own().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).lease(LEASE).command_timeout(ms(400)).connect().await.unwrap();
+    let client = builder_via(&relay, &server).lease(LEASE).command_timeout(ms(400)).connect().await.unwrap();
     let guard = take(&client.lock("a").unwrap()).await;
     guard.confirm().await.unwrap();
     relay.delay(Direction::ToClient, LEASE / 4);
     let mut inspector = Inspector::on(&server).await;
     for _ in 0..4 {
         until_renewed(&guard, 1).await;
-        assert!(guard.remaining() + LEASE / 4 < LEASE * 9 / 10, "it counts from the reply");
+        assert!(
+            guard.remaining() + LEASE / 4 < LEASE * 9 / 10,
+            "the lease was counted from the reply, not from the request"
+        );
     }
     assert_eq!(inspector.holder("a").await, Some(guard.owner_id()));
 }
@@ -62,7 +65,7 @@ async fn a_quorum_hold_is_renewed_by_late_replies() {
     let builder = QuorumClient::builder(relays.iter().map(Relay::url)).prefix(servers[0].prefix());
     let client =
         builder.settle(Duration::ZERO).lease(LEASE).command_timeout(ms(400)).connect().await.unwrap();
-    let guard = soon(client.lock("a").unwrap().acquire()).await.unwrap();
+    let guard = with_timeout(client.lock("a").unwrap().acquire()).await.unwrap();
     guard.confirm().await.unwrap();
     for relay in &relays {
         relay.delay(Direction::ToClient, LEASE / 5);
@@ -75,7 +78,7 @@ async fn a_client_connects_and_locks_when_every_reply_is_slower_than_the_timeout
     let server = Server::own().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::ToClient, SLOW);
-    let guard = take(&through(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
+    let guard = take(&builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
@@ -83,11 +86,11 @@ async fn a_client_connects_and_locks_when_every_reply_is_slower_than_the_timeout
 async fn the_default_timeout_adapts_to_a_link_that_becomes_slow_and_an_explicit_one_does_not() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
-    let adaptive = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
+    let adaptive = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
     let fixed =
-        through(&relay, &server).command_timeout(ms(1_000)).connect().await.unwrap().lock("b").unwrap();
+        builder_via(&relay, &server).command_timeout(ms(1_000)).connect().await.unwrap().lock("b").unwrap();
     relay.delay(Direction::ToClient, SLOW);
-    let (guard, refused) = tokio::join!(soon(adaptive.acquire()), fixed.try_acquire());
+    let (guard, refused) = tokio::join!(with_timeout(adaptive.acquire()), fixed.try_acquire());
     assert_eq!(guard.unwrap().release().await.unwrap(), Outcome::Released);
     assert_eq!(refused.unwrap_err().kind(), ErrorKind::TimedOut);
 }
@@ -105,11 +108,10 @@ async fn a_distant_server_with_a_password_and_a_database_works_with_defaults() {
     let (near, far) = (near.lock("a").unwrap(), far.lock("a").unwrap());
     let first = take(&near).await;
     let release = async {
-        eventually("it waits", SOON, async || near.inspect().await.unwrap().held().unwrap().waiters() == 1)
-            .await;
+        wait_for_waiters(&near, 1, SOON).await;
         first.release().await.unwrap()
     };
-    let guard = soon(async { tokio::join!(far.acquire(), release) }).await.0.unwrap();
+    let guard = with_timeout(async { tokio::join!(far.acquire(), release) }).await.0.unwrap();
     assert!(near.try_acquire().await.unwrap().is_busy());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
@@ -119,7 +121,7 @@ async fn a_bounded_wait_is_served_before_a_slow_push_connection_has_opened() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, ms(200));
-    let lock = through(&relay, &server).connect().await.unwrap().lock("a").unwrap();
+    let lock = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
     let commands = relay.conns();
     // Only connections opened from now on are this slow.
     relay.delay(Direction::Both, Duration::from_secs(5));
@@ -141,10 +143,15 @@ async fn a_distant_waiter_gets_enough_time_to_claim_its_grant() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, SLOW / 2);
-    let lock =
-        through(&relay, &server).lease(Duration::from_secs(6)).connect().await.unwrap().lock("a").unwrap();
+    let lock = builder_via(&relay, &server)
+        .lease(Duration::from_secs(6))
+        .connect()
+        .await
+        .unwrap()
+        .lock("a")
+        .unwrap();
     let rival = client(&server).await.lock("a").unwrap();
-    let behind = async {
+    let contend = async {
         Inspector::on(&server).await.queue_is("a", 1).await;
         // Keep trying until the distant waiter has the guard: the lock must never be free.
         loop {
@@ -154,7 +161,7 @@ async fn a_distant_waiter_gets_enough_time_to_claim_its_grant() {
     };
     let guard = tokio::select! {
         guard = acquire_by_hand_over(&server, &lock) => guard,
-        () = behind => unreachable!(),
+        () = contend => unreachable!(),
     };
     until_renewed(&guard, 1).await;
 }

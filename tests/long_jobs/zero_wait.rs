@@ -1,4 +1,4 @@
-//! A wait of zero is one try.
+//! A timeout of zero makes a single attempt.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 
-use crate::{SOON, soon};
+use crate::{SOON, with_timeout};
 
 #[tokio::test]
 async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
@@ -17,7 +17,8 @@ async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
     let mut inspector = Inspector::on(&server).await;
     for kind in KINDS {
         let name = format!("{kind:?}");
-        let hold = kind.of(&one, &name).acquire_within(Duration::ZERO).await.unwrap().expect("it is free");
+        let hold =
+            kind.of(&one, &name).acquire_within(Duration::ZERO).await.unwrap().expect("a free lock is busy");
         assert_eq!(hold.release().await.unwrap(), Outcome::Released);
         let _rival = kind.rival(&two, &name).take().await;
         assert!(kind.of(&one, &name).acquire_within(Duration::ZERO).await.unwrap().is_none(), "{kind:?}");
@@ -48,6 +49,6 @@ async fn a_barrier_is_passed_only_by_the_last_party() {
         inspector.queue_is("a", 1).await;
         one.wait_within(Duration::ZERO).await.unwrap()
     };
-    let (first, passed) = soon(async { tokio::join!(two.wait(), last) }).await;
+    let (first, passed) = with_timeout(async { tokio::join!(two.wait(), last) }).await;
     assert!(first.is_ok() && passed);
 }

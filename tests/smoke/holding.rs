@@ -1,16 +1,12 @@
-//! While a lock is held.
+//! Leases, re-entry, tokens and `run`.
 
 use std::time::Duration;
 
 use leasehold::{ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, take};
+use leasehold_tests::{client, ms, take};
 
-const SOON: Duration = Duration::from_secs(8);
-
-const fn ms(ms: u64) -> Duration {
-    Duration::from_millis(ms)
-}
+use crate::SOON;
 
 #[tokio::test]
 async fn a_renewed_hold_outlives_its_lease() {
@@ -26,7 +22,7 @@ async fn a_renewed_hold_outlives_its_lease() {
 }
 
 #[tokio::test]
-async fn a_fixed_hold_ends_by_itself_and_an_extension_moves_its_end() {
+async fn fixed_lease_expires_and_can_be_extended() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().fixed(ms(500)).unwrap();
@@ -48,7 +44,7 @@ async fn max_hold_bounds_work_that_hangs() {
     let lock = client.lock("a").unwrap();
     let guard = take(&lock.clone().max_hold(ms(400)).unwrap()).await;
     assert_eq!(guard.lost().await, LostReason::MaxHold);
-    eventually("it is free, long before its lease of 30 s", SOON, async || {
+    eventually("the lock is free before its 30 s lease expires", SOON, async || {
         lock.inspect().await.unwrap().is_free()
     })
     .await;
@@ -60,17 +56,17 @@ async fn re_entry_keeps_the_token_and_the_last_guard_releases() {
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let outer = take(&lock).await;
-    let (inner, carried) = (outer.reenter(), lock.acquire_as(&outer.owner()).unwrap());
-    assert_eq!((inner.token(), carried.token()), (outer.token(), outer.token()));
+    let (inner, by_owner) = (outer.reenter(), lock.acquire_as(&outer.owner()).unwrap());
+    assert_eq!((inner.token(), by_owner.token()), (outer.token(), outer.token()));
     assert_eq!(outer.release().await.unwrap(), Outcome::StillHeld);
     drop(inner);
     assert!(lock.try_acquire().await.unwrap().is_busy());
-    assert_eq!(carried.release().await.unwrap(), Outcome::Released);
+    assert_eq!(by_owner.release().await.unwrap(), Outcome::Released);
     assert!(lock.inspect().await.unwrap().is_free());
 }
 
 #[tokio::test]
-async fn tokens_rise_and_have_sixteen_exact_digits() {
+async fn tokens_increase_and_have_sixteen_digits() {
     let server = Server::start().await;
     let clients = [client(&server).await, client(&server).await];
     let mut last = 0;
@@ -86,7 +82,7 @@ async fn tokens_rise_and_have_sixteen_exact_digits() {
 }
 
 #[tokio::test]
-async fn what_must_be_refused_is_refused_by_name() {
+async fn invalid_names_and_leases_are_explained() {
     let server = Server::start().await;
     let client = client(&server).await;
     for (name, rule) in [("", "empty"), ("a{b", "braces"), ("a{b}:queue", "`:queue`")] {
@@ -99,7 +95,7 @@ async fn what_must_be_refused_is_refused_by_name() {
 }
 
 #[tokio::test]
-async fn run_keeps_the_works_result_and_the_locks_apart() {
+async fn run_handles_completion_loss_and_panic() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
@@ -107,19 +103,19 @@ async fn run_keeps_the_works_result_and_the_locks_apart() {
     assert!(done.output.0);
     assert_eq!(done.release.unwrap(), Outcome::Released);
     // The work is dropped when the lock is lost.
-    let never = lock.clone().fixed(ms(400)).unwrap().run(|_| std::future::pending::<()>()).await;
-    let error = never.unwrap_err();
+    let result = lock.clone().fixed(ms(400)).unwrap().run(|_| std::future::pending::<()>()).await;
+    let error = result.unwrap_err();
     assert_eq!((error.kind(), error.lost_reason()), (ErrorKind::Lost, Some(LostReason::Expired)));
-    // A panic in the work releases and goes on.
-    let panics = tokio::spawn({
+    // A panic in the work releases the lock and propagates.
+    let task = tokio::spawn({
         let lock = lock.clone();
         async move {
-            lock.run(|_| async { panic!("the work's own") })
+            lock.run(|_| async { panic!("deliberate panic") })
                 .await
                 .map(|done: leasehold::Done<()>| done.output)
         }
     });
-    assert!(panics.await.unwrap_err().is_panic());
-    let guard = tokio::time::timeout(SOON, lock.acquire()).await.expect("released").unwrap();
+    assert!(task.await.unwrap_err().is_panic());
+    let guard = tokio::time::timeout(SOON, lock.acquire()).await.expect("the lock was not released").unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }

@@ -1,22 +1,22 @@
-//! The promises in short, for every server and every way to start one.
+//! A short test of the main guarantees. CI runs it against every supported server and way to start one.
+#![cfg(test)]
 
-#[cfg(test)]
 mod holding;
-#[cfg(test)]
-mod losing;
-#[cfg(test)]
-mod others;
-#[cfg(test)]
+mod inspection;
+mod loss;
 mod waiting;
 
 use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::{client, give_up, take};
+use leasehold_tests::{client, give_up, take, wait_for_waiters};
+
+/// Much longer than any step takes, and shorter than the default lease.
+const SOON: Duration = Duration::from_secs(8);
 
 #[tokio::test]
-async fn twenty_tries_one_wins() {
+async fn one_of_twenty_concurrent_attempts_acquires() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
@@ -25,12 +25,12 @@ async fn twenty_tries_one_wins() {
         let lock = lock.clone();
         tries.spawn(async move { lock.try_acquire().await.unwrap() });
     }
-    let all = tries.join_all().await;
-    assert_eq!(all.iter().filter(|attempt| !attempt.is_busy()).count(), 1);
+    let attempts = tries.join_all().await;
+    assert_eq!(attempts.iter().filter(|attempt| !attempt.is_busy()).count(), 1);
 }
 
 #[tokio::test]
-async fn a_release_frees_and_a_drop_too() {
+async fn release_and_drop_free_the_lock() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
@@ -58,10 +58,7 @@ async fn a_waiter_of_another_client_is_served_by_push() {
         let lock = lock.clone();
         async move { lock.acquire().await.unwrap() }
     });
-    leasehold_testkit::eventually("somebody waits", Duration::from_secs(5), async || {
-        lock.inspect().await.unwrap().held().is_some_and(|hold| hold.waiters() == 1)
-    })
-    .await;
+    wait_for_waiters(&lock, 1, Duration::from_secs(5)).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let guard = waiter.await.unwrap();
     assert!(guard.is_held());

@@ -1,22 +1,13 @@
-//! While a lock is waited for.
-
-use std::time::Duration;
+//! Waiting for a lock.
 
 use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, give_up, take};
+use leasehold_tests::{client, give_up, take, wait_for_waiters};
 
-const SOON: Duration = Duration::from_secs(8);
-
-async fn until_waiting(lock: &leasehold::Lock, waiters: u64) {
-    eventually("the waiters stand in the queue", SOON, async || {
-        lock.inspect().await.unwrap().held().is_some_and(|hold| hold.waiters() == waiters)
-    })
-    .await;
-}
+use crate::SOON;
 
 #[tokio::test]
-async fn waiters_of_three_clients_are_served_in_their_order() {
+async fn waiters_of_three_clients_are_served_in_order() {
     let server = Server::start().await;
     let clients = [client(&server).await, client(&server).await, client(&server).await];
     let lock = clients[0].lock("a").unwrap();
@@ -30,14 +21,14 @@ async fn waiters_of_three_clients_are_served_in_their_order() {
             assert_eq!(guard.release().await.unwrap(), Outcome::Released);
             token
         }));
-        until_waiting(&lock, n as u64 + 1).await;
+        wait_for_waiters(&lock, n as u64 + 1, SOON).await;
     }
     let mut last = guard.token().sequence();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     for waiter in waiters {
-        // Far below the lease of 30 s: each is served by the release before it.
-        let token = tokio::time::timeout(SOON, waiter).await.expect("served").unwrap();
-        assert!(token > last, "the order of the tokens is the order of arrival");
+        // The timeout is far below the 30 s lease, so each waiter must be served by the previous release.
+        let token = tokio::time::timeout(SOON, waiter).await.expect("the waiter was not served").unwrap();
+        assert!(token > last, "the waiters were served out of order");
         last = token;
     }
     assert!(lock.inspect().await.unwrap().is_free());
@@ -51,29 +42,29 @@ async fn a_waiter_that_gives_up_or_is_dropped_leaves_the_queue() {
     let guard = take(&lock).await;
     let waiting = two.lock("a").unwrap();
     assert_eq!(give_up(&waiting).await.place(), Some(1));
-    until_waiting(&lock, 0).await;
+    wait_for_waiters(&lock, 0, SOON).await;
     let dropped = tokio::spawn(async move { waiting.acquire().await });
-    until_waiting(&lock, 1).await;
+    wait_for_waiters(&lock, 1, SOON).await;
     dropped.abort();
-    until_waiting(&lock, 0).await;
+    wait_for_waiters(&lock, 0, SOON).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    assert!(lock.inspect().await.unwrap().is_free(), "nobody was given it");
+    assert!(lock.inspect().await.unwrap().is_free(), "the lock was granted to a cancelled waiter");
 }
 
 #[tokio::test]
-async fn waiting_until_free_takes_nothing() {
+async fn wait_until_free_does_not_keep_the_lock() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let guard = take(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
-    let onlooker = tokio::spawn({
+    let observer = tokio::spawn({
         let lock = lock.clone();
         async move { lock.wait_until_free().await }
     });
-    until_waiting(&lock, 1).await;
+    wait_for_waiters(&lock, 1, SOON).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    tokio::time::timeout(SOON, onlooker).await.expect("told").unwrap().unwrap();
-    eventually("it is free", SOON, async || lock.inspect().await.unwrap().is_free()).await;
+    tokio::time::timeout(SOON, observer).await.expect("the observer was not woken").unwrap().unwrap();
+    eventually("the lock is free", SOON, async || lock.inspect().await.unwrap().is_free()).await;
 }
 
 #[tokio::test]
@@ -86,12 +77,12 @@ async fn closing_ends_waits_and_frees_holds() {
         let lock = two.lock("a").unwrap();
         async move { lock.acquire().await }
     });
-    until_waiting(&one.lock("a").unwrap(), 1).await;
+    wait_for_waiters(&one.lock("a").unwrap(), 1, SOON).await;
     two.close_within(SOON).await;
     assert_eq!(waiter.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
     assert_eq!(held.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
     assert_eq!(two.lock("b").unwrap().try_acquire().await.unwrap_err().kind(), ErrorKind::Closed);
-    until_waiting(&one.lock("a").unwrap(), 0).await;
+    wait_for_waiters(&one.lock("a").unwrap(), 0, SOON).await;
     assert!(!one.lock("held").unwrap().try_acquire().await.unwrap().is_busy());
     drop(guard);
 }

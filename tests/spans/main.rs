@@ -1,4 +1,5 @@
-//! The spans of an acquisition. A process of its own: the level that anybody listens at is one for all its threads.
+//! The tracing spans of an acquisition. This is a separate binary because the maximum level is global to a
+//! process.
 #![cfg(test)]
 
 use std::sync::Mutex;
@@ -9,21 +10,21 @@ use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
-static NAMES: Mutex<Vec<&str>> = Mutex::new(Vec::new());
+static SPAN_NAMES: Mutex<Vec<&str>> = Mutex::new(Vec::new());
 
 #[tokio::test]
-async fn who_listens_at_debug_gets_a_span_for_each_acquisition() {
-    tracing::subscriber::set_global_default(AtDebug).unwrap();
+async fn each_acquisition_has_a_debug_span() {
+    tracing::subscriber::set_global_default(DebugSubscriber).unwrap();
     let server = Server::own().await;
     let client = client(&server).await;
     let _tried = take(&client.lock("a").unwrap()).await;
     let _waited = client.lock("b").unwrap().acquire().await.unwrap();
-    assert_eq!(*NAMES.lock().unwrap(), ["try_acquire", "acquire"]);
+    assert_eq!(*SPAN_NAMES.lock().unwrap(), ["try_acquire", "acquire"]);
 }
 
-struct AtDebug;
+struct DebugSubscriber;
 
-impl Subscriber for AtDebug {
+impl Subscriber for DebugSubscriber {
     fn max_level_hint(&self) -> Option<LevelFilter> {
         Some(LevelFilter::DEBUG)
     }
@@ -31,7 +32,7 @@ impl Subscriber for AtDebug {
         metadata.target() == "leasehold::lock"
     }
     fn new_span(&self, span: &Attributes<'_>) -> Id {
-        NAMES.lock().unwrap().push(span.metadata().name());
+        SPAN_NAMES.lock().unwrap().push(span.metadata().name());
         Id::from_u64(1)
     }
     fn record(&self, _: &Id, _: &Record<'_>) {}

@@ -1,30 +1,32 @@
-//! Futures that are dropped in the middle.
+//! Cancels a future after a given number of polls.
 
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::Poll;
 
-/// When a future is dropped.
+/// The point after its last poll at which a future is dropped.
 #[derive(Clone, Copy, Debug)]
+// RENAME: CancelPoint
 pub enum Cut {
-    /// As soon as its last poll is over: what it sent is on its way.
+    /// Immediately, while the request that it sent is in flight.
+    // RENAME: AfterPoll
     AtOnce,
-    /// When it is woken again: the news is there, and never read.
+    /// At its next wake-up, when the reply has arrived but has not been read.
     WhenWoken,
 }
 
-/// Polls a future up to `polls` times and drops it then. `None`: it was dropped.
-pub async fn poll_up_to<F: Future>(polls: usize, cut: Cut, future: F) -> Option<F::Output> {
+/// Polls `future` at most `polls` times and then drops it. Returns `None` if it did not complete.
+pub async fn poll_up_to<F: Future>(polls: usize, cancel_point: Cut, future: F) -> Option<F::Output> {
     let mut future = pin!(future);
-    let mut done = 0;
+    let mut polled = 0;
     poll_fn(|context| {
-        if done == polls {
+        if polled == polls {
             return Poll::Ready(None);
         }
-        done += 1;
+        polled += 1;
         match future.as_mut().poll(context) {
             Poll::Ready(output) => Poll::Ready(Some(output)),
-            Poll::Pending if done == polls && matches!(cut, Cut::AtOnce) => Poll::Ready(None),
+            Poll::Pending if polled == polls && matches!(cancel_point, Cut::AtOnce) => Poll::Ready(None),
             Poll::Pending => Poll::Pending,
         }
     })

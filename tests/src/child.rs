@@ -1,13 +1,8 @@
-//! Another process, to be stopped or killed: the test binary itself, run again with a part to play.
+//! A child process that holds or waits for a lock, for tests that suspend or kill it.
 //!
-//! A binary that uses it has this test, which does nothing in an ordinary run:
-//!
-//! ```no_run
-//! #[test]
-//! fn child_process() {
-//!     leasehold_tests::child::play();
-//! }
-//! ```
+//! The child is the test binary itself, restarted with a role in its environment. A binary that uses this
+//! module needs a test named `child_process` that calls `run_if_requested`. That test does nothing in a
+//! normal run.
 
 use std::env;
 use std::future::pending;
@@ -19,66 +14,68 @@ use leasehold_testkit::Server;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tokio::task::JoinSet;
 
-const PART: &str = "LEASEHOLD_TEST_CHILD";
+const ROLE_VAR: &str = "LEASEHOLD_TEST_CHILD";
 
-/// A part to play.
+/// What the child process does.
 #[derive(Clone, Copy, Debug)]
+// RENAME: Role
 pub enum Part {
-    /// Takes the lock, and keeps it for as long as it lives.
+    /// Acquires the lock and holds it until the process ends.
     Holder,
-    /// So many clients wait for it, and release it at once when it is theirs.
+    /// Starts this many clients. Each waits for the lock and releases it as soon as it is granted.
     Waiters(usize),
 }
 
-/// The process. It is killed when this value is dropped.
+/// A running child process. It is killed on drop.
 pub struct Child(std::process::Child);
 
 impl Child {
-    /// Starts it. What it has done is for the server to say.
+    /// Starts the process. It reports nothing, so inspect the server to follow its progress.
     ///
     /// # Panics
     ///
-    /// When the test binary cannot be run again.
+    /// If the test binary cannot be started.
     #[must_use]
-    pub fn start(part: Part, server: &Server, lock: &str, lease: Duration) -> Self {
-        let (name, count) = match part {
+    pub fn start(role: Part, server: &Server, lock: &str, lease: Duration) -> Self {
+        let (name, count) = match role {
             Part::Holder => ("holder", 1),
             Part::Waiters(count) => ("waiters", count),
         };
         let lease = lease.as_millis();
-        let child = Command::new(env::current_exe().expect("the test binary has a path"))
+        let child = Command::new(env::current_exe().expect("cannot find the test binary"))
             .args(["child_process", "--exact", "--nocapture"])
-            .env(PART, format!("{name} {count} {lease} {} {} {lock}", server.url(), server.prefix()))
+            .env(ROLE_VAR, format!("{name} {count} {lease} {} {} {lock}", server.url(), server.prefix()))
             .stdout(Stdio::null())
             .spawn();
-        Self(child.expect("the test binary runs again"))
+        Self(child.expect("cannot start the test binary"))
     }
 
-    /// SIGKILL: its connections are closed by the system.
+    /// Sends SIGKILL and reaps the process. The operating system closes its connections.
     pub fn kill(&mut self) {
-        // It may have ended by itself.
-        let _gone = self.0.kill();
-        let _reaped = self.0.wait();
+        // These calls fail if the process has already exited.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 
-    /// SIGSTOP: its connections stay open, and it is silent when this returns.
+    /// Sends SIGSTOP and waits until the process is suspended. Its connections stay open.
     ///
     /// # Panics
     ///
-    /// When it has ended.
+    /// If the process has exited.
     pub fn stop(&self) {
-        kill_process(self.pid(), Signal::STOP).expect("it runs");
-        // On a busy machine its other threads run on until one of them has taken the signal in.
-        waitid(WaitId::Pid(self.pid()), WaitIdOptions::STOPPED).expect("it stops");
+        kill_process(self.pid(), Signal::STOP).expect("cannot send SIGSTOP");
+        // On a busy machine, the threads keep running until one of them handles the signal.
+        waitid(WaitId::Pid(self.pid()), WaitIdOptions::STOPPED).expect("the process did not stop");
     }
 
-    /// SIGCONT.
+    /// Resumes the process with SIGCONT.
     ///
     /// # Panics
     ///
-    /// When it has ended.
+    /// If the process has exited.
+    // RENAME: resume
     pub fn go_on(&self) {
-        kill_process(self.pid(), Signal::CONT).expect("it is stopped");
+        kill_process(self.pid(), Signal::CONT).expect("cannot send SIGCONT");
     }
 
     fn pid(&self) -> Pid {
@@ -92,31 +89,32 @@ impl Drop for Child {
     }
 }
 
-/// Plays the part that the environment gives, if it does.
+/// Runs the role given in the environment. Returns immediately if there is none.
 ///
 /// # Panics
 ///
-/// When it cannot.
+/// If the role is malformed or a lock operation fails.
+// RENAME: run_if_requested
 pub fn play() {
-    let Ok(part) = env::var(PART) else { return };
-    let words: Vec<&str> = part.split(' ').collect();
-    let [part, count, lease, url, prefix, lock] = words[..] else { panic!("a part of {words:?}") };
-    let (count, lease): (usize, u64) = (count.parse().expect("a number"), lease.parse().expect("ms"));
+    let Ok(role) = env::var(ROLE_VAR) else { return };
+    let fields: Vec<&str> = role.split(' ').collect();
+    let [role, count, lease, url, prefix, lock] = fields[..] else { panic!("malformed role: {fields:?}") };
+    let (count, lease): (usize, u64) =
+        (count.parse().expect("invalid count"), lease.parse().expect("invalid lease"));
     let (url, prefix, lock) = (url.to_owned(), prefix.to_owned(), lock.to_owned());
-    let holds = part == "holder";
-    tokio::runtime::Runtime::new().expect("a runtime").block_on(async move {
+    let is_holder = role == "holder";
+    tokio::runtime::Runtime::new().expect("cannot create a runtime").block_on(async move {
         let mut clients = JoinSet::new();
         for _ in 0..count {
             let (url, prefix, lock) = (url.clone(), prefix.clone(), lock.clone());
             clients.spawn(async move {
-                let client =
-                    Client::builder(&url).prefix(&prefix).connect().await.expect("the client connects");
-                let lock = client.lock(&lock).expect("a name").renewed(Duration::from_millis(lease));
-                let guard = lock.expect("a lease").acquire().await.expect("it comes to hold");
-                if holds {
+                let client = Client::builder(&url).prefix(&prefix).connect().await.expect("cannot connect");
+                let lock = client.lock(&lock).expect("invalid name").renewed(Duration::from_millis(lease));
+                let guard = lock.expect("invalid lease").acquire().await.expect("acquire failed");
+                if is_holder {
                     pending::<()>().await;
                 }
-                guard.release().await.expect("the server answers")
+                guard.release().await.expect("release failed")
             });
         }
         clients.join_all().await;

@@ -1,57 +1,63 @@
-//! What a user who may see everything can say about locks: who holds, who waits, what is left.
+//! Reads lock state directly from the server: holders, waiters and leftover keys.
 
 use std::time::{Duration, Instant};
 
 use leasehold_testkit::{Admin, Server, Stats, eventually, keys, patience, stats};
 
-/// An inspector on one server's locks.
+/// An unrestricted connection to one server, with queries about its locks.
 pub struct Inspector {
-    /// For whatever else a test asks or does.
+    /// The connection, for arbitrary commands.
     pub admin: Admin,
     prefix: String,
 }
 
 impl Inspector {
-    /// A new one, over a connection of its own.
+    /// Opens a new connection to `server`.
     pub async fn on(server: &Server) -> Self {
         Self { admin: server.admin().await, prefix: server.prefix().to_owned() }
     }
 
-    /// The key of a lock.
+    /// Returns the main key of a lock.
     #[must_use]
     pub fn key(&self, lock: &str) -> String {
         format!("{}{lock}", self.prefix)
     }
 
-    /// A side key of a lock: `queue`, `waiters` or `fence`.
+    /// Returns a side key of a lock. `suffix` is `queue`, `waiters` or `fence`.
     #[must_use]
-    pub fn side(&self, lock: &str, what: &str) -> String {
-        format!("{{{}{lock}}}:{what}", self.prefix)
+    // RENAME: side_key
+    pub fn side(&self, lock: &str, suffix: &str) -> String {
+        format!("{{{}{lock}}}:{suffix}", self.prefix)
     }
 
-    /// How many owners are in the lock's queue.
+    /// Returns the number of owners in the lock's queue.
     pub async fn queued(&mut self, lock: &str) -> usize {
         let queue = self.side(lock, "queue");
         usize::try_from(self.admin.call(&["ZCARD", &queue]).await.int()).unwrap_or(0)
     }
 
-    /// Returns when the lock's queue is so long.
+    /// Waits until the lock's queue has the `expected` length.
     ///
     /// # Panics
     ///
-    /// When it is not for 20 s.
-    pub async fn queue_is(&mut self, lock: &str, long: usize) {
-        let begun = Instant::now();
-        let mut now = self.queued(lock).await;
-        while now != long {
-            assert!(begun.elapsed() < patience(Duration::from_secs(20)), "{now} wait for {lock}, not {long}");
+    /// After 20 s.
+    // RENAME: wait_for_queue_len
+    pub async fn queue_is(&mut self, lock: &str, expected: usize) {
+        let start = Instant::now();
+        let mut actual = self.queued(lock).await;
+        while actual != expected {
+            assert!(
+                start.elapsed() < patience(Duration::from_secs(20)),
+                "{lock} has {actual} waiters, expected {expected}"
+            );
             tokio::task::yield_now().await;
-            now = self.queued(lock).await;
+            actual = self.queued(lock).await;
         }
     }
 
     /// Waits until no queued client of `lock` is registered as polling. On a busy machine, a client polls while
     /// its push connection opens.
+    // RENAME: wait_until_subscribed
     pub async fn none_polls(&mut self, lock: &str) {
         let waiters = self.side(lock, "waiters");
         eventually("every waiter has subscribed", Duration::from_secs(20), async || {
@@ -61,14 +67,14 @@ impl Inspector {
         .await;
     }
 
-    /// The holder's owner id.
+    /// Returns the owner ID of an exclusive lock's holder.
     pub async fn holder(&mut self, lock: &str) -> Option<String> {
         let key = self.key(lock);
         let owner = self.admin.call(&["HGET", &key, "owner"]).await.maybe_text()?;
         Some(owner.trim_start_matches('o').to_owned())
     }
 
-    /// The owner ids of everyone who has a share of it, or the lock.
+    /// Returns the owner IDs of all holders, exclusive or shared.
     pub async fn holders(&mut self, lock: &str) -> Vec<String> {
         if let Some(holder) = self.holder(lock).await {
             return vec![holder];
@@ -79,89 +85,94 @@ impl Inspector {
         shares.map(|(owner, _)| owner).collect()
     }
 
-    /// From now on the server votes for locks on many, as if its process had been in use for years.
+    /// Backdates the server's recorded start time, so that its quorum votes count without the settle time.
     ///
     /// # Panics
     ///
-    /// When it does not say which process it is.
+    /// If the server does not report its run ID.
+    // RENAME: mark_settled
     pub async fn has_settled(&mut self) {
-        let facts = self.admin.call(&["INFO", "server"]).await.text();
-        let process = facts.lines().find_map(|line| line.strip_prefix("run_id:")).expect("it has an id");
-        let born = self.key("leasehold:born");
-        let set = self.admin.call(&["SET", &born, &format!("{} 1", process.trim())]).await;
-        assert_eq!(set.error(), None);
+        let info = self.admin.call(&["INFO", "server"]).await.text();
+        let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:")).expect("INFO has no run_id");
+        let key = self.key("leasehold:born");
+        let reply = self.admin.call(&["SET", &key, &format!("{} 1", run_id.trim())]).await;
+        assert_eq!(reply.error(), None);
     }
 
-    /// What the server still gives a key, in ms; -1 for no expiry, -2 for no key.
+    /// Returns a key's time to live in milliseconds: -1 if it has no expiry, -2 if it does not exist.
     pub async fn pttl(&mut self, key: &str) -> i64 {
         self.admin.call(&["PTTL", key]).await.int()
     }
 
-    /// Counts of commands so far.
+    /// Returns the server's command counters.
     pub async fn stats(&mut self) -> Stats {
         stats(&mut self.admin).await
     }
 
-    /// Channels with a subscriber.
+    /// Returns the channels that have a subscriber.
     pub async fn channels(&mut self) -> Vec<String> {
         self.admin.call(&["PUBSUB", "CHANNELS"]).await.texts()
     }
 
-    /// The library's connections, as `CLIENT LIST` shows them.
+    /// Returns the `CLIENT LIST` lines of all connections except the testkit's.
     pub async fn connections(&mut self) -> Vec<String> {
         let list = self.admin.call(&["CLIENT", "LIST"]).await.text();
         list.lines().filter(|line| !line.contains(" user=testkit ")).map(str::to_owned).collect()
     }
 
-    /// Everything that a lock in use or a failed clean-up has, and a lock at rest has not: holders,
-    /// queues, wishes of waiters, and side keys without an expiry.
+    /// Lists the state that an unused lock must not leave behind: holders, queues, waiter entries, and side
+    /// keys without an expiry.
+    // RENAME: leftovers
     pub async fn left(&mut self) -> Vec<String> {
-        let mut left = Vec::new();
+        let mut leftovers = Vec::new();
         for key in keys(&mut self.admin).await {
             if key.ends_with(":fence") || key.ends_with(":waiters") {
                 let pttl = self.pttl(&key).await;
                 if pttl == -1 {
-                    left.push(format!("{key} without expiry"));
+                    leftovers.push(format!("{key} without expiry"));
                 }
             } else {
-                left.push(key.clone());
+                leftovers.push(key.clone());
             }
             if key.ends_with(":waiters") {
                 let fields = self.admin.call(&["HKEYS", &key]).await.texts();
-                let wishes = fields.into_iter().filter(|field| field.starts_with("w:"));
-                left.extend(wishes.map(|wish| format!("{key} {wish}")));
+                let entries = fields.into_iter().filter(|field| field.starts_with("w:"));
+                leftovers.extend(entries.map(|entry| format!("{key} {entry}")));
             }
         }
-        left
+        leftovers
     }
 
-    /// The same of one lock, on a server that others use meanwhile.
+    /// Lists the holder, queue and waiter entries of one lock. Use this if other locks on the server are in
+    /// use.
+    // RENAME: leftovers_of
     pub async fn left_of(&mut self, lock: &str) -> Vec<String> {
-        let mut left = Vec::new();
+        let mut leftovers = Vec::new();
         for key in [self.key(lock), self.side(lock, "queue")] {
             if self.pttl(&key).await != -2 {
-                left.push(key);
+                leftovers.push(key);
             }
         }
         let waiters = self.side(lock, "waiters");
         let fields = self.admin.call(&["HKEYS", &waiters]).await.texts();
-        left.extend(fields.into_iter().filter(|field| field.starts_with("w:")));
-        left
+        leftovers.extend(fields.into_iter().filter(|field| field.starts_with("w:")));
+        leftovers
     }
 
-    /// Returns when no lock is held, waited for or owed.
+    /// Waits until the server has no leftovers of any lock.
     ///
     /// # Panics
     ///
-    /// When something is left after `bound`, with what it is.
-    pub async fn nothing_left(&mut self, bound: Duration) {
-        let begun = Instant::now();
+    /// If leftovers remain after `timeout`. The message lists them.
+    // RENAME: wait_until_clean
+    pub async fn nothing_left(&mut self, timeout: Duration) {
+        let start = Instant::now();
         loop {
-            let left = self.left().await;
-            if left.is_empty() {
+            let leftovers = self.left().await;
+            if leftovers.is_empty() {
                 return;
             }
-            assert!(begun.elapsed() < patience(bound), "left behind after {bound:?}: {left:?}");
+            assert!(start.elapsed() < patience(timeout), "left behind after {timeout:?}: {leftovers:?}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }

@@ -1,4 +1,4 @@
-//! Every kind of hold behind one face, for tests that run over all of them.
+//! One interface to all lock primitives, for tests that run against each of them.
 
 use std::time::Duration;
 
@@ -7,53 +7,54 @@ use leasehold::{
     LostReason, Outcome, RwLock, Seen, SeenHold, Semaphore,
 };
 
-/// A way to hold a name.
+/// A primitive and the mode in which it is acquired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The lock.
+    /// An exclusive lock.
     Lock,
-    /// A read-write lock, shared.
+    /// The read side of a read-write lock.
     Reader,
-    /// A read-write lock, alone.
+    /// The write side of a read-write lock.
     Writer,
-    /// One permit of three.
+    /// One permit of a semaphore with three.
     Permit,
-    /// Three permits of three.
+    /// All three permits of a semaphore.
     Permits,
-    /// Two locks: the name, and one beside it.
+    /// A multi-lock of the given name and a second name derived from it.
     All,
 }
 
-/// All of them.
+/// Every kind.
 pub const KINDS: [Kind; 6] = [Kind::Lock, Kind::Reader, Kind::Writer, Kind::Permit, Kind::Permits, Kind::All];
 
-/// How many permits there are.
+/// The size of the semaphore.
 pub const PERMITS: u32 = 3;
 
-fn beside(name: &str) -> String {
+fn second_name(name: &str) -> String {
     format!("{name}-2")
 }
 
 impl Kind {
-    /// A handle on the name.
+    /// Creates a handle of this kind for `name`.
     ///
     /// # Panics
     ///
-    /// When the name is refused.
+    /// If the name is invalid.
     #[must_use]
+    // RENAME: handle
     pub fn of(self, client: &Client, name: &str) -> Handle {
-        let semaphore = || client.semaphore(name, PERMITS).expect("a name");
+        let semaphore = || client.semaphore(name, PERMITS).expect("invalid name");
         match self {
-            Self::Lock => Handle::Lock(client.lock(name).expect("a name")),
-            Self::Reader => Handle::Reader(client.rw_lock(name).expect("a name")),
-            Self::Writer => Handle::Writer(client.rw_lock(name).expect("a name")),
+            Self::Lock => Handle::Lock(client.lock(name).expect("invalid name")),
+            Self::Reader => Handle::Reader(client.rw_lock(name).expect("invalid name")),
+            Self::Writer => Handle::Writer(client.rw_lock(name).expect("invalid name")),
             Self::Permit => Handle::Permits(semaphore(), 1),
             Self::Permits => Handle::Permits(semaphore(), PERMITS),
-            Self::All => Handle::All(client.all([name, &beside(name)]).expect("two names")),
+            Self::All => Handle::All(client.all([name, &second_name(name)]).expect("invalid names")),
         }
     }
 
-    /// Something that cannot be held beside it. Who waits for several locks waits at the last one then.
+    /// Creates a handle that conflicts with this kind. For a multi-lock, it conflicts with the second lock.
     #[must_use]
     pub fn rival(self, client: &Client, name: &str) -> Handle {
         match self {
@@ -62,18 +63,20 @@ impl Kind {
             Self::Writer => Self::Reader.of(client, name),
             Self::Permit => Self::Permits.of(client, name),
             Self::Permits => Self::Permit.of(client, name),
-            Self::All => Self::Lock.of(client, &beside(name)),
+            Self::All => Self::Lock.of(client, &second_name(name)),
         }
     }
 
-    /// The name whose queue one stands in who waits behind that.
+    /// Returns the name of the lock on which this kind queues while its [`rival`](Self::rival) is held.
     #[must_use]
+    // RENAME: queue_name
     pub fn waits_at(self, name: &str) -> String {
-        if self == Self::All { beside(name) } else { name.to_owned() }
+        if self == Self::All { second_name(name) } else { name.to_owned() }
     }
 
-    /// The same name, and nothing left for anybody else.
+    /// Returns the mode of the same primitive that excludes all other holders.
     #[must_use]
+    // RENAME: exclusive
     pub fn whole(self) -> Self {
         match self {
             Self::Lock | Self::All => self,
@@ -82,7 +85,7 @@ impl Kind {
         }
     }
 
-    /// How much it takes, and of how much.
+    /// Returns the share that this kind acquires, and the primitive's capacity.
     #[must_use]
     pub fn share(self) -> (u64, u64) {
         match self {
@@ -97,7 +100,7 @@ impl Kind {
 
 /// A handle of any kind.
 #[derive(Clone, Debug)]
-#[allow(missing_docs, reason = "as the kinds; permits with how many are asked for")]
+#[allow(missing_docs, reason = "the variants mirror `Kind`; `Permits` has the permit count")]
 pub enum Handle {
     Lock(Lock),
     Reader(RwLock),
@@ -106,69 +109,69 @@ pub enum Handle {
     All(AllLocks),
 }
 
-macro_rules! each {
-    ($handle:expr, $one:ident => $change:expr) => {
+macro_rules! map_handle {
+    ($handle:expr, $inner:ident => $change:expr) => {
         match $handle {
-            Handle::Lock($one) => Handle::Lock($change),
-            Handle::Reader($one) => Handle::Reader($change),
-            Handle::Writer($one) => Handle::Writer($change),
-            Handle::Permits($one, count) => Handle::Permits($change, count),
-            Handle::All($one) => Handle::All($change),
+            Handle::Lock($inner) => Handle::Lock($change),
+            Handle::Reader($inner) => Handle::Reader($change),
+            Handle::Writer($inner) => Handle::Writer($change),
+            Handle::Permits($inner, count) => Handle::Permits($change, count),
+            Handle::All($inner) => Handle::All($change),
         }
     };
 }
 
-#[allow(clippy::missing_panics_doc, reason = "for an option that is refused")]
-#[allow(clippy::missing_errors_doc, reason = "those of the kind's own call")]
+#[allow(clippy::missing_panics_doc, reason = "the methods panic on invalid options and unexpected results")]
+#[allow(clippy::missing_errors_doc, reason = "the errors are those of the wrapped method")]
 impl Handle {
-    /// The key, prefix included; the first one of several.
+    /// Returns the key, including its prefix. For a multi-lock, returns the first key.
     #[must_use]
     pub fn name(&self) -> &str {
         match self {
             Self::Lock(lock) => lock.name(),
             Self::Reader(lock) | Self::Writer(lock) => lock.name(),
             Self::Permits(semaphore, _) => semaphore.name(),
-            Self::All(all) => all.names().next().expect("there is one"),
+            Self::All(all) => all.names().next().expect("the multi-lock is empty"),
         }
     }
 
-    /// With such a lease, renewed.
+    /// Sets a lease that is renewed automatically.
     #[must_use]
     pub fn renewed(self, lease: Duration) -> Self {
-        each!(self, one => one.renewed(lease).expect("a lease"))
+        map_handle!(self, inner => inner.renewed(lease).expect("invalid lease"))
     }
 
-    /// With such a lease, and no more.
+    /// Sets a lease that is not renewed.
     #[must_use]
     pub fn fixed(self, lease: Duration) -> Self {
-        each!(self, one => one.fixed(lease).expect("a lease"))
+        map_handle!(self, inner => inner.fixed(lease).expect("invalid lease"))
     }
 
-    /// For so long at the most.
+    /// Sets the maximum hold time.
     #[must_use]
     pub fn max_hold(self, limit: Duration) -> Self {
-        each!(self, one => one.max_hold(limit).expect("a limit"))
+        map_handle!(self, inner => inner.max_hold(limit).expect("invalid limit"))
     }
 
-    /// With so many waiters at the most.
+    /// Sets the maximum number of waiters.
     #[must_use]
     pub fn max_waiters(self, limit: u32) -> Self {
-        each!(self, one => one.max_waiters(limit).expect("a limit"))
+        map_handle!(self, inner => inner.max_waiters(limit).expect("invalid limit"))
     }
 
-    /// With a label.
+    /// Sets the holder's label.
     #[must_use]
     pub fn label(self, label: &str) -> Self {
-        each!(self, one => one.label(label).expect("a label"))
+        map_handle!(self, inner => inner.label(label).expect("invalid label"))
     }
 
-    /// Counted under a class.
+    /// Sets the `class` label of the metrics.
     #[must_use]
     pub fn metrics_class(self, class: &str) -> Self {
-        each!(self, one => one.metrics_class(class))
+        map_handle!(self, inner => inner.metrics_class(class))
     }
 
-    /// Now or not at all.
+    /// Acquires without waiting. Returns `None` if the primitive is busy.
     pub async fn try_acquire(&self) -> Result<Option<Hold>, Error> {
         let attempt = match self {
             Self::Lock(lock) => lock.try_acquire().await,
@@ -180,7 +183,7 @@ impl Handle {
         Ok(attempt?.acquired().map(Hold::One))
     }
 
-    /// For as long as it takes.
+    /// Acquires, waiting without a time limit.
     pub async fn acquire(&self) -> Result<Hold, Error> {
         let guard = match self {
             Self::Lock(lock) => lock.acquire().await,
@@ -192,15 +195,15 @@ impl Handle {
         guard.map(Hold::One)
     }
 
-    /// For so long.
-    pub async fn acquire_within(&self, within: Duration) -> Result<Option<Hold>, Error> {
+    /// Acquires, waiting at most `timeout`. Returns `None` if the primitive stays busy.
+    pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<Hold>, Error> {
         let attempt = match self {
-            Self::Lock(lock) => lock.acquire_within(within).await,
-            Self::Reader(lock) => lock.read_within(within).await,
-            Self::Writer(lock) => lock.write_within(within).await,
-            Self::Permits(semaphore, count) => semaphore.acquire_many_within(*count, within).await,
+            Self::Lock(lock) => lock.acquire_within(timeout).await,
+            Self::Reader(lock) => lock.read_within(timeout).await,
+            Self::Writer(lock) => lock.write_within(timeout).await,
+            Self::Permits(semaphore, count) => semaphore.acquire_many_within(*count, timeout).await,
             Self::All(all) => {
-                return Ok(match all.acquire_within(within).await? {
+                return Ok(match all.acquire_within(timeout).await? {
                     AllAttempt::Acquired(guard) => Some(Hold::All(guard)),
                     AllAttempt::Busy(_) => None,
                 });
@@ -212,13 +215,14 @@ impl Handle {
         })
     }
 
-    /// What is free.
+    /// Acquires a primitive that is expected to be free.
+    // RENAME: acquire_free
     pub async fn take(&self) -> Hold {
-        let taken = self.try_acquire().await.unwrap_or_else(|error| panic!("{error}"));
-        taken.unwrap_or_else(|| panic!("{self:?} is busy"))
+        let attempt = self.try_acquire().await.unwrap_or_else(|error| panic!("{error}"));
+        attempt.unwrap_or_else(|| panic!("{self:?} is busy"))
     }
 
-    /// Runs work under it.
+    /// Runs `work` while holding the primitive.
     pub async fn run<W: Future>(&self, work: W) -> Result<Done<W::Output>, Error> {
         match self {
             Self::Lock(lock) => lock.run(|_| work).await,
@@ -229,24 +233,25 @@ impl Handle {
         }
     }
 
-    /// The holds that stand there.
+    /// Returns the current holds on the server.
+    // RENAME: inspect_holds
     pub async fn seen(&self) -> Vec<SeenHold> {
         let shares = match self {
-            Self::Lock(lock) => return seen(lock).await,
+            Self::Lock(lock) => return inspect_lock(lock).await,
             Self::Reader(lock) | Self::Writer(lock) => lock.inspect().await,
             Self::Permits(semaphore, _) => semaphore.inspect().await,
             Self::All(all) => {
                 let mut holds = Vec::new();
                 for lock in all.locks() {
-                    holds.extend(seen(lock).await);
+                    holds.extend(inspect_lock(lock).await);
                 }
                 return holds;
             }
         };
-        shares.expect("it can be looked at").holds().to_vec()
+        shares.expect("inspect failed").holds().to_vec()
     }
 
-    /// Ends the hold that was seen.
+    /// Releases an inspected hold by force.
     pub async fn force_release(&self, seen: &SeenHold) -> Result<Evicted, Error> {
         match self {
             Self::Lock(lock) => lock.force_release(&Seen::Held(seen.clone())).await,
@@ -265,21 +270,21 @@ impl Handle {
     }
 }
 
-async fn seen(lock: &Lock) -> Vec<SeenHold> {
-    lock.inspect().await.expect("it can be looked at").held().cloned().into_iter().collect()
+async fn inspect_lock(lock: &Lock) -> Vec<SeenHold> {
+    lock.inspect().await.expect("inspect failed").held().cloned().into_iter().collect()
 }
 
 /// A guard of any kind.
 #[derive(Debug)]
-#[allow(missing_docs, reason = "a guard, or that of several locks")]
+#[allow(missing_docs, reason = "the variants wrap the guard of one lock or of a multi-lock")]
 pub enum Hold {
     One(Guard),
     All(AllGuard),
 }
 
-#[allow(clippy::missing_errors_doc, reason = "those of the guard's own call")]
+#[allow(clippy::missing_errors_doc, reason = "the errors are those of the wrapped method")]
 impl Hold {
-    /// Each lock's hold.
+    /// Returns the hold of each lock.
     #[must_use]
     pub fn holds(&self) -> Vec<Held> {
         match self {
@@ -288,7 +293,7 @@ impl Hold {
         }
     }
 
-    /// Whether it is certain to be ours.
+    /// Returns whether the hold is known to be valid.
     #[must_use]
     pub fn is_held(&self) -> bool {
         match self {
@@ -297,7 +302,7 @@ impl Hold {
         }
     }
 
-    /// How it stands.
+    /// Returns the state of the hold.
     #[must_use]
     pub fn state(&self) -> HoldState {
         match self {
@@ -306,7 +311,7 @@ impl Hold {
         }
     }
 
-    /// Returns when it is lost.
+    /// Waits until the hold is lost.
     pub async fn lost(&self) -> LostReason {
         match self {
             Self::One(guard) => guard.lost().await,
@@ -314,7 +319,7 @@ impl Hold {
         }
     }
 
-    /// One more guard.
+    /// Returns another guard for the same hold.
     #[must_use]
     pub fn reenter(&self) -> Self {
         match self {
@@ -323,7 +328,7 @@ impl Hold {
         }
     }
 
-    /// Runs work in its scope.
+    /// Runs `work` in the guard's re-entry scope.
     pub async fn scope<W: Future>(&self, work: W) -> W::Output {
         match self {
             Self::One(guard) => guard.scope(work).await,
@@ -331,15 +336,15 @@ impl Hold {
         }
     }
 
-    /// Moves its end.
-    pub async fn extend_to(&self, span: Duration) -> Result<Duration, Error> {
+    /// Extends the lease to `duration` from now.
+    pub async fn extend_to(&self, duration: Duration) -> Result<Duration, Error> {
         match self {
-            Self::One(guard) => guard.extend_to(span).await,
-            Self::All(all) => all.extend_to(span).await,
+            Self::One(guard) => guard.extend_to(duration).await,
+            Self::All(all) => all.extend_to(duration).await,
         }
     }
 
-    /// Asks the server whether it stands.
+    /// Confirms the hold with the server.
     pub async fn confirm(&self) -> Result<Duration, Error> {
         match self {
             Self::One(guard) => guard.confirm().await,
@@ -347,7 +352,7 @@ impl Hold {
         }
     }
 
-    /// Ends it.
+    /// Releases the guard.
     pub async fn release(self) -> Result<Outcome, Error> {
         match self {
             Self::One(guard) => guard.release().await,

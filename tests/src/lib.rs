@@ -1,5 +1,5 @@
-//! Promises, proved on real servers: what the suites share.
-#![allow(clippy::expect_used, reason = "a test that cannot set itself up says so by panicking")]
+//! Helpers shared by the integration test suites.
+#![allow(clippy::expect_used, reason = "a test panics if its setup fails")]
 
 pub mod cancel;
 pub mod child;
@@ -13,27 +13,51 @@ pub mod store;
 use std::time::Duration;
 
 use leasehold::{Attempt, Busy, Client, ClientBuilder, Guard, Lock};
-use leasehold_testkit::{Conn, Relay, Server};
+use leasehold_testkit::{Conn, Relay, Server, eventually};
+use tokio::runtime::{Builder, Runtime};
 
-/// Options of a client of `server`, as its restricted user and behind that user's prefix.
+/// Shorthand for [`Duration::from_millis`].
+#[must_use]
+pub const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// Creates a single-threaded runtime with I/O and timers.
+///
+/// # Panics
+///
+/// If the runtime cannot be created.
+#[must_use]
+pub fn current_thread_runtime() -> Runtime {
+    Builder::new_current_thread().enable_all().build().expect("cannot create a runtime")
+}
+
+/// Returns a client builder for `server`, with its restricted user and that user's key prefix.
+// RENAME: client_builder
 pub fn options(server: &Server) -> ClientBuilder {
     Client::builder(&server.url()).prefix(server.prefix())
 }
 
-/// A client of `server`.
+/// Returns a client builder that connects to `server` through `relay`.
+pub fn builder_via(relay: &Relay, server: &Server) -> ClientBuilder {
+    Client::builder(&relay.url()).prefix(server.prefix())
+}
+
+/// Connects a client to `server`.
 ///
 /// # Panics
 ///
-/// When it cannot connect.
+/// If the connection fails.
 pub async fn client(server: &Server) -> Client {
     options(server).connect().await.unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// A client whose holds open no push connection: whoever listens then waits.
+/// Connects a client that never opens a push connection, so that every subscriber on the server is a waiter.
 ///
 /// # Panics
 ///
-/// When it cannot connect.
+/// If the connection fails.
+// RENAME: client_without_push
 pub async fn holder(server: &Server) -> Client {
     options(server).without_push().connect().await.unwrap_or_else(|error| panic!("{error}"))
 }
@@ -50,17 +74,19 @@ pub fn push_connection(relay: &Relay) -> Conn {
     relay.conn(2)
 }
 
-/// Whether everything is to be played that is left out for time.
+/// Returns whether `CI_FULL=1` is set, which enables the slow variants of tests.
 #[must_use]
+// RENAME: is_full_run
 pub fn full() -> bool {
-    std::env::var("CI_FULL").is_ok_and(|text| text == "1")
+    std::env::var("CI_FULL").is_ok_and(|value| value == "1")
 }
 
-/// The guard of a lock that is free.
+/// Acquires a lock that is expected to be free.
 ///
 /// # Panics
 ///
-/// When it is not free, or the server cannot be asked.
+/// If the lock is busy or the request fails.
+// RENAME: acquire_free
 pub async fn take(lock: &Lock) -> Guard {
     match lock.try_acquire().await.unwrap_or_else(|error| panic!("{error}")) {
         Attempt::Acquired(guard) => guard,
@@ -68,11 +94,13 @@ pub async fn take(lock: &Lock) -> Guard {
     }
 }
 
-/// Waits in vain for a lock that is held, for as long as this machine needs to stand in the queue.
+/// Joins the queue of a held lock and lets the wait time out. Retries with longer timeouts if the machine is
+/// too slow to reach the queue in time.
 ///
 /// # Panics
 ///
-/// When the lock is free, or a minute is not enough.
+/// If the lock is acquired, or the waiter is not queued within a minute.
+// RENAME: time_out_in_queue
 pub async fn give_up(lock: &Lock) -> Busy {
     for millis in [300, 3_000, 60_000] {
         match lock.acquire_within(Duration::from_millis(millis)).await {
@@ -81,5 +109,18 @@ pub async fn give_up(lock: &Lock) -> Busy {
             _ => {}
         }
     }
-    panic!("it never stood in the queue")
+    panic!("the waiter never joined the queue")
+}
+
+/// Waits until `lock` is held and has exactly `count` waiters.
+///
+/// # Panics
+///
+/// If that does not happen within `timeout`, or the lock cannot be inspected.
+pub async fn wait_for_waiters(lock: &Lock, count: u64, timeout: Duration) {
+    eventually(&format!("{} has {count} waiters", lock.name()), timeout, async || {
+        let state = lock.inspect().await.expect("cannot inspect the lock");
+        state.held().is_some_and(|hold| hold.waiters() == count)
+    })
+    .await;
 }

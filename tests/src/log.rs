@@ -1,4 +1,4 @@
-//! What the libraries log, for tests to look at.
+//! Captures log events for assertions.
 
 use std::cell::RefCell;
 use std::fmt::{Debug, Write as _};
@@ -11,8 +11,8 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::{DefaultGuard, Interest};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// The events at info level and above of this thread, and of the background tasks of clients that it creates
-/// afterwards.
+/// The captured events at info level and above. They come from the current thread and from the background
+/// tasks of clients that it creates later.
 #[derive(Clone, Default)]
 pub struct Log(Arc<Mutex<Vec<(Level, String)>>>);
 
@@ -21,17 +21,19 @@ thread_local! {
 }
 
 impl Log {
-    /// Keeps one from now on.
+    /// Starts capturing.
     ///
     /// # Panics
     ///
-    /// When something else of the process listens to events already.
+    /// If the process already has another global subscriber.
     #[must_use]
+    // RENAME: capture
     pub fn keep() -> Self {
         // With only one subscriber in the process, tracing lets a thread that has none disable a call site for all.
         static ONCE: Once = Once::new();
         ONCE.call_once(|| {
-            tracing::subscriber::set_global_default(Collector(None)).expect("no other subscriber");
+            tracing::subscriber::set_global_default(Collector(None))
+                .expect("another global subscriber is set");
             tracing::callsite::rebuild_interest_cache();
         });
         let log = Self::default();
@@ -40,8 +42,9 @@ impl Log {
         log
     }
 
-    /// The lines that contain `text`.
+    /// Returns the lines that contain `text`.
     #[must_use]
+    // RENAME: containing
     pub fn with(&self, text: &str) -> Vec<String> {
         let lines = self.lines();
         lines.iter().filter(|(_, line)| line.contains(text)).map(|(_, line)| line.clone()).collect()
@@ -52,12 +55,13 @@ impl Log {
     /// # Panics
     ///
     /// If the count is different after 20 s.
+    // RENAME: wait_for_count
     pub async fn until(&self, text: &str, count: usize) {
         let what = format!("{count} lines contain {text:?}");
         eventually(&what, Duration::from_secs(20), async || self.with(text).len() == count).await;
     }
 
-    /// The lines at error level.
+    /// Returns the lines at error level.
     #[must_use]
     pub fn errors(&self) -> Vec<String> {
         let lines = self.lines();

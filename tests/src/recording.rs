@@ -1,4 +1,4 @@
-//! Locks whose every use is taken down in a history, for the checkers of `leasehold_testkit::checkers`.
+//! Lock wrappers that record every operation in a history, for `leasehold_testkit::checkers`.
 
 use std::time::Duration;
 
@@ -8,86 +8,90 @@ use leasehold_testkit::{Event, Recorder};
 use crate::kinds::{Handle, Hold, Kind};
 use crate::store::Store;
 
-/// A lock of any kind but several as one, which tells what happens to it.
+/// A lock that records its operations. It supports every kind except multi-locks.
 #[derive(Clone)]
+// RENAME: RecordingLock
 pub struct Told {
-    /// The lock itself.
+    /// The wrapped lock.
     pub lock: Handle,
-    /// What of it is wanted.
+    /// The mode in which it is acquired.
     pub kind: Kind,
-    /// Where it is taken down.
+    /// Receives the events.
     pub recorder: Recorder,
-    /// Where its holders write.
+    /// The store to which holders write.
     pub store: Store,
 }
 
-/// How a lock is asked for.
+/// How long an acquisition waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: AcquireMode
 pub enum How {
-    /// Now or not at all.
+    /// Does not wait.
     Try,
-    /// For so long.
+    /// Waits at most this long.
     Within(Duration),
-    /// For as long as it takes.
+    /// Waits without a time limit.
     Wait,
 }
 
 impl Told {
-    /// The same book and store, for another name or kind.
+    /// Returns a lock with the same recorder and store, but another name or kind.
     #[must_use]
+    // RENAME: sibling
     pub fn of(&self, client: &Client, name: &str, kind: Kind, lease: Duration) -> Self {
         Self { lock: kind.of(client, name).renewed(lease), kind, ..self.clone() }
     }
 
-    /// A new one.
+    /// Wraps `lock`.
     #[must_use]
     pub fn new(lock: Handle, kind: Kind, recorder: &Recorder, store: &Store) -> Self {
         Self { lock, kind, recorder: recorder.clone(), store: store.clone() }
     }
 
-    fn begins(&self, op: &str) {
+    fn record_start(&self, op: &str) {
         let (share, of) = self.kind.share();
         self.recorder.note(op, Event::Acquire { lock: self.lock.name().to_owned(), share, of });
     }
 
-    /// Asks for the lock. `None`: it was busy. A future that is dropped says that it gave up.
+    /// Acquires the lock. Returns `None` if it is busy. Dropping the future records a cancellation.
     ///
     /// # Errors
     ///
-    /// The lock's own.
+    /// Returns the errors of the wrapped lock.
     ///
     /// # Panics
     ///
-    /// For several locks as one.
-    pub async fn acquire(&self, how: How) -> Result<Option<Turn>, Error> {
+    /// If the lock is a multi-lock.
+    pub async fn acquire(&self, mode: How) -> Result<Option<Turn>, Error> {
         let op = self.recorder.op();
-        self.begins(&op);
-        let mut asking = Asking { recorder: &self.recorder, op: &op, why: Some("cancelled".to_owned()) };
-        let attempt = match how {
+        self.record_start(&op);
+        let mut pending =
+            PendingAcquire { recorder: &self.recorder, op: &op, reason: Some("cancelled".to_owned()) };
+        let attempt = match mode {
             How::Try => self.lock.try_acquire().await,
             How::Within(limit) => self.lock.acquire_within(limit).await,
             How::Wait => self.lock.acquire().await.map(Some),
         };
         match attempt {
             Ok(Some(hold)) => {
-                asking.why = None;
-                drop(asking);
-                let Hold::One(guard) = hold else { panic!("several locks are not told") };
-                self.holds(&op, &guard);
-                Ok(Some(Turn { guard: Some(guard), op, told: self.clone(), writes: 0 }))
+                pending.reason = None;
+                drop(pending);
+                let Hold::One(guard) = hold else { panic!("multi-locks cannot be recorded") };
+                self.record_acquired(&op, &guard);
+                Ok(Some(Turn { guard: Some(guard), op, lock: self.clone(), writes: 0 }))
             }
             Ok(None) => {
-                asking.why = Some("busy".to_owned());
+                pending.reason = Some("busy".to_owned());
                 Ok(None)
             }
             Err(error) => {
-                asking.why = Some(error.to_string());
+                pending.reason = Some(error.to_string());
                 Err(error)
             }
         }
     }
 
-    fn holds(&self, op: &str, guard: &Guard) {
+    fn record_acquired(&self, op: &str, guard: &Guard) {
         let at = Recorder::now();
         let until = at + micros(guard.remaining());
         let (holder, token) = (guard.owner_id(), guard.token().sequence());
@@ -95,96 +99,99 @@ impl Told {
     }
 }
 
-/// Says how an acquisition without a hold ended, also when its future is dropped.
-struct Asking<'a> {
+/// Records why an acquisition ended without a hold, including when its future is dropped.
+struct PendingAcquire<'a> {
     recorder: &'a Recorder,
     op: &'a str,
-    why: Option<String>,
+    reason: Option<String>,
 }
 
-impl Drop for Asking<'_> {
+impl Drop for PendingAcquire<'_> {
     fn drop(&mut self) {
-        if let Some(why) = self.why.take() {
+        if let Some(why) = self.reason.take() {
             self.recorder.note(self.op, Event::GaveUp { why });
         }
     }
 }
 
-/// A hold that tells what happens to it. Dropping it drops its guard.
+/// A guard that records its operations.
+// RENAME: RecordingGuard
 pub struct Turn {
-    /// There until the release.
+    /// `None` once the release has started.
     guard: Option<Guard>,
     op: String,
-    told: Told,
+    lock: Told,
     writes: usize,
 }
 
 impl Turn {
-    /// The guard.
+    /// Returns the wrapped guard.
     ///
     /// # Panics
     ///
-    /// Never: only the release takes it.
+    /// Never. Only `release` removes the guard, and it consumes `self`.
     pub fn guard(&self) -> &Guard {
-        self.guard.as_ref().expect("it is not released")
+        self.guard.as_ref().expect("already released")
     }
 
-    /// Whether it is held now.
-    #[expect(clippy::must_use_candidate, reason = "often it is only to be taken down")]
+    /// Returns whether the lock is still held, and records the result.
+    #[expect(clippy::must_use_candidate, reason = "callers often need only the recorded event")]
+    // RENAME: check_held
     pub fn look(&self) -> bool {
         let at = Recorder::now();
         let remaining = self.guard().remaining();
         if let HoldState::Lost(reason) = self.guard().state() {
-            self.told.recorder.note(&self.op, Event::Lost { reason: format!("{reason:?}") });
+            self.lock.recorder.note(&self.op, Event::Lost { reason: format!("{reason:?}") });
             return false;
         }
-        self.told.recorder.note_at(at, &self.op, Event::Held { until: at + micros(remaining) });
+        self.lock.recorder.note_at(at, &self.op, Event::Held { until: at + micros(remaining) });
         true
     }
 
-    /// Returns when it is lost.
+    /// Waits until the hold is lost, and records the reason.
     pub async fn lost(&self) {
         let reason = self.guard().lost().await;
-        self.told.recorder.note(&self.op, Event::Lost { reason: format!("{reason:?}") });
+        self.lock.recorder.note(&self.op, Event::Lost { reason: format!("{reason:?}") });
     }
 
-    /// Reads from now on, and writes no more: another acquisition, as far as the history goes.
+    /// Downgrades a write hold to a read hold. The history shows a release and a new acquisition.
     ///
     /// # Errors
     ///
-    /// The guard's own. It counts as a reader then, too.
+    /// Returns the errors of [`Guard::downgrade`]. The hold is recorded as a reader even then.
     pub async fn downgrade(&mut self) -> Result<(), Error> {
-        self.told.recorder.note(&self.op, Event::Release);
-        self.told.kind = Kind::Reader;
-        self.op = self.told.recorder.op();
-        self.told.begins(&self.op);
+        self.lock.recorder.note(&self.op, Event::Release);
+        self.lock.kind = Kind::Reader;
+        self.op = self.lock.recorder.op();
+        self.lock.record_start(&self.op);
         let changed = self.guard().downgrade().await;
-        self.told.holds(&self.op, self.guard());
+        self.lock.record_acquired(&self.op, self.guard());
         changed
     }
 
-    /// Writes to the store under its token, held or not: the store decides.
+    /// Writes to the store with the hold's token, even if the hold is lost. The store must reject stale
+    /// writes.
     pub async fn write(&mut self) {
         self.writes += 1;
         let id = format!("{}#{}", self.op, self.writes);
-        self.told.store.append(&self.guard().token(), &id, &self.told.recorder, &self.op).await;
+        self.lock.store.append(&self.guard().token(), &id, &self.lock.recorder, &self.op).await;
     }
 
-    /// Releases it.
+    /// Releases the hold.
     ///
     /// # Errors
     ///
-    /// The release's own.
+    /// Returns the errors of [`Guard::release`].
     ///
     /// # Panics
     ///
-    /// Never: only this takes the guard.
+    /// Never. Only this method removes the guard.
     pub async fn release(mut self) -> Result<Outcome, Error> {
-        let guard = self.guard.take().expect("it is released once");
-        self.told.recorder.note(&self.op, Event::Release);
+        let guard = self.guard.take().expect("already released");
+        self.lock.recorder.note(&self.op, Event::Release);
         let outcome = guard.release().await;
-        let said = outcome.as_ref().map_or_else(ToString::to_string, |outcome| format!("{outcome:?}"));
-        self.told.recorder.note(&self.op, Event::Released { outcome: said });
+        let description = outcome.as_ref().map_or_else(ToString::to_string, |outcome| format!("{outcome:?}"));
+        self.lock.recorder.note(&self.op, Event::Released { outcome: description });
         outcome
     }
 }
@@ -192,11 +199,11 @@ impl Turn {
 impl Drop for Turn {
     fn drop(&mut self) {
         if self.guard.is_some() {
-            self.told.recorder.note(&self.op, Event::Release);
+            self.lock.recorder.note(&self.op, Event::Release);
         }
     }
 }
 
-fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
+fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }

@@ -1,4 +1,4 @@
-//! A store that checks tokens: a list for each lock, on a server that no fault touches.
+//! A store that checks fencing tokens. It keeps one list per lock, on a server without injected faults.
 
 use std::time::Duration;
 
@@ -9,69 +9,73 @@ use fred::types::config::{Config, ReconnectPolicy};
 use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token};
 use leasehold_testkit::{Event, Recorder, Server};
 
-/// Far above what a command takes there.
-const LONG: Duration = Duration::from_secs(20);
+/// Much longer than any command to the store takes.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Lists that only the newest holder can change. Cheap to clone.
+/// Lists that only the holder with the newest token can change. Cheap to clone.
 #[derive(Clone)]
 pub struct Store(Client);
 
 impl Store {
-    /// The lists on `server`, as its user who may do everything.
+    /// Connects to `server` as its unrestricted user.
     pub async fn on(server: &Server) -> Self {
         Self::at(&server.open_url()).await
     }
 
-    /// The same, by its address.
+    /// Connects to the server at `url`.
     ///
     /// # Panics
     ///
-    /// When it cannot be reached.
+    /// If the connection fails.
+    // RENAME: connect
     pub async fn at(url: &str) -> Self {
-        let mut builder = Builder::from_config(Config::from_url(url).expect("the store's address"));
+        let mut builder = Builder::from_config(Config::from_url(url).expect("invalid store URL"));
         builder.set_policy(ReconnectPolicy::new_constant(0, 20));
-        builder.with_connection_config(|connection| connection.connection_timeout = LONG);
-        let client = builder.build().expect("a client of the store");
-        client.init().await.expect("the store answers");
+        builder.with_connection_config(|connection| connection.connection_timeout = TIMEOUT);
+        let client = builder.build().expect("cannot create the store's client");
+        client.init().await.expect("cannot connect to the store");
         Self(client)
     }
 
-    /// Reads the lock's list, and writes it back with `id` at its end: two steps, so that whoever is
-    /// overtaken in between would undo the other's, if the token did not stop it.
-    pub async fn append(&self, token: &Token, id: &str, told: &Recorder, op: &str) {
-        let (mark, list) = (format!("mark:{}", token.resource()), list_of(token.resource()));
-        let fence = RedisFence::new(self.0.clone(), token.resource()).timeout(LONG);
+    /// Appends `id` to the lock's list by a read followed by a write.
+    ///
+    /// The two steps are deliberately not atomic: without the token check, a stale holder would overwrite the
+    /// update of its successor.
+    pub async fn append(&self, token: &Token, id: &str, recorder: &Recorder, op: &str) {
+        let (mark, list) = (format!("mark:{}", token.resource()), list_key(token.resource()));
+        let fence = RedisFence::new(self.0.clone(), token.resource()).timeout(TIMEOUT);
         let read = FencedCommand::new("GET").key(&list);
         let Ok((claim, before)) = fence.claim_and_call(token, mark, read).await else { return };
-        told.note(op, Event::Claimed);
+        recorder.note(op, Event::Claimed);
         tokio::task::yield_now().await;
-        told.note(op, Event::Write { id: id.to_owned() });
+        recorder.note(op, Event::Write { id: id.to_owned() });
         let after = format!("{}{id} ", before.as_string().unwrap_or_default());
         let accepted = match claim.call(FencedCommand::new("SET").key(&list).arg(after)).await {
             Ok(_) => Some(true),
             Err(FenceError::Store(_)) => None,
             Err(_) => Some(false),
         };
-        told.note(op, Event::Wrote { id: id.to_owned(), accepted });
+        recorder.note(op, Event::Wrote { id: id.to_owned(), accepted });
     }
 
-    /// Takes down what the lists of these locks have in the end.
+    /// Records the final contents of the lists of `locks` in the history.
     ///
     /// # Panics
     ///
-    /// When the store does not answer.
-    pub async fn tell(&self, locks: &[String], told: &Recorder) {
+    /// If the store cannot be read.
+    // RENAME: record_contents
+    pub async fn tell(&self, locks: &[String], recorder: &Recorder) {
         for lock in locks {
             let get =
                 fred::types::CustomCommand::new_static("GET", fred::types::ClusterHash::FirstKey, false);
             let list: Option<String> =
-                self.0.custom(get, vec![list_of(lock)]).await.expect("the store answers");
+                self.0.custom(get, vec![list_key(lock)]).await.expect("cannot read from the store");
             let writes = list.unwrap_or_default().split_whitespace().map(str::to_owned).collect();
-            told.note("", Event::Stored { lock: lock.clone(), writes });
+            recorder.note("", Event::Stored { lock: lock.clone(), writes });
         }
     }
 }
 
-fn list_of(lock: &str) -> String {
+fn list_key(lock: &str) -> String {
     format!("list:{lock}")
 }

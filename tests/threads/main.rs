@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{builder_via, client, take};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -33,7 +33,7 @@ async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
                 guards.push(take(&client.lock(&format!("a{n}-{lock}")).unwrap()).await);
             }
         }
-        let distant = leasehold::Client::builder(&relay.url()).prefix(server.prefix()).command_timeout(SOON);
+        let distant = builder_via(&relay, &server).command_timeout(SOON);
         guards.push(take(&distant.connect().await.unwrap().lock("distant").unwrap()).await);
         until_threads(1).await;
 

@@ -1,10 +1,15 @@
 //! One method for each request of 0.1.0.
+//!
+//! `take`, `take_all`, `gather` and `pass` are named after the scripts of that release. They acquire, acquire
+//! several locks, run a batch, and release.
 
 use leasehold_testkit::Reply;
 
 use super::holder_id;
-use super::reply::{Holder, Inspection, Taken, field, number, ownership};
-use super::{CHECK_MAX, CLAIM, CLIENT, Keys, LEASE, OldClient, Owner, RETENTION, Resource, TOMBSTONE, WHO};
+use super::reply::{AcquireResult, Holder, Inspection, field, number, ownership};
+use super::{
+    CHECK_MAX, CLAIM, CLIENT, HOLDER_INFO, Keys, LEASE, OldClient, Owner, RETENTION, Resource, TOMBSTONE,
+};
 
 impl OldClient {
     /// Acquires a resource that must be available. Returns the owner and its token.
@@ -14,7 +19,7 @@ impl OldClient {
         (owner, token)
     }
 
-    pub(crate) async fn try_acquire(&mut self, resource: &Resource) -> Taken {
+    pub(crate) async fn try_acquire(&mut self, resource: &Resource) -> AcquireResult {
         let owner = self.owner(resource);
         self.take(&owner, "try").await
     }
@@ -22,32 +27,32 @@ impl OldClient {
     /// Joins the queue of a resource that must be unavailable.
     pub(crate) async fn enqueue(&mut self, resource: &Resource) -> Owner {
         let owner = self.owner(resource);
-        assert_eq!(self.take(&owner, "wait").await, Taken::Queued);
+        assert_eq!(self.take(&owner, "wait").await, AcquireResult::Queued);
         owner
     }
 
     /// Sends `take` in the mode `try` or `wait`. A queued owner sends it again to check for a grant.
-    pub(crate) async fn take(&mut self, owner: &Owner, mode: &str) -> Taken {
+    pub(crate) async fn take(&mut self, owner: &Owner, mode: &str) -> AcquireResult {
         let resource = &owner.resource;
         let (check_max, reach) = if self.subscriber.is_some() { (CHECK_MAX, "c") } else { (CLAIM, "p") };
         let options = format!("{CLAIM} {mode} 0 {check_max} 0 {CLIENT} {reach} {}", self.channel(CLIENT));
         let (share, capacity) = (resource.share.to_string(), resource.capacity.to_string());
-        let mut args = vec![&*owner.id, LEASE, RETENTION, WHO, &options];
+        let mut args = vec![&*owner.id, LEASE, RETENTION, HOLDER_INFO, &options];
         if !resource.is_lock() {
             args.extend([resource.kind, &share, &capacity]);
         }
         match self.eval(&resource.script("take"), &self.all_keys(resource), &args).await {
-            Reply::Array(fields) => Taken::parse(&fields, if resource.is_lock() { 2 } else { 4 }),
-            metadata => Taken::Held(field(&metadata.text(), 't')),
+            Reply::Array(fields) => AcquireResult::parse(&fields, if resource.is_lock() { 2 } else { 4 }),
+            metadata => AcquireResult::Held(field(&metadata.text(), 't')),
         }
     }
 
     /// Acquires all locks or none. Returns the first lock's token.
-    pub(crate) async fn take_all(&mut self, owners: &[Owner]) -> Taken {
+    pub(crate) async fn take_all(&mut self, owners: &[Owner]) -> AcquireResult {
         let keys: Vec<_> = owners.iter().flat_map(|owner| self.all_keys(&owner.resource)).collect();
-        let mut args = vec![LEASE, RETENTION, WHO];
+        let mut args = vec![LEASE, RETENTION, HOLDER_INFO];
         args.extend(owners.iter().map(|owner| &*owner.id));
-        Taken::parse(&self.eval("take_all", &keys, &args).await.array(), 2)
+        AcquireResult::parse(&self.eval("take_all", &keys, &args).await.array(), 2)
     }
 
     /// Acquires and releases locks in one batch. Returns the token of the acquisitions, and `y` (done) or `n`
@@ -65,7 +70,7 @@ impl OldClient {
         let mut args = vec![RETENTION, &count];
         args.extend(acquires.iter().chain(releases).map(|owner| &*owner.id));
         if !acquires.is_empty() {
-            args.extend([LEASE, WHO]);
+            args.extend([LEASE, HOLDER_INFO]);
         }
         let reply = self.eval("gather", &keys, &args).await.text();
         let (token, results) = reply.split_at(reply.len() - acquires.len() - releases.len());
@@ -77,7 +82,9 @@ impl OldClient {
         let Keys { name, waiters, .. } = self.keys(&owner.resource);
         let keys = if owner.resource.is_lock() { vec![name, waiters] } else { vec![name] };
         ownership(
-            &self.eval(&owner.resource.script("claim"), &keys, &[&owner.id, LEASE, "renewed", WHO]).await,
+            &self
+                .eval(&owner.resource.script("claim"), &keys, &[&owner.id, LEASE, "renewed", HOLDER_INFO])
+                .await,
         )
     }
 
@@ -137,7 +144,7 @@ impl OldClient {
         assert_eq!(key, self.key(&owner.resource));
         assert_eq!(holder, holder_id(giver));
         remaining.parse::<u64>().unwrap();
-        let args = [giver, sequence, &owner.id, LEASE, TOMBSTONE, RETENTION, WHO];
+        let args = [giver, sequence, &owner.id, LEASE, TOMBSTONE, RETENTION, HOLDER_INFO];
         ownership(&self.eval("adopt", &self.all_keys(&owner.resource), &args).await)
     }
 
@@ -196,14 +203,17 @@ impl OldClient {
 
     /// Requests this server's vote with a token of at least `floor`. A granted vote also returns the time since
     /// which the server has had its data.
-    pub(crate) async fn vote(&mut self, owner: &Owner, floor: u64) -> (Taken, Option<u64>) {
+    pub(crate) async fn vote(&mut self, owner: &Owner, floor: u64) -> (AcquireResult, Option<u64>) {
         let Keys { name, fence, waiters, .. } = self.keys(&owner.resource);
         let keys = [name, fence, waiters, format!("{}leasehold:born", self.prefix)];
-        match self.eval("vote", &keys, &[&owner.id, LEASE, RETENTION, WHO, &floor.to_string()]).await {
+        match self.eval("vote", &keys, &[&owner.id, LEASE, RETENTION, HOLDER_INFO, &floor.to_string()]).await
+        {
             Reply::Array(fields) => {
-                (Taken::parse(&fields, 2), (fields[0].text() == "yes").then(|| number(&fields[4])))
+                (AcquireResult::parse(&fields, 2), (fields[0].text() == "yes").then(|| number(&fields[4])))
             }
-            metadata => (Taken::Held(field(&metadata.text(), 't')), Some(field(&metadata.text(), 'b'))),
+            metadata => {
+                (AcquireResult::Held(field(&metadata.text(), 't')), Some(field(&metadata.text(), 'b')))
+            }
         }
     }
 

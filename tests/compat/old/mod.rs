@@ -8,13 +8,13 @@ mod reply;
 
 use leasehold_testkit::{Admin, Reply, Server};
 
-pub(crate) use self::reply::{Message, Taken};
-use crate::finish;
+pub(crate) use self::reply::{AcquireResult, Message};
 use crate::snapshot::Snapshot;
+use crate::timeout::finish;
 
 const CLIENT: &str = "00000000-0000-4000-8000-00000000000a";
 /// The process ID, host and label of every hold.
-const WHO: &str = "p7@old-host/old-label";
+const HOLDER_INFO: &str = "p7@old-host/old-label";
 /// The lease in milliseconds. It outlasts any test, since this client renews only on request.
 pub(crate) const LEASE: &str = "600000";
 /// The lifetime of an unclaimed grant in milliseconds. 0.1.0 sent at most 5 s, which a slow test could miss.

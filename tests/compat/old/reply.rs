@@ -4,7 +4,7 @@ use leasehold_testkit::Reply;
 
 /// The result of `take`, `take_all` or `vote`.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Taken {
+pub(crate) enum AcquireResult {
     /// Acquired, with this token. A latch or a barrier has the token 0.
     Held(u64),
     Busy,
@@ -15,7 +15,7 @@ pub(crate) enum Taken {
     WrongKind(String),
 }
 
-impl Taken {
+impl AcquireResult {
     /// Parses an array reply that has the token, if any, at `token_index`.
     pub(super) fn parse(fields: &[Reply], token_index: usize) -> Self {
         match &*fields[0].text() {
@@ -51,15 +51,15 @@ pub(crate) struct Holder {
     pub(crate) owner: String,
     pub(crate) token: u64,
     pub(crate) lease_ms: u64,
-    pub(crate) who: String,
+    pub(crate) info: String,
 }
 
 impl Holder {
-    fn parse(owner: &Reply, metadata: &Reply, who: &Reply) -> Self {
+    fn parse(owner: &Reply, metadata: &Reply, info: &Reply) -> Self {
         let metadata = metadata.text();
         let (token, lease_ms) = (field(&metadata, 't'), field(&metadata, 'l'));
         assert!(field(&metadata, 's') > 0, "no start time in {metadata:?}");
-        Self { owner: owner.text(), token, lease_ms, who: who.text() }
+        Self { owner: owner.text(), token, lease_ms, info: info.text() }
     }
 }
 

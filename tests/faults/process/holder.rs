@@ -1,15 +1,15 @@
-//! A process that holds and waits as it is told, line by line, and says what it saw.
+//! A program that acquires locks on command. It reads one command per line and prints its replies.
 //!
-//! | line              | answer                                                                       |
-//! |-------------------|------------------------------------------------------------------------------|
-//! | `hold LOCK MS`    | `held TOKEN`; from then on its guard is asked without pause whether it is held |
-//! | `keep LOCK MS`    | the same, and nobody asks                                                     |
-//! | `run LOCK MS`     | `running TOKEN`, and `ran …` when it ends                                     |
-//! | `give LOCK`       | takes it and hands it off: `gave HANDOFF`                                      |
-//! | `adopt HANDOFF`   | `held TOKEN`                                                                   |
-//! | `wait LOCK`       | `waits`, and `got TOKEN` when it is its turn                                  |
-//! | `facts`           | `facts YES POLL`: when the last question began that was answered with "held", and when work was last polled |
-#![allow(clippy::unwrap_used, reason = "a test's own program says by panicking what is wrong")]
+//! | Command         | Action                                         | Reply                              |
+//! |-----------------|------------------------------------------------|------------------------------------|
+//! | `hold LOCK MS`  | Acquires, and checks the hold continuously.    | `held TOKEN`                       |
+//! | `keep LOCK MS`  | Acquires, and never checks the hold.           | `held TOKEN`                       |
+//! | `run LOCK MS`   | Runs endless work under the lock.              | `running TOKEN`, then `ran REASON` |
+//! | `hand-off LOCK` | Acquires, and hands the hold off.              | `handed-off HANDOFF`               |
+//! | `adopt HANDOFF` | Adopts a hold.                                 | `held TOKEN`                       |
+//! | `wait LOCK`     | Acquires in the background.                    | `waiting`, then `got TOKEN`        |
+//! | `activity`      | Prints the timestamps described at `Activity`. | `activity LAST_HELD LAST_POLL`     |
+#![allow(clippy::unwrap_used, reason = "this test program fails by panicking")]
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,16 +18,18 @@ use std::time::Duration;
 use leasehold::{Client, Held};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// The system's monotonic clock, which all processes share.
+/// Returns the system-wide monotonic clock in microseconds.
 fn now() -> u64 {
     let at = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     u64::try_from(at.tv_sec).unwrap() * 1_000_000 + u64::try_from(at.tv_nsec).unwrap() / 1_000
 }
 
 #[derive(Default)]
-struct Facts {
-    yes: AtomicU64,
-    poll: AtomicU64,
+struct Activity {
+    /// The start of the last check that reported a lock as held.
+    last_held: AtomicU64,
+    /// The last time that the work of `run` was polled.
+    last_poll: AtomicU64,
 }
 
 #[tokio::main]
@@ -35,34 +37,35 @@ async fn main() {
     let mut arguments = std::env::args().skip(1);
     let (url, prefix) = (arguments.next().unwrap(), arguments.next().unwrap());
     let client = Client::builder(&url).prefix(&prefix).label("holder").connect().await.unwrap();
-    let facts = Arc::new(Facts::default());
+    let activity = Arc::new(Activity::default());
 
-    // The recipe of the guide.
+    // Shuts down as the guide recommends.
     let mut term = signal(SignalKind::terminate()).unwrap();
     println!("ready");
     tokio::select! {
-        () = serve(&client, &facts) => {}
+        () = serve(&client, &activity) => {}
         _ = term.recv() => {}
     }
     client.close_within(Duration::from_secs(10)).await;
     println!("closed");
 }
 
-async fn serve(client: &Client, facts: &Arc<Facts>) {
-    // A thread of its own: a runtime does not end before its read of the standard input does.
-    let (order, mut orders) = tokio::sync::mpsc::unbounded_channel();
+async fn serve(client: &Client, activity: &Arc<Activity>) {
+    // Reads on a separate thread, because a pending read of standard input would block the runtime's
+    // shutdown.
+    let (sender, mut commands) = tokio::sync::mpsc::unbounded_channel();
     std::thread::spawn(move || {
-        std::io::stdin().lines().map_while(Result::ok).try_for_each(|line| order.send(line))
+        std::io::stdin().lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
     });
     let mut guards = Vec::new();
-    while let Some(line) = orders.recv().await {
-        let words: Vec<&str> = line.split(' ').collect();
-        match words[..] {
+    while let Some(line) = commands.recv().await {
+        let args: Vec<&str> = line.split(' ').collect();
+        match args[..] {
             ["hold", lock, lease] => {
                 let lease = Duration::from_millis(lease.parse().unwrap());
                 let guard = client.lock(lock).unwrap().renewed(lease).unwrap().acquire().await.unwrap();
                 println!("held {}", guard.token().sequence());
-                look(guard.held(), facts.clone());
+                check_continuously(guard.held(), activity.clone());
                 guards.push(guard);
             }
             ["keep", lock, lease] => {
@@ -71,24 +74,24 @@ async fn serve(client: &Client, facts: &Arc<Facts>) {
                 println!("held {}", guard.token().sequence());
                 guards.push(guard);
             }
-            ["give", lock] => {
+            ["hand-off", lock] => {
                 let guard = client.lock(lock).unwrap().acquire().await.unwrap();
-                println!("gave {}", guard.hand_off().unwrap());
+                println!("handed-off {}", guard.hand_off().unwrap());
             }
-            ["adopt", given] => {
-                let guard = client.adopt(&given.parse().unwrap()).await.unwrap();
+            ["adopt", hand_off] => {
+                let guard = client.adopt(&hand_off.parse().unwrap()).await.unwrap();
                 println!("held {}", guard.token().sequence());
                 guards.push(guard);
             }
             ["run", lock, lease] => {
                 let lease = Duration::from_millis(lease.parse().unwrap());
                 let lock = client.lock(lock).unwrap().renewed(lease).unwrap();
-                let facts = facts.clone();
+                let activity = activity.clone();
                 tokio::spawn(async move {
                     let work = async move |held: Held| -> () {
                         println!("running {}", held.token().sequence());
                         loop {
-                            facts.poll.store(now(), Ordering::SeqCst);
+                            activity.last_poll.store(now(), Ordering::SeqCst);
                             tokio::time::sleep(Duration::from_millis(1)).await;
                         }
                     };
@@ -103,39 +106,40 @@ async fn serve(client: &Client, facts: &Arc<Facts>) {
                     println!("got {}", guard.token().sequence());
                     std::future::pending::<()>().await;
                 });
-                println!("waits");
+                println!("waiting");
             }
-            ["facts"] => {
-                let (yes, poll) = (facts.yes.load(Ordering::SeqCst), facts.poll.load(Ordering::SeqCst));
-                println!("facts {yes} {poll}");
+            ["activity"] => {
+                let (last_held, last_poll) =
+                    (activity.last_held.load(Ordering::SeqCst), activity.last_poll.load(Ordering::SeqCst));
+                println!("activity {last_held} {last_poll}");
             }
-            _ => panic!("no such line: {line}"),
+            _ => panic!("unknown command: {line}"),
         }
     }
 }
 
-/// Asks the hold without pause, from a thread and from a task.
-fn look(held: Held, facts: Arc<Facts>) {
-    let (mine, its) = (held.clone(), facts.clone());
+/// Checks the hold continuously, locally from a thread and with the server from a task.
+fn check_continuously(held: Held, activity: Arc<Activity>) {
+    let (thread_held, thread_activity) = (held.clone(), activity.clone());
     std::thread::spawn(move || {
         loop {
-            let began = now();
-            if mine.is_held() {
-                its.yes.fetch_max(began, Ordering::SeqCst);
+            let start = now();
+            if thread_held.is_held() {
+                thread_activity.last_held.fetch_max(start, Ordering::SeqCst);
             }
-            let began = now();
-            if !mine.remaining().is_zero() {
-                its.yes.fetch_max(began, Ordering::SeqCst);
+            let start = now();
+            if !thread_held.remaining().is_zero() {
+                thread_activity.last_held.fetch_max(start, Ordering::SeqCst);
             }
-            // Without a sleep: the first look after a stop should come before anybody else's.
+            // No sleep here: after SIGCONT, this check should run before the library's own timers do.
             std::thread::yield_now();
         }
     });
     tokio::spawn(async move {
         loop {
-            let began = now();
+            let start = now();
             if held.confirm().await.is_ok() {
-                facts.yes.fetch_max(began, Ordering::SeqCst);
+                activity.last_held.fetch_max(start, Ordering::SeqCst);
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

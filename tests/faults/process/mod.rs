@@ -1,6 +1,6 @@
-//! Real processes: holders that are stopped, killed and asked to end.
+//! Holders in separate processes that are suspended, killed or terminated.
 
-mod actor;
-mod ended;
-mod stopped;
+mod controller;
+mod exit;
 mod story;
+mod suspend;

@@ -1,8 +1,8 @@
-//! What can happen to a server, while clients are in every phase of a hold's life.
+//! Server faults, injected while clients are in every phase of a hold's life cycle.
 
 mod client_side;
 mod connections;
-mod lost;
+mod data_loss;
+mod harness;
 mod outage;
-mod refused;
-mod stage;
+mod refusals;

@@ -1,4 +1,4 @@
-//! The server is away, stands still, or comes back.
+//! The server restarts, is down, or stops responding.
 
 use std::time::Duration;
 
@@ -6,119 +6,122 @@ use leasehold::ErrorKind;
 use leasehold_testkit::{Builder, Server, eventually};
 use tokio::time::sleep;
 
-use super::stage::Row;
-use crate::LONG;
+use super::harness::FaultTest;
+use crate::TIMEOUT;
 
-/// Longer than the leases of most.
+/// Longer than most leases in the workload.
 const OUTAGE: Duration = Duration::from_millis(1_500);
 
-fn with_a_file() -> Builder {
+fn with_aof() -> Builder {
     Server::builder().arg("appendonly", "yes").arg("appendfsync", "always")
 }
 
 #[tokio::test]
-async fn fault_f1_it_comes_back_empty() {
-    Row::on(Server::builder()).forgets().strike(async |stage| stage.server.restart().await).await;
+async fn fault_f1_restart_without_data() {
+    FaultTest::on(Server::builder())
+        .allow_two_holders()
+        .run(async |harness| harness.server.restart().await)
+        .await;
 }
 
-/// The data is there, the scripts are not.
+/// The restart keeps the keys but empties the script cache.
 #[tokio::test]
-async fn fault_f2_it_comes_back_with_its_data() {
-    Row::on(with_a_file()).strike(async |stage| stage.server.restart().await).await;
+async fn fault_f2_restart_with_data() {
+    FaultTest::on(with_aof()).run(async |harness| harness.server.restart().await).await;
 }
 
 #[tokio::test]
-async fn fault_f2_it_comes_back_without_its_last_writes() {
-    let row = Row::on(with_a_file()).forgets();
-    row.strike(async |stage| {
-        if stage.server.shut_in() {
+async fn fault_f2_restart_loses_recent_writes() {
+    let test = FaultTest::on(with_aof()).allow_two_holders();
+    test.run(async |harness| {
+        if harness.server.shut_in() {
             return;
         }
-        let synced = stage.server.synced().await;
+        let synced = harness.server.synced().await;
         sleep(Duration::from_millis(300)).await;
-        stage.server.lose_power(&synced).await;
+        harness.server.lose_power(&synced).await;
     })
     .await;
 }
 
 #[tokio::test]
-async fn fault_f3_it_is_away_for_longer_than_the_leases() {
-    let row = Row::on(with_a_file());
-    row.strike(async |stage| {
-        stage.server.kill().await;
+async fn fault_f3_outage_outlasts_the_leases() {
+    let test = FaultTest::on(with_aof());
+    test.run(async |harness| {
+        harness.server.kill().await;
         sleep(OUTAGE).await;
-        stage.server.restart().await;
+        harness.server.restart().await;
     })
     .await;
 }
 
 #[tokio::test]
-async fn fault_f4_it_is_loading() {
-    // So many microseconds for each key, until it is told otherwise; and it answers in between.
-    let slow =
-        with_a_file().arg("key-load-delay", "1000").arg("loading-process-events-interval-bytes", "1024");
-    let row = Row::on(slow);
-    row.strike(async |stage| {
-        stage.ask(&["EVAL", "for n = 1, 60000 do redis.call('SET', 'x' .. n, n) end", "0"]).await;
-        // Only a snapshot is loaded with pauses in which it answers; a log has one in 1,024 commands.
-        stage.ask(&["BGREWRITEAOF"]).await;
-        let admin = &mut stage.inspector.admin;
-        eventually("the log begins with a snapshot", LONG, async || {
-            let facts = admin.call(&["INFO", "persistence"]).await.text();
-            facts.contains("aof_rewrite_in_progress:0") && facts.contains("aof_rewrite_scheduled:0")
+async fn fault_f4_server_is_loading() {
+    // Loading takes 1 ms per key until the delay is reset, and the server replies to clients meanwhile.
+    let slow = with_aof().arg("key-load-delay", "1000").arg("loading-process-events-interval-bytes", "1024");
+    let test = FaultTest::on(slow);
+    test.run(async |harness| {
+        harness.command(&["EVAL", "for n = 1, 60000 do redis.call('SET', 'x' .. n, n) end", "0"]).await;
+        // The server replies often while it loads a snapshot, but only every 1,024 commands while it replays
+        // the AOF.
+        harness.command(&["BGREWRITEAOF"]).await;
+        let admin = &mut harness.inspector.admin;
+        eventually("the AOF has been rewritten as a snapshot", TIMEOUT, async || {
+            let info = admin.call(&["INFO", "persistence"]).await.text();
+            info.contains("aof_rewrite_in_progress:0") && info.contains("aof_rewrite_scheduled:0")
         })
         .await;
-        let heard = async {
-            stage.hears(ErrorKind::Unavailable, "LOADING").await;
-            stage.server.admin().await.call(&["CONFIG", "SET", "key-load-delay", "0"]).await;
+        let finish_loading = async {
+            harness.expect_error(ErrorKind::Unavailable, "LOADING").await;
+            harness.server.admin().await.call(&["CONFIG", "SET", "key-load-delay", "0"]).await;
         };
-        tokio::join!(stage.server.restart(), heard);
-        stage.look_again().await;
-        stage.ask(&["EVAL", "for n = 1, 60000 do redis.call('DEL', 'x' .. n) end", "0"]).await;
+        tokio::join!(harness.server.restart(), finish_loading);
+        harness.reconnect_inspector().await;
+        harness.command(&["EVAL", "for n = 1, 60000 do redis.call('DEL', 'x' .. n) end", "0"]).await;
     })
     .await;
 }
 
 #[tokio::test]
-async fn fault_f13_it_is_busy_with_a_script() {
-    let row = Row::on(Server::builder().arg("busy-reply-threshold", "100"));
-    row.strike(async |stage| {
-        let mut other = stage.server.admin().await;
+async fn fault_f13_server_is_busy_with_a_script() {
+    let test = FaultTest::on(Server::builder().arg("busy-reply-threshold", "100"));
+    test.run(async |harness| {
+        let mut other = harness.server.admin().await;
         let endless = tokio::spawn(async move { other.try_call(&["EVAL", "while true do end", "0"]).await });
-        stage.hears(ErrorKind::Unavailable, "BUSY").await;
+        harness.expect_error(ErrorKind::Unavailable, "BUSY").await;
         sleep(OUTAGE).await;
-        stage.ask(&["SCRIPT", "KILL"]).await;
+        harness.command(&["SCRIPT", "KILL"]).await;
         endless.await.unwrap().unwrap();
     })
     .await;
 }
 
 #[tokio::test]
-async fn fault_f16_it_answers_nobody_for_a_while() {
-    let row = Row::on(Server::builder());
-    row.strike(async |stage| {
-        stage.ask(&["CLIENT", "PAUSE", &OUTAGE.as_millis().to_string(), "ALL"]).await;
+async fn fault_f16_all_clients_are_paused() {
+    let test = FaultTest::on(Server::builder());
+    test.run(async |harness| {
+        harness.command(&["CLIENT", "PAUSE", &OUTAGE.as_millis().to_string(), "ALL"]).await;
         sleep(OUTAGE).await;
     })
     .await;
 }
 
 #[tokio::test]
-async fn fault_f17_it_is_stopped_for_longer_than_the_leases() {
-    let row = Row::on(Server::builder());
-    row.strike(async |stage| {
-        stage.server.pause().await;
+async fn fault_f17_suspension_outlasts_the_leases() {
+    let test = FaultTest::on(Server::builder());
+    test.run(async |harness| {
+        harness.server.pause().await;
         sleep(OUTAGE).await;
-        stage.server.resume().await;
+        harness.server.resume().await;
     })
     .await;
 }
 
 #[tokio::test]
-async fn fault_f18_its_writes_are_paused() {
-    let row = Row::on(Server::builder());
-    row.strike(async |stage| {
-        stage.ask(&["CLIENT", "PAUSE", &OUTAGE.as_millis().to_string(), "WRITE"]).await;
+async fn fault_f18_writes_are_paused() {
+    let test = FaultTest::on(Server::builder());
+    test.run(async |harness| {
+        harness.command(&["CLIENT", "PAUSE", &OUTAGE.as_millis().to_string(), "WRITE"]).await;
         sleep(OUTAGE).await;
     })
     .await;

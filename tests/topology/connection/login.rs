@@ -1,87 +1,96 @@
-//! The ways in: passwords, TLS, Unix sockets, URLs, a client of one's own. And what no text tells.
+//! Passwords, TLS, Unix sockets, URL schemes and `fred` clients. Also checks that no output reveals a
+//! password.
 
 use fred::types::Builder as FredBuilder;
 use fred::types::config::Config;
 use leasehold::{Client, ErrorKind, Outcome, Phase};
 use leasehold_testkit::{Relay, Server};
-use leasehold_tests::{options, take};
+use leasehold_tests::{ms, options, take, wait_for_waiters};
 
-use crate::connection::support::{SOON, ms};
+use super::support::SOON;
 
 const SECRET: &str = "hunter2/s3cret@: é'\"\\";
-/// The same, as a URL writes it.
+/// `SECRET`, percent-encoded.
 const ESCAPED: &str = "hunter2%2Fs3cret%40%3A%20%C3%A9%27%22%5C";
 
-async fn works(client: &Client) {
+async fn assert_hand_over_works(client: &Client) {
     let lock = client.lock("a").unwrap();
     let guard = take(&lock).await;
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    crate::connection::support::until_waiting(&client.lock("a").unwrap(), 1).await;
+    wait_for_waiters(&client.lock("a").unwrap(), 1, SOON).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    let next = tokio::time::timeout(SOON, waiter).await.expect("pushed").unwrap();
+    let next = tokio::time::timeout(SOON, waiter).await.expect("the grant was not pushed").unwrap();
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
-async fn must_10_a_server_that_wants_a_password_right_wrong_and_none() {
+async fn correct_wrong_and_missing_passwords() {
     let server = Server::builder().password(SECRET).start().await;
-    works(&options(&server).connect().await.unwrap()).await;
+    assert_hand_over_works(&options(&server).connect().await.unwrap()).await;
     let bare = format!("redis://{}", server.address());
     let prefix = server.prefix();
-    works(&Client::builder(&bare).prefix(prefix).credentials("", SECRET).connect().await.unwrap()).await;
-    works(&Client::builder(&bare).prefix(prefix).credentials("default", SECRET).connect().await.unwrap())
-        .await;
-    // The builder's word counts more than the URL's.
+    assert_hand_over_works(
+        &Client::builder(&bare).prefix(prefix).credentials("", SECRET).connect().await.unwrap(),
+    )
+    .await;
+    assert_hand_over_works(
+        &Client::builder(&bare).prefix(prefix).credentials("default", SECRET).connect().await.unwrap(),
+    )
+    .await;
+    // The builder's credentials override those in the URL.
     let url = format!("redis://:wrong@{}", server.address());
-    works(&Client::builder(&url).prefix(prefix).credentials("", SECRET).connect().await.unwrap()).await;
+    assert_hand_over_works(
+        &Client::builder(&url).prefix(prefix).credentials("", SECRET).connect().await.unwrap(),
+    )
+    .await;
 
     let wrong = format!("redis://:not-{ESCAPED}@{}", server.address());
     let unknown = format!("redis://nobody:{ESCAPED}@{}", server.address());
-    for (what, url) in [("wrong", wrong), ("unknown user", unknown), ("none", bare)] {
-        let tried = tokio::time::timeout(SOON, Client::connect(&url)).await.expect("it says so at once");
-        let error = match tried {
+    for (case, url) in [("wrong", wrong), ("unknown user", unknown), ("none", bare)] {
+        let result = tokio::time::timeout(SOON, Client::connect(&url)).await.expect("connect timed out");
+        let error = match result {
             Err(error) => error,
-            // A server tells who is not logged in at the first command.
+            // A server may report a missing login only at the first command.
             Ok(client) => client.lock("a").unwrap().try_acquire().await.unwrap_err(),
         };
-        assert_eq!(error.kind(), ErrorKind::Denied, "{what}: {error}");
-        assert!(!error.may_have_changed_server(), "{what}: {error}");
-        assert_eq!(error.address(), Some(server.address()), "{what}");
-        no_secret(&format!("{error} {error:?}"));
+        assert_eq!(error.kind(), ErrorKind::Denied, "{case}: {error}");
+        assert!(!error.may_have_changed_server(), "{case}: {error}");
+        assert_eq!(error.address(), Some(server.address()), "{case}");
+        assert_no_secret(&format!("{error} {error:?}"));
     }
 }
 
 #[track_caller]
-fn no_secret(text: &str) {
+fn assert_no_secret(text: &str) {
     for secret in [SECRET, ESCAPED, "hunter2", "s3cret"] {
         assert!(!text.contains(secret), "{text}");
     }
 }
 
 #[tokio::test]
-async fn no_debug_text_and_no_error_tells_the_password() {
+async fn debug_output_and_errors_omit_the_password() {
     let server = Server::builder().password(SECRET).start().await;
     let relay = Relay::to(&server);
     let url = relay.url();
-    assert!(url.contains("hunter2"), "the secret is there to be told");
+    assert!(url.contains("hunter2"), "the URL must contain the password for this test to be meaningful");
     let builder = Client::builder(&url).prefix(server.prefix()).command_timeout(ms(100));
-    no_secret(&format!("{builder:?}"));
+    assert_no_secret(&format!("{builder:?}"));
     let client = builder.connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     let guard = take(&lock).await;
-    no_secret(&format!("{client:?} {lock:?} {guard:?} {:?} {:?}", guard.held(), guard.owner()));
-    no_secret(&format!("{:?} {:?}", lock.inspect().await.unwrap(), lock.try_acquire().await.unwrap()));
-    no_secret(client.address());
+    assert_no_secret(&format!("{client:?} {lock:?} {guard:?} {:?} {:?}", guard.held(), guard.owner()));
+    assert_no_secret(&format!("{:?} {:?}", lock.inspect().await.unwrap(), lock.try_acquire().await.unwrap()));
+    assert_no_secret(client.address());
 
     relay.hold(leasehold_testkit::Direction::Both);
     let late = lock.try_acquire().await.unwrap_err();
-    no_secret(&format!("{late} {late:?}"));
+    assert_no_secret(&format!("{late} {late:?}"));
     relay.refuse();
     relay.cut();
     let down = lock.try_acquire().await.unwrap_err();
-    no_secret(&format!("{down} {down:?}"));
+    assert_no_secret(&format!("{down} {down:?}"));
     let refused = Client::connect(&url).await.unwrap_err();
-    no_secret(&format!("{refused} {refused:?}"));
+    assert_no_secret(&format!("{refused} {refused:?}"));
     assert_eq!(refused.kind(), ErrorKind::Unavailable, "{refused}");
 
     for url in [
@@ -95,34 +104,35 @@ async fn no_debug_text_and_no_error_tells_the_password() {
         ESCAPED.to_owned(),
     ] {
         let builder = Client::builder(&url);
-        no_secret(&format!("{builder:?}"));
+        assert_no_secret(&format!("{builder:?}"));
         let error = builder.connect().await.unwrap_err();
-        no_secret(&format!("{error} {error:?}"));
+        assert_no_secret(&format!("{error} {error:?}"));
     }
     let fred = FredBuilder::from_config(Config::from_url(&url).unwrap()).build().unwrap();
-    no_secret(&format!("{:?}", Client::builder_from_fred(&fred)));
+    assert_no_secret(&format!("{:?}", Client::builder_from_fred(&fred)));
 }
 
 #[tokio::test]
-async fn must_10_tls_with_a_self_signed_authority_trusted_and_not() {
+async fn tls_requires_a_trusted_authority() {
     let server = Server::builder().tls().start().await;
     let authority = server.authority().unwrap();
-    works(&options(&server).authorities(authority.as_bytes()).connect().await.unwrap()).await;
+    assert_hand_over_works(&options(&server).authorities(authority.as_bytes()).connect().await.unwrap())
+        .await;
     let other_scheme = server.url().replacen("rediss://", "valkeys://", 1);
     let client = Client::builder(&other_scheme).prefix(server.prefix()).authorities(authority.as_bytes());
-    works(&client.connect().await.unwrap()).await;
+    assert_hand_over_works(&client.connect().await.unwrap()).await;
 
     let other = Server::builder().tls().start().await;
-    let strangers = other.authority().unwrap();
-    for (what, builder) in [
+    let wrong_authority = other.authority().unwrap();
+    for (case, builder) in [
         ("the system's authorities", options(&server)),
-        ("another authority", options(&server).authorities(strangers.as_bytes())),
+        ("another authority", options(&server).authorities(wrong_authority.as_bytes())),
     ] {
-        let tried = tokio::time::timeout(SOON, builder.connect()).await.expect("it fails, and at once");
-        let error = tried.expect_err(what);
-        assert_eq!(error.phase(), Some(Phase::Connect), "{what}: {error}");
-        assert!(error.to_string().to_lowercase().contains("certificate"), "{what}: {error}");
-        assert!(!error.may_have_changed_server(), "{what}: {error}");
+        let result = tokio::time::timeout(SOON, builder.connect()).await.expect("connect timed out");
+        let error = result.expect_err(case);
+        assert_eq!(error.phase(), Some(Phase::Connect), "{case}: {error}");
+        assert!(error.to_string().to_lowercase().contains("certificate"), "{case}: {error}");
+        assert!(!error.may_have_changed_server(), "{case}: {error}");
     }
     let error = options(&server).authorities(b"no certificate").connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
@@ -130,11 +140,11 @@ async fn must_10_tls_with_a_self_signed_authority_trusted_and_not() {
 }
 
 #[tokio::test]
-async fn plain_text_to_a_tls_port_is_an_error_and_not_a_hang() {
+async fn plain_text_to_a_tls_port_fails_without_hanging() {
     let server = Server::builder().tls().start().await;
     let url = server.url().replacen("rediss://", "redis://", 1);
     let builder = Client::builder(&url).connect_timeout(ms(500));
-    let error = tokio::time::timeout(SOON, builder.connect()).await.expect("an error").unwrap_err();
+    let error = tokio::time::timeout(SOON, builder.connect()).await.expect("connect timed out").unwrap_err();
     assert!(
         matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut | ErrorKind::Protocol),
         "{error}"
@@ -143,14 +153,14 @@ async fn plain_text_to_a_tls_port_is_an_error_and_not_a_hang() {
 }
 
 #[tokio::test]
-async fn a_unix_socket_by_url_and_by_path() {
+async fn unix_socket_by_url_and_by_path() {
     let server = Server::builder().unix().start().await;
     let url = server.url();
     assert!(url.starts_with("redis+unix://"), "{url}");
     let client = options(&server).connect().await.unwrap();
-    works(&client).await;
+    assert_hand_over_works(&client).await;
     let path = client.address().to_owned();
-    assert!(path.starts_with('/'), "an address for people: {path}");
+    assert!(path.starts_with('/'), "the address must be a plain path: {path}");
     let (_, rest) = url.split_once("://").unwrap();
     let (login, _) = rest.split_once('@').unwrap();
     let (user, password) = login.split_once(':').unwrap();
@@ -158,29 +168,33 @@ async fn a_unix_socket_by_url_and_by_path() {
         let builder = Client::builder(&url).prefix(server.prefix()).credentials(user, password);
         let client = builder.connect().await.unwrap_or_else(|error| panic!("{url}: {error}"));
         assert_eq!(client.address(), path, "{url}");
-        works(&client).await;
+        assert_hand_over_works(&client).await;
     }
-    let error = Client::connect("/no/such/socket").await.unwrap_err();
-    assert_eq!((error.kind(), error.address()), (ErrorKind::Unavailable, Some("/no/such/socket")), "{error}");
+    let missing = format!("{path}.missing");
+    let error = Client::connect(&missing).await.unwrap_err();
+    assert_eq!((error.kind(), error.address()), (ErrorKind::Unavailable, Some(&*missing)), "{error}");
 }
 
 #[tokio::test]
-async fn urls_of_both_families_work_and_those_of_later_kinds_are_refused_by_name() {
+async fn redis_and_valkey_urls_work_and_unsupported_urls_are_explained() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let url = server.url();
-    works(&Client::builder(&url.replacen("redis", "valkey", 1)).prefix("t:").connect().await.unwrap()).await;
-    let third = Client::builder(&format!("{url}/3")).prefix("t:").connect().await.unwrap();
-    let guard = take(&third.lock("a").unwrap()).await;
+    assert_hand_over_works(
+        &Client::builder(&url.replacen("redis", "valkey", 1)).prefix("t:").connect().await.unwrap(),
+    )
+    .await;
+    let database_3 = Client::builder(&format!("{url}/3")).prefix("t:").connect().await.unwrap();
+    let guard = take(&database_3.lock("a").unwrap()).await;
     assert_eq!(admin.call(&["EXISTS", "t:a"]).await.int(), 0);
     assert_eq!(admin.call(&["SELECT", "3"]).await.error(), None);
-    assert_eq!(admin.call(&["EXISTS", "t:a"]).await.int(), 1, "the database of the URL");
+    assert_eq!(admin.call(&["EXISTS", "t:a"]).await.int(), 1, "the lock must be in the URL's database");
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    works(&third).await;
+    assert_hand_over_works(&database_3).await;
 
     let relay = Relay::to(&server);
     let address = relay.address();
-    for (url, word) in [
+    for (url, expected) in [
         (format!("redis-cluster://{address}"), "cluster"),
         (format!("valkeys-cluster://{address}"), "cluster"),
         (format!("redis-sentinel://{address}?sentinelServiceName=x"), "Sentinel"),
@@ -191,20 +205,20 @@ async fn urls_of_both_families_work_and_those_of_later_kinds_are_refused_by_name
     ] {
         let error = Client::connect(&url).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Invalid, "{url}: {error}");
-        assert!(error.to_string().contains(word), "{url}: {error}");
+        assert!(error.to_string().contains(expected), "{url}: {error}");
     }
-    assert_eq!(relay.accepted(), 0, "nothing was sent");
+    assert_eq!(relay.accepted(), 0, "an invalid URL must not open a connection");
 }
 
 #[tokio::test]
-async fn case_p6_a_configured_fred_client_is_read_and_left_alone() {
+async fn fred_client_supplies_only_its_configuration() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
     let fred = FredBuilder::from_config(Config::from_url(&relay.url()).unwrap()).build().unwrap();
     let client = Client::builder_from_fred(&fred).prefix(server.prefix()).connect().await.unwrap();
-    works(&client).await;
+    assert_hand_over_works(&client).await;
     assert_eq!(client.address(), relay.address());
-    assert_eq!(relay.accepted(), 3, "two for commands and one for push, all our own");
+    assert_eq!(relay.accepted(), 3, "expected two command connections and one push connection");
     client.close_within(SOON).await;
     assert!(!matches!(fred::interfaces::ClientLike::state(&fred), fred::types::ClientState::Connected));
 
@@ -215,9 +229,9 @@ async fn case_p6_a_configured_fred_client_is_read_and_left_alone() {
     assert!(error.to_string().contains("cluster"), "{error}");
 }
 
-/// The URL says nothing of it; the server does.
+/// The URLs are valid, so only the server's replies reveal the problem.
 #[tokio::test]
-async fn a_clusters_node_and_a_database_that_is_not_there_are_refused_by_name() {
+async fn cluster_node_and_missing_database_are_rejected() {
     let server = Server::builder().arg("cluster-enabled", "yes").start().await;
     let error = options(&server).connect().await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::Invalid, Some(Phase::Connect)), "{error}");

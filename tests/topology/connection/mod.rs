@@ -1,9 +1,9 @@
-//! How a client reaches its server: as whom, by which way, and what happens when it cannot.
+//! Connecting to one server: URLs, authentication, permissions, outages and reconnects.
 
-mod come_back;
-mod denied;
-mod identity;
+mod client_name;
 mod login;
-mod no_answer;
+mod permissions;
+mod reconnect;
 mod support;
+mod unresponsive;
 mod url;

@@ -1,4 +1,4 @@
-//! A vote that is still on its way when the hold ends.
+//! A vote request that is still in flight when the hold ends.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use leasehold::{Outcome, QuorumClient};
 use leasehold_testkit::{Fault, Proxy, eventually};
 use leasehold_tests::inspector::Inspector;
 
-use crate::quorum::{SOON, servers};
+use super::support::{SOON, servers};
 
-/// A dropped guard is released over the background connection, which is not held up behind the vote.
+/// A dropped guard is released over the background connection, so the release can overtake the vote.
 #[tokio::test]
 async fn a_vote_that_is_overtaken_by_the_release_leaves_no_hold() {
     let servers = servers(3).await;
@@ -27,7 +27,7 @@ async fn a_vote_that_is_overtaken_by_the_release_leaves_no_hold() {
     eventually("the last server has released", SOON, async || inspector.holder("a").await.is_none()).await;
 
     // Only the vote script reads the server's start time.
-    let is_vote = |words: &[Vec<u8>]| words.iter().any(|word| word.ends_with(b":born"));
+    let is_vote = |args: &[Vec<u8>]| args.iter().any(|arg| arg.ends_with(b":born"));
     proxy.on_request(move |request| is_vote(request.words).then_some(Fault::Late(Duration::from_secs(1))));
     drop(lock.try_acquire().await.unwrap().acquired().unwrap());
     // An inspection waits for all servers, and follows the vote on its connection.

@@ -1,22 +1,22 @@
-//! Waiters are served in one queue, by votes that are not split.
+//! Waiters share one queue, so they are served in order and do not split the vote.
 
 use std::sync::{Arc, Mutex};
 
-use leasehold_tests::full;
 use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{current_thread_runtime, full};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
 
-use crate::quorum::{SOON, client, servers};
+use super::support::{SOON, client, sorted_servers};
 
 const CONTENDERS: usize = 20;
 
 #[test]
-fn case_m2_twenty_contenders_are_served_in_the_order_of_their_arrival() {
+fn twenty_contenders_are_served_in_arrival_order() {
     let recorder = DebuggingRecorder::new();
     let calls = recorder.snapshotter();
     // The recorder sees the calls of this thread, which include the claims.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    metrics::with_local_recorder(&recorder, || runtime.block_on(rounds(&calls)));
+    let runtime = current_thread_runtime();
+    metrics::with_local_recorder(&recorder, || runtime.block_on(run_rounds(&calls)));
 }
 
 async fn script_calls(servers: &[leasehold_testkit::Server]) -> u64 {
@@ -27,17 +27,16 @@ async fn script_calls(servers: &[leasehold_testkit::Server]) -> u64 {
     calls
 }
 
-async fn rounds(calls: &Snapshotter) {
+async fn run_rounds(calls: &Snapshotter) {
     let rounds = if full() { 50 } else { 10 };
-    let servers = servers(3).await;
+    let servers = sorted_servers(3).await;
     let mut clients = Vec::new();
     for _ in 0..4 {
         clients.push(client(&servers).await);
     }
-    let first = servers.iter().min_by_key(|server| server.address()).unwrap();
-    let mut queue = Inspector::on(first).await;
+    let mut queue = Inspector::on(&servers[0]).await;
     let mut holder = clients[0].lock("a").unwrap().acquire().await.unwrap();
-    let _begun = calls.snapshot();
+    let _reset = calls.snapshot();
     let calls_before = script_calls(&servers).await;
     let mut overtaken = 0;
     for _ in 0..rounds {
@@ -48,7 +47,7 @@ async fn rounds(calls: &Snapshotter) {
             contenders.push(tokio::spawn(async move {
                 let guard = lock.acquire().await.unwrap();
                 served.lock().unwrap().push(n);
-                // The last one waits with its release until the next ones have come.
+                // The last contender keeps the lock until the next round has queued.
                 if n + 1 < CONTENDERS {
                     let _ = guard.release().await.unwrap();
                     return None;
@@ -60,12 +59,12 @@ async fn rounds(calls: &Snapshotter) {
         let _ = holder.release().await.unwrap();
         let mut last = None;
         for contender in contenders {
-            last = tokio::time::timeout(SOON, contender).await.expect("all are served").unwrap();
+            last = tokio::time::timeout(SOON, contender).await.expect("a contender was not served").unwrap();
         }
-        holder = last.expect("the last one holds");
+        holder = last.expect("the last contender must keep the lock");
         overtaken += served.lock().unwrap().windows(2).filter(|pair| pair[1] != pair[0] + 1).count();
     }
-    let all = script_calls(&servers).await - calls_before;
+    let total_calls = script_calls(&servers).await - calls_before;
     let mut claims = 0;
     for (key, _, _, value) in calls.snapshot().into_vec() {
         let DebugValue::Counter(count) = value else { continue };
@@ -75,15 +74,15 @@ async fn rounds(calls: &Snapshotter) {
         }
     }
     let served = u64::try_from(rounds * CONTENDERS).unwrap();
-    println!("{served} hand-overs, {all} script calls, {claims} claims, {overtaken} out of order");
-    // One whose turn came while a loaded machine kept two servers from answering may find the next one in front: that
-    // counts up to three times here.
+    println!("{served} hand-overs, {total_calls} script calls, {claims} claims, {overtaken} out of order");
+    // On a busy machine, two servers may reply too late for a waiter, and the next waiter overtakes it. Each
+    // such swap counts up to three times here.
     assert!(overtaken <= rounds * CONTENDERS / 50, "{overtaken} of {served} out of order");
-    // Whoever's turn it is claims, and has a majority at once: without one it would claim again. A release that stands
-    // still on its way to two of the servers may cost that.
+    // Each waiter should claim once and get a majority. It has to claim again only if the previous release is
+    // delayed on two servers.
     assert!(claims <= served + served / 50, "{claims} claims for {served} hand-overs");
-    // A place in the queue and a claim there, a vote of each, a release at each. Often the first server's token is put
-    // past the others', and a vote is asked for twice where the release was still on its way.
-    assert!(all <= served * 10, "{all} script calls for {served} hand-overs");
+    // Each hand-over takes an enqueue and a claim on the first server, and a vote and a release on every
+    // server. Often a token has to be raised too, or a vote repeated because the release was still in flight.
+    assert!(total_calls <= served * 10, "{total_calls} script calls for {served} hand-overs");
     drop(holder);
 }

@@ -1,4 +1,4 @@
-//! A majority holds, and nothing less.
+//! Only a majority of valid votes grants the lock.
 
 use std::time::Duration;
 
@@ -6,20 +6,19 @@ use leasehold::{Attempt, ErrorKind, Holder, Outcome, QuorumClient};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 
-use crate::quorum::faults::LONG_LEASE;
-use crate::quorum::{SOON, client, options, servers, until_nothing_is_left};
+use super::support::{LONG_LEASE, SOON, builder, client, servers, sorted_servers, wait_until_clean};
 
 #[tokio::test]
-async fn one_holds_and_the_others_are_told_who() {
+async fn lock_is_exclusive_and_busy_names_the_holder() {
     let servers = servers(3).await;
     let (a, b) = (client(&servers).await, client(&servers).await);
     let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
     let mut last = 0;
     for _ in 0..5 {
-        let Attempt::Acquired(guard) = a.try_acquire().await.unwrap() else { panic!("it is free") };
+        let Attempt::Acquired(guard) = a.try_acquire().await.unwrap() else { panic!("a free lock is busy") };
         assert!(guard.token().sequence() > last);
         last = guard.token().sequence();
-        let Attempt::Busy(busy) = b.try_acquire().await.unwrap() else { panic!("two hold it") };
+        let Attempt::Busy(busy) = b.try_acquire().await.unwrap() else { panic!("two holders") };
         let holder = busy.holder().and_then(leasehold::Holder::client).unwrap();
         assert_eq!(holder.owner(), guard.owner_id());
         assert_eq!(b.inspect().await.unwrap().held().unwrap().holder().owner(), guard.owner_id());
@@ -32,54 +31,56 @@ async fn one_holds_and_the_others_are_told_who() {
         last = guard.token().sequence();
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
-    until_nothing_is_left(&servers).await;
+    wait_until_clean(&servers).await;
 }
 
 #[tokio::test]
-async fn any_later_majority_knows_the_token() {
+async fn tokens_increase_across_different_majorities() {
     let servers = servers(3).await;
-    // A counter that is a year ahead on one server alone.
-    let near = client(&servers).await.lock("b").unwrap().acquire().await.unwrap().token().sequence();
-    let far = near + 365 * 86_400_000_000;
+    // Sets the counter a year ahead on one server only.
+    let current = client(&servers).await.lock("b").unwrap().acquire().await.unwrap().token().sequence();
+    let ahead = current + 365 * 86_400_000_000;
     let mut admin = servers[2].admin().await;
     let fence = format!("{{{}a}}:fence", servers[2].prefix());
-    assert!(admin.call(&["SET", &fence, &far.to_string()]).await.error().is_none());
+    assert!(admin.call(&["SET", &fence, &ahead.to_string()]).await.error().is_none());
     let lock = client(&servers).await.lock("a").unwrap();
     let first = lock.acquire().await.unwrap();
     let token = first.token().sequence();
     let _ = first.release().await.unwrap();
-    // Without the one that knew it first.
+    // Removes the server that the high token came from.
     servers[2].kill().await;
     let second = client(&servers).await.lock("a").unwrap().acquire().await.unwrap();
     assert!(second.token().sequence() > token, "{} after {token}", second.token().sequence());
 }
 
 #[tokio::test]
-async fn case_x34_a_server_that_came_back_empty_has_no_vote() {
+async fn server_restarted_without_data_does_not_vote() {
     let servers = servers(3).await;
     let lease = Duration::from_secs(3);
-    let connect = async || options(&servers).settle(lease).lease(lease).connect().await.unwrap();
+    let connect = async || builder(&servers).settle(lease).lease(lease).connect().await.unwrap();
     let (a, b) = (connect().await, connect().await);
-    // New servers count as empty ones: their first lease is waited for.
-    let held =
-        tokio::time::timeout(SOON, a.lock("a").unwrap().acquire()).await.expect("they settle").unwrap();
+    // A new server looks like one that lost its data, so the first acquisition waits for the settle time.
+    let held = tokio::time::timeout(SOON, a.lock("a").unwrap().acquire())
+        .await
+        .expect("the servers did not settle")
+        .unwrap();
     servers[1].restart().await;
     servers[2].kill().await;
-    // One yes of ours is left of three, and the empty one must not make two for anybody else: not until it has settled,
-    // and by then nobody can believe in ours.
+    // The holder has one vote left. The restarted server must not vote for another client until it has
+    // settled, and by then the holder's lease has expired.
     let b = b.lock("a").unwrap();
-    eventually("the next one holds", SOON, async || {
+    eventually("the second client acquires", SOON, async || {
         let second = b.try_acquire().await;
         let acquired = matches!(second, Ok(Attempt::Acquired(_)));
-        assert!(!(acquired && held.is_held()), "two hold it: {second:?}");
+        assert!(!(acquired && held.is_held()), "two holders: {second:?}");
         acquired
     })
     .await;
 }
 
-/// What it had answered last had not reached its disk.
+/// The server's latest writes had not reached its disk.
 #[tokio::test]
-async fn a_server_that_came_back_with_an_older_file_has_no_vote() {
+async fn server_restarted_with_stale_data_does_not_vote() {
     let mut servers = Vec::new();
     for _ in 0..3 {
         servers.push(Server::builder().arg("appendonly", "yes").start().await);
@@ -87,7 +88,8 @@ async fn a_server_that_came_back_with_an_older_file_has_no_vote() {
     if servers[0].shut_in() {
         return;
     }
-    // The first has the queue, and its no would be the end.
+    // The first server has the queue, and a busy reply from it would end the attempt. So it is the one to
+    // lose data.
     servers.sort_by_key(|server| server.address().to_owned());
     let mut inspectors = Vec::new();
     for server in &servers {
@@ -95,32 +97,36 @@ async fn a_server_that_came_back_with_an_older_file_has_no_vote() {
         inspector.has_settled().await;
         inspectors.push(inspector);
     }
-    let connect = async || options(&servers).settle(LONG_LEASE).lease(LONG_LEASE).connect().await.unwrap();
+    let connect = async || builder(&servers).settle(LONG_LEASE).lease(LONG_LEASE).connect().await.unwrap();
     let a = connect().await;
     let synced = servers[0].synced().await;
-    // No renewal: what is taken away below stays away.
+    // A fixed lease, because a renewal would restore the votes that are removed below.
     let held = a.lock("a").unwrap().fixed(LONG_LEASE).unwrap().acquire().await.unwrap();
     for inspector in &mut inspectors {
-        eventually("all have voted", SOON, async || inspector.holder("a").await.is_some()).await;
+        eventually("every server has voted", SOON, async || inspector.holder("a").await.is_some()).await;
     }
-    // As if the third had not been reached: the others are the holder's majority.
+    // Simulates a third server that was never reached. The first two are the holder's majority.
     let key = inspectors[2].key("a");
     assert!(inspectors[2].admin.call(&["DEL", &key]).await.error().is_none());
     servers[0].lose_power(&synced).await;
-    assert_eq!(Inspector::on(&servers[0]).await.holder("a").await, None, "it has forgotten the holder");
+    assert_eq!(
+        Inspector::on(&servers[0]).await.holder("a").await,
+        None,
+        "the server must have lost the vote"
+    );
     let second = connect().await.lock("a").unwrap().try_acquire().await;
-    assert!(!matches!(second, Ok(Attempt::Acquired(_))), "two hold it: {second:?}");
+    assert!(!matches!(second, Ok(Attempt::Acquired(_))), "two holders: {second:?}");
     assert!(held.is_held());
 }
 
-/// Nobody could say whether it has lost anything.
+/// Without the run ID, the client cannot detect that the server has restarted and lost data.
 #[tokio::test]
-async fn a_server_that_does_not_say_which_process_it_is_has_no_vote() {
+async fn server_without_a_readable_run_id_does_not_vote() {
     let servers = servers(3).await;
     let client = client(&servers).await;
     for server in &servers[..2] {
-        let words = ["ACL", "SETUSER", server.user(), "-info"];
-        assert_eq!(server.admin().await.call(&words).await.error(), None);
+        let args = ["ACL", "SETUSER", server.user(), "-info"];
+        assert_eq!(server.admin().await.call(&args).await.error(), None);
     }
     let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
@@ -128,38 +134,40 @@ async fn a_server_that_does_not_say_which_process_it_is_has_no_vote() {
 }
 
 #[tokio::test]
-async fn a_lock_that_rests_is_shown_as_such() {
+async fn busy_reports_the_minimum_hold_time() {
     let servers = servers(3).await;
     let (a, b) = (client(&servers).await, client(&servers).await);
     let held = a.lock("a").unwrap().min_hold(SOON).unwrap().acquire().await.unwrap();
     let owner = held.owner_id();
     let _ = held.release().await.unwrap();
-    let Attempt::Busy(busy) = b.lock("a").unwrap().try_acquire().await.unwrap() else { panic!("it rests") };
+    let Attempt::Busy(busy) = b.lock("a").unwrap().try_acquire().await.unwrap() else {
+        panic!("the minimum hold time was ignored")
+    };
     assert!(matches!(busy.holder(), Some(Holder::Resting(last)) if last.owner() == owner), "{busy}");
 }
 
 #[tokio::test]
-async fn the_queue_of_a_server_that_came_back_empty_is_no_vote() {
-    let servers = servers(3).await;
+async fn grant_from_a_flushed_server_is_not_a_vote() {
+    let servers = sorted_servers(3).await;
     let lease = Duration::from_secs(6);
-    let connect = async || options(&servers).settle(lease).lease(lease).connect().await.unwrap();
+    let connect = async || builder(&servers).settle(lease).lease(lease).connect().await.unwrap();
     let (a, b) = (connect().await, connect().await);
-    let held =
-        tokio::time::timeout(SOON, a.lock("a").unwrap().acquire()).await.expect("they settle").unwrap();
-    let mut by_address: Vec<_> = servers.iter().collect();
-    by_address.sort_by_key(|server| server.address().to_owned());
-    // The holder's majority was the first two: the third had not answered. Then the first, which has the queue, loses
-    // its data. Its turn and the vote of the third would make two.
+    let held = tokio::time::timeout(SOON, a.lock("a").unwrap().acquire())
+        .await
+        .expect("the servers did not settle")
+        .unwrap();
+    // Leaves the holder with the votes of the first two servers. Then the first, which has the queue, loses
+    // its data. If its grant counted as a vote, it would form a majority with the third.
     let key = format!("{}a", servers[0].prefix());
-    assert!(by_address[2].admin().await.call(&["DEL", &key]).await.error().is_none());
-    assert!(by_address[0].admin().await.call(&["FLUSHALL"]).await.error().is_none());
+    assert!(servers[2].admin().await.call(&["DEL", &key]).await.error().is_none());
+    assert!(servers[0].admin().await.call(&["FLUSHALL"]).await.error().is_none());
     let second = b.lock("a").unwrap().acquire_within(Duration::from_secs(1)).await;
-    assert!(!matches!(second, Ok(Attempt::Acquired(_))), "two hold it: {second:?}");
+    assert!(!matches!(second, Ok(Attempt::Acquired(_))), "two holders: {second:?}");
     drop(held);
 }
 
 #[tokio::test]
-async fn what_is_no_quorum_is_refused() {
+async fn connect_rejects_too_few_distinct_or_reachable_servers() {
     let server = Server::start().await;
     let url = server.url();
     for urls in [vec![url.clone(); 2], vec![url.clone(); 3]] {
@@ -167,10 +175,14 @@ async fn what_is_no_quorum_is_refused() {
         assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
     }
     let other = Server::own().await;
-    let denies = format!("redis://nobody:pw@{}", other.address());
-    for third in ["redis://127.0.0.1:2", &denies] {
-        let error = QuorumClient::connect([&url, "redis://127.0.0.1:1", third]).await.unwrap_err();
+    let wrong_password = format!("redis://nobody:pw@{}", other.address());
+    let down = servers(2).await;
+    for server in &down {
+        server.kill().await;
+    }
+    for third in [down[1].url(), wrong_password] {
+        let error = QuorumClient::connect([&url, &down[0].url(), &third]).await.unwrap_err();
         assert!(error.to_string().contains("1 of 3 servers can be reached, 2 are needed"), "{error}");
-        assert_eq!(error.kind(), ErrorKind::Unavailable, "the first may come back: {error}");
+        assert_eq!(error.kind(), ErrorKind::Unavailable, "an unreachable server may come back: {error}");
     }
 }

@@ -1,4 +1,4 @@
-//! What others see, and what others left.
+//! Inspecting holders, foreign keys and missing permissions.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use leasehold_testkit::Server;
 use leasehold_tests::{client, options, take};
 
 #[tokio::test]
-async fn inspection_and_busy_say_who_since_when_and_what_for() {
+async fn inspect_and_busy_describe_the_holder() {
     let server = Server::start().await;
     let one = options(&server).label("web-3").connect().await.unwrap();
     let guard = take(&one.lock("a").unwrap()).await;
@@ -18,29 +18,30 @@ async fn inspection_and_busy_say_who_since_when_and_what_for() {
     assert_eq!((holder.owner(), holder.label()), (guard.owner_id().as_str(), Some("web-3")));
     assert_eq!((holder.process(), hold.waiters()), (Some(std::process::id()), 0));
     assert!(holder.held_for().is_some() && holder.since().is_some() && hold.renewed_ago().is_some());
-    assert!(matches!(hold.remaining(), Remaining::For(span) if span > Duration::from_secs(15)));
+    assert!(matches!(hold.remaining(), Remaining::For(remaining) if remaining > Duration::from_secs(15)));
     let leasehold::Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
     assert_eq!(busy.holder().and_then(Holder::client).unwrap().owner(), guard.owner_id());
     assert!(busy.to_string().contains("web-3"), "{busy}");
 }
 
 #[tokio::test]
-async fn another_librarys_record_is_respected_and_data_is_not_waited_for() {
+async fn waits_for_a_foreign_lock_but_not_for_foreign_data() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
-    let theirs = client.lock("theirs").unwrap();
-    admin.call(&["HSET", theirs.name(), "285475da-9152-4c83-822a-67ee2f116a79:52", "1"]).await;
-    admin.call(&["PEXPIRE", theirs.name(), "1500"]).await;
-    assert!(theirs.try_acquire().await.unwrap().is_busy());
-    assert!(matches!(theirs.inspect().await.unwrap(), Seen::Foreign(seen) if seen.kind() == "hash"));
-    let guard =
-        tokio::time::timeout(Duration::from_secs(8), theirs.acquire()).await.expect("its lease ended");
+    let foreign = client.lock("foreign").unwrap();
+    admin.call(&["HSET", foreign.name(), "285475da-9152-4c83-822a-67ee2f116a79:52", "1"]).await;
+    admin.call(&["PEXPIRE", foreign.name(), "1500"]).await;
+    assert!(foreign.try_acquire().await.unwrap().is_busy());
+    assert!(matches!(foreign.inspect().await.unwrap(), Seen::Foreign(seen) if seen.kind() == "hash"));
+    let guard = tokio::time::timeout(Duration::from_secs(8), foreign.acquire())
+        .await
+        .expect("the foreign lease did not expire");
     drop(guard.unwrap());
     let data = client.lock("data").unwrap();
-    admin.call(&["SET", data.name(), "somebody's"]).await;
+    admin.call(&["SET", data.name(), "user data"]).await;
     assert_eq!(data.acquire().await.unwrap_err().kind(), ErrorKind::Foreign);
-    assert_eq!(admin.call(&["GET", data.name()]).await.text(), "somebody's");
+    assert_eq!(admin.call(&["GET", data.name()]).await.text(), "user data");
 }
 
 #[tokio::test]

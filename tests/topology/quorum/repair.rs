@@ -1,4 +1,4 @@
-//! Servers that have lost a hold vote for it again.
+//! The holder restores its vote on servers that have lost it.
 
 use std::time::Duration;
 
@@ -6,20 +6,19 @@ use leasehold::{Attempt, LostReason, Outcome};
 use leasehold_testkit::eventually;
 use leasehold_tests::inspector::Inspector;
 
-use crate::quorum::faults::LONG_LEASE;
-use crate::quorum::{SOON, client, options, servers, until_nothing_is_left};
+use super::support::{LONG_LEASE, SOON, builder, client, servers, sorted_servers, wait_until_clean};
 
 #[tokio::test]
-async fn a_hold_outlives_one_server_after_another() {
+async fn hold_survives_a_rolling_restart() {
     let servers = servers(3).await;
     let (a, b) = (client(&servers).await, client(&servers).await);
     let held = a.lock("a").unwrap().acquire().await.unwrap();
     let token = held.token();
-    // No two are ever away at once, and at the end none has what it had.
+    // Only one server is down at a time, but by the end each of them has lost its data.
     for server in &servers {
         server.restart().await;
         let mut inspector = Inspector::on(server).await;
-        eventually("it votes again", SOON, async || {
+        eventually("the vote is restored", SOON, async || {
             held.confirm().await.unwrap();
             inspector.holder("a").await.as_deref() == Some(&*held.owner_id())
         })
@@ -28,40 +27,39 @@ async fn a_hold_outlives_one_server_after_another() {
     assert_eq!(held.token(), token);
     assert!(matches!(b.lock("a").unwrap().try_acquire().await.unwrap(), Attempt::Busy(_)));
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
-    until_nothing_is_left(&servers).await;
+    wait_until_clean(&servers).await;
 }
 
-/// It tries first, and two of three say that the lock is taken: the third is not waited for.
+/// The waiter's first attempt ends once two servers report busy, without the third's reply. Its later hold
+/// must still get the third server's vote.
 #[tokio::test]
-async fn a_waiter_that_first_found_the_lock_taken_has_a_spare_server() {
-    let mut servers = servers(3).await;
-    servers.sort_by_key(|server| server.address().to_owned());
+async fn waiter_gets_the_vote_of_a_server_that_was_slow() {
+    let servers = sorted_servers(3).await;
     let (a, b) = (client(&servers).await, client(&servers).await);
     let held = a.lock("a").unwrap().acquire().await.unwrap();
     servers[2].pause().await;
     let lock = b.lock("a").unwrap();
-    let waits = tokio::spawn(async move { lock.acquire().await.unwrap() });
+    let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
     Inspector::on(&servers[0]).await.queue_is("a", 1).await;
     servers[2].resume().await;
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
-    let next = waits.await.unwrap();
+    let next = waiter.await.unwrap();
     let mut inspector = Inspector::on(&servers[2]).await;
-    eventually("all three have it", SOON, async || {
+    eventually("the third server has voted", SOON, async || {
         next.confirm().await.unwrap();
         inspector.holder("a").await.as_deref() == Some(&*next.owner_id())
     })
     .await;
 }
 
-/// The release is sent at once, and the vote may be behind it.
+/// The release is sent immediately, so a repair vote may arrive after it.
 #[tokio::test]
-async fn no_vote_outlives_the_hold_that_it_was_for() {
+async fn repair_vote_does_not_outlive_the_hold() {
     let servers = servers(3).await;
-    let client = options(&servers).lease(LONG_LEASE).connect().await.unwrap();
+    let client = builder(&servers).lease(LONG_LEASE).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     for server in &servers {
-        // The answer of the one that has lost it may come behind those of the others: then it is asked to vote behind the
-        // second renewal.
+        // If the flushed server replies last, the repair vote is requested only after the second renewal.
         for renewals in [0, 1, 2, 1, 2] {
             let held = lock.acquire().await.unwrap();
             assert!(server.admin().await.call(&["FLUSHALL"]).await.error().is_none());
@@ -69,18 +67,18 @@ async fn no_vote_outlives_the_hold_that_it_was_for() {
                 held.confirm().await.unwrap();
             }
             assert_eq!(held.release().await.unwrap(), Outcome::Released);
-            until_nothing_is_left(&servers).await;
+            wait_until_clean(&servers).await;
         }
     }
 }
 
-/// One server was away when it was taken, and one of the others restarts: it is lost, and told at the next renewal. A
-/// holder that looks later counts on the time that it was promised.
+/// One server is down during the acquisition and another restarts, so the next renewal reports a loss. The
+/// remaining vote must stay until it expires, because the holder may still rely on the lease that it was
+/// given.
 #[tokio::test]
-async fn what_is_left_of_a_lost_hold_keeps_others_out_for_as_long_as_was_promised() {
-    let mut servers = servers(3).await;
-    servers.sort_by_key(|server| server.address().to_owned());
-    let client = options(&servers).lease(Duration::from_secs(60)).command_timeout(Duration::from_millis(300));
+async fn lost_hold_keeps_its_remaining_votes_until_they_expire() {
+    let servers = sorted_servers(3).await;
+    let client = builder(&servers).lease(Duration::from_secs(60)).command_timeout(Duration::from_millis(300));
     let client = client.connect().await.unwrap();
     servers[2].kill().await;
     let held = client.lock("a").unwrap().acquire().await.unwrap();
@@ -88,7 +86,7 @@ async fn what_is_left_of_a_lost_hold_keeps_others_out_for_as_long_as_was_promise
     tokio::time::sleep(Duration::from_secs(1)).await;
     servers[2].restart().await;
     servers[1].restart().await;
-    eventually("it is told", SOON, async || {
+    eventually("the loss is reported", SOON, async || {
         let _ = held.confirm().await;
         held.state().is_lost()
     })
@@ -96,23 +94,23 @@ async fn what_is_left_of_a_lost_hold_keeps_others_out_for_as_long_as_was_promise
     let mut inspector = Inspector::on(&servers[0]).await;
     let owner = held.owner_id();
     assert_eq!(held.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
-    // Whatever was sent for it has come by now.
+    // After this round trip, every earlier request has reached the server.
     drop(client.lock("b").unwrap().try_acquire().await.unwrap());
     assert_eq!(inspector.holder("a").await, Some(owner));
 }
 
-/// Its last pass was not answered: a client that ends waits a moment for that.
+/// The slow server has not replied to the release, so the dropped client waits briefly for it.
 #[tokio::test]
-async fn a_client_that_ends_leaves_nothing_at_a_server_that_was_slow() {
+async fn dropped_client_cleans_up_on_a_slow_server() {
     let servers = servers(3).await;
-    let client = options(&servers).lease(LONG_LEASE).command_timeout(Duration::from_millis(100));
+    let client = builder(&servers).lease(LONG_LEASE).command_timeout(Duration::from_millis(100));
     let client = client.connect().await.unwrap();
     let held = client.lock("a").unwrap().acquire().await.unwrap();
     let mut inspector = Inspector::on(&servers[2]).await;
-    eventually("all three have it", SOON, async || inspector.holder("a").await.is_some()).await;
+    eventually("the third server has voted", SOON, async || inspector.holder("a").await.is_some()).await;
     servers[2].pause().await;
     let _ = held.release().await.unwrap();
     drop(client);
     servers[2].resume().await;
-    until_nothing_is_left(&servers).await;
+    wait_until_clean(&servers).await;
 }

@@ -1,107 +1,107 @@
-//! Connections that break and servers that come back: the client goes on working.
+//! The client keeps working after broken connections and server restarts.
 
 use std::time::Duration;
 
 use leasehold::{LostReason, Outcome};
 use leasehold_testkit::{Relay, Server, eventually, stats};
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{builder_via, client, ms, options, take, wait_for_waiters};
 
-use crate::connection::support::{SOON, ms, through, until_taken, until_waiting};
+use super::support::{SOON, acquire_eventually};
 
 #[tokio::test]
-async fn a_cut_idle_connection_is_made_again_by_itself() {
+async fn idle_connections_are_reopened() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).connect().await.unwrap();
+    let client = builder_via(&relay, &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     drop(take(&lock).await);
     for round in 1..=5 {
         relay.cut();
-        eventually("new connections", SOON, async || relay.conns().len() == 2).await;
-        let guard = until_taken(&lock).await;
+        eventually("both command connections are reopened", SOON, async || relay.conns().len() == 2).await;
+        let guard = acquire_eventually(&lock).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released, "round {round}");
     }
 }
 
 #[tokio::test]
-async fn a_try_on_a_connection_that_has_just_been_cut_succeeds() {
+async fn try_acquire_succeeds_right_after_a_disconnect() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).connect().await.unwrap();
+    let client = builder_via(&relay, &server).connect().await.unwrap();
     for n in 0..20 {
         let lock = client.lock(&format!("a{n}")).unwrap();
         relay.cut();
-        // Three attempts with delays of 20 and 40 ms are made for it; here it may need them all.
-        let guard = until_taken(&lock).await;
+        // The client's three attempts, 20 and 40 ms apart, may not be enough here.
+        let guard = acquire_eventually(&lock).await;
         assert!(guard.confirm().await.is_ok() || !guard.is_held());
         drop(guard);
     }
 }
 
 #[tokio::test]
-async fn a_waiter_keeps_its_place_when_its_connections_are_cut() {
+async fn waiter_keeps_its_position_across_a_disconnect() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let (cut, other) = (through(&relay, &server).connect().await.unwrap(), client(&server).await);
+    let (relayed, other) = (builder_via(&relay, &server).connect().await.unwrap(), client(&server).await);
     let guard = take(&other.lock("a").unwrap()).await;
     let wait = |client: &leasehold::Client| {
         let lock = client.lock("a").unwrap();
         tokio::spawn(async move { lock.acquire().await.unwrap() })
     };
-    let watch = other.lock("a").unwrap();
-    let first = wait(&cut);
-    until_waiting(&watch, 1).await;
+    let observed = other.lock("a").unwrap();
+    let first = wait(&relayed);
+    wait_for_waiters(&observed, 1, SOON).await;
     let second = wait(&other);
-    until_waiting(&watch, 2).await;
+    wait_for_waiters(&observed, 2, SOON).await;
     let before = relay.accepted();
     relay.cut();
-    eventually("all connections are new", SOON, async || relay.accepted() >= before + 3).await;
-    // It is confirmed before it counts; then it is reachable again.
-    let channel = async || watch.inspect().await.unwrap().held().unwrap().waiters();
-    assert_eq!(channel().await, 2);
+    eventually("all three connections are reopened", SOON, async || relay.accepted() >= before + 3).await;
+    // Both waiters are still queued. The first is reachable again once its new subscription is confirmed.
+    let waiter_count = async || observed.inspect().await.unwrap().held().unwrap().waiters();
+    assert_eq!(waiter_count().await, 2);
     let mut admin = server.admin().await;
-    eventually("it listens again", SOON, async || {
+    eventually("the client has subscribed again", SOON, async || {
         admin.call(&["PUBSUB", "CHANNELS", &format!("{}*", server.prefix())]).await.array().len() == 2
     })
     .await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    let next = tokio::time::timeout(SOON, first).await.expect("served").unwrap();
-    assert!(!second.is_finished(), "not overtaken");
+    let next = tokio::time::timeout(SOON, first).await.expect("the waiter was not served").unwrap();
+    assert!(!second.is_finished(), "the second waiter overtook the first");
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
-    let next = tokio::time::timeout(SOON, second).await.expect("served").unwrap();
+    let next = tokio::time::timeout(SOON, second).await.expect("the waiter was not served").unwrap();
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
-async fn a_server_that_restarts_empty_ends_the_hold_and_serves_again() {
+async fn restart_without_data_ends_the_hold() {
     let server = Server::own().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(ms(2_000)).unwrap();
     let guard = take(&lock).await;
     let token = guard.token();
     server.restart().await;
-    let reason = tokio::time::timeout(SOON, guard.lost()).await.expect("told");
+    let reason = tokio::time::timeout(SOON, guard.lost()).await.expect("the loss was not reported");
     assert!(matches!(reason, LostReason::Gone | LostReason::Unreachable), "{reason}");
-    let again = until_taken(&lock).await;
-    assert!(again.token() > token, "a counter that is gone gives a larger number");
+    let next = acquire_eventually(&lock).await;
+    assert!(next.token() > token, "the token must increase even though the counter was lost");
     tokio::time::sleep(ms(4_500)).await;
-    assert!(again.confirm().await.is_ok(), "and later holds are renewed");
+    assert!(next.confirm().await.is_ok(), "a hold acquired after the restart was not renewed");
 }
 
 #[tokio::test]
-async fn a_server_that_restarts_with_its_data_keeps_the_hold() {
+async fn restart_with_data_keeps_the_hold() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(Duration::from_secs(20)).unwrap();
     let guard = take(&lock).await;
     server.restart().await;
-    eventually("it is confirmed", SOON, async || guard.confirm().await.is_ok()).await;
+    eventually("the hold is confirmed", SOON, async || guard.confirm().await.is_ok()).await;
     assert!(guard.is_held());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
-async fn a_client_waits_out_a_dead_server_and_is_served_when_it_is_back() {
+async fn acquire_waits_until_the_server_is_back() {
     let server = Server::own().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
@@ -111,14 +111,14 @@ async fn a_client_waits_out_a_dead_server_and_is_served_when_it_is_back() {
         async move { lock.acquire().await.unwrap() }
     });
     tokio::time::sleep(ms(700)).await;
-    assert!(!waiter.is_finished(), "without a limit it goes on trying");
+    assert!(!waiter.is_finished(), "an unbounded wait must keep retrying");
     server.restart().await;
-    let guard = tokio::time::timeout(SOON, waiter).await.expect("served").unwrap();
+    let guard = tokio::time::timeout(SOON, waiter).await.expect("the waiter was not served").unwrap();
     assert!(guard.confirm().await.is_ok());
 }
 
 #[tokio::test]
-async fn scripts_that_the_server_forgot_are_sent_again_unseen() {
+async fn flushed_scripts_are_reloaded_only_when_needed() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -138,29 +138,29 @@ async fn scripts_that_the_server_forgot_are_sent_again_unseen() {
     let sent = stats(&mut admin).await - before;
     assert!(
         sent.of("eval") <= 1 && sent.of("evalsha") <= 41,
-        "its text is sent only when asked for: {sent:?}"
+        "a script's source must be sent only after NOSCRIPT: {sent:?}"
     );
 }
 
 #[tokio::test]
-async fn a_relay_that_refuses_for_a_while_is_survived_by_a_long_hold() {
+async fn hold_survives_briefly_refused_connections() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).lease(Duration::from_secs(6)).connect().await.unwrap();
+    let client = builder_via(&relay, &server).lease(Duration::from_secs(6)).connect().await.unwrap();
     let guard = take(&client.lock("a").unwrap()).await;
     let states = guard.states();
     relay.refuse();
     relay.cut();
-    eventually("it sees the loss coming", SOON, async || states.get().is_at_risk()).await;
-    assert!(guard.is_held(), "time remains");
+    eventually("the hold is at risk", SOON, async || states.get().is_at_risk()).await;
+    assert!(guard.is_held(), "the lease has not expired yet");
     relay.accept();
-    eventually("it is safe again", SOON, async || !states.get().is_at_risk()).await;
+    eventually("the hold is safe again", SOON, async || !states.get().is_at_risk()).await;
     assert!(guard.confirm().await.is_ok());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
-async fn trap_f23_many_clients_come_back_without_a_storm() {
+async fn restart_causes_no_reconnect_storm() {
     let server = Server::own().await;
     let mut clients = Vec::new();
     for n in 0..10 {
@@ -170,7 +170,7 @@ async fn trap_f23_many_clients_come_back_without_a_storm() {
     tokio::time::sleep(ms(400)).await;
     server.restart().await;
     for client in &clients {
-        drop(until_taken(&client.lock("a").unwrap()).await);
+        drop(acquire_eventually(&client.lock("a").unwrap()).await);
     }
     let mut admin = server.admin().await;
     let info = admin.call(&["INFO", "stats"]).await.text();
@@ -179,6 +179,6 @@ async fn trap_f23_many_clients_come_back_without_a_storm() {
         .find_map(|line| line.strip_prefix("total_connections_received:"))
         .and_then(|count| count.trim().parse().ok())
         .unwrap();
-    // One each, the testkit's own, and some that were cut while the server was starting.
+    // Allows for each client's connections, the testkit's, and some that were closed during startup.
     assert!(received < 100, "{received} connections for ten clients");
 }

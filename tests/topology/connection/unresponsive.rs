@@ -1,24 +1,24 @@
-//! A server that cannot be reached or does not answer: an error, never an answer, that says where it
-//! struck, for how long, and whether the server may have changed.
+//! An unreachable or unresponsive server causes an error, never a result. The error reports the phase, the
+//! elapsed time, and whether the server's state may have changed.
 
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Error, ErrorKind, Outcome, Phase};
 use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually};
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{builder_via, client, ms, options, take};
 
-use crate::connection::support::{SOON, ms, through, until_taken};
+use super::support::{SOON, acquire_eventually};
 
-/// Where an error struck, at which address, and after how long at least.
+/// Checks an error's kind, phase, address, elapsed time and message.
 #[track_caller]
-fn struck(error: &Error, kind: ErrorKind, phase: Phase, address: &str, least: Duration) {
+fn assert_error(error: &Error, kind: ErrorKind, phase: Phase, address: &str, min_elapsed: Duration) {
     assert_eq!((error.kind(), error.phase()), (kind, Some(phase)), "{error}");
     assert_eq!(error.address(), Some(address), "{error}");
-    assert!(error.elapsed().unwrap() >= least && error.elapsed().unwrap() < SOON, "{error}");
-    let text = error.to_string();
-    assert!(text.contains(address) && text.contains(&format!("phase: {phase}")), "{text}");
-    let may = if error.may_have_changed_server() { "may have changed" } else { "has not changed" };
-    assert!(text.contains(may), "{text}");
+    assert!(error.elapsed().unwrap() >= min_elapsed && error.elapsed().unwrap() < SOON, "{error}");
+    let message = error.to_string();
+    assert!(message.contains(address) && message.contains(&format!("phase: {phase}")), "{message}");
+    let effect = if error.may_have_changed_server() { "may have changed" } else { "has not changed" };
+    assert!(message.contains(effect), "{message}");
 }
 
 #[tokio::test]
@@ -26,17 +26,17 @@ async fn connecting_to_a_closed_port_fails_at_once() {
     let server = Server::own().await;
     server.kill().await;
     let error = options(&server).connect_timeout(Duration::from_secs(30)).connect().await.unwrap_err();
-    struck(&error, ErrorKind::Unavailable, Phase::Connect, server.address(), Duration::ZERO);
+    assert_error(&error, ErrorKind::Unavailable, Phase::Connect, server.address(), Duration::ZERO);
     assert!(!error.may_have_changed_server());
 }
 
 #[tokio::test]
-async fn connecting_to_a_server_that_is_stopped_times_out() {
+async fn connecting_to_a_suspended_server_times_out() {
     let server = Server::own().await;
     server.pause().await;
     let error = options(&server).connect_timeout(ms(300)).connect().await.unwrap_err();
     server.resume().await;
-    struck(&error, ErrorKind::TimedOut, Phase::Connect, server.address(), ms(300));
+    assert_error(&error, ErrorKind::TimedOut, Phase::Connect, server.address(), ms(300));
     assert!(!error.may_have_changed_server());
     drop(take(&client(&server).await.lock("a").unwrap()).await);
 }
@@ -46,18 +46,18 @@ async fn connecting_into_a_black_hole_times_out_and_leaves_no_connection() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     relay.hold(Direction::Both);
-    let error = through(&relay, &server).connect_timeout(ms(300)).connect().await.unwrap_err();
-    struck(&error, ErrorKind::TimedOut, Phase::Connect, &relay.address(), ms(300));
-    relay.let_go(); // a relay that holds does not see an end either
-    eventually("it was given up", SOON, async || relay.conns().is_empty()).await;
+    let error = builder_via(&relay, &server).connect_timeout(ms(300)).connect().await.unwrap_err();
+    assert_error(&error, ErrorKind::TimedOut, Phase::Connect, &relay.address(), ms(300));
+    relay.let_go(); // the relay notices a closed connection only while it forwards
+    eventually("the connections are closed", SOON, async || relay.conns().is_empty()).await;
     let accepted = relay.accepted();
     tokio::time::sleep(ms(300)).await;
-    assert_eq!(relay.accepted(), accepted, "nobody goes on trying for a client that was never made");
+    assert_eq!(relay.accepted(), accepted, "a failed connect must not keep retrying");
 }
 
-/// Each request of the log-in in turn: what is there cannot be reached, and nobody is to blame.
+/// Cuts the connection at each request of the handshake. The error must not suggest a configuration problem.
 #[tokio::test]
-async fn a_connection_that_ends_during_the_log_in_is_unavailable_at_every_step() {
+async fn disconnect_during_the_handshake_is_unavailable() {
     let server = Server::start().await;
     for fault in [Fault::Lost, Fault::Unanswered] {
         for nth in 0..6 {
@@ -73,41 +73,41 @@ async fn a_connection_that_ends_during_the_log_in_is_unavailable_at_every_step()
 }
 
 #[tokio::test]
-async fn connecting_to_a_host_without_a_name_fails() {
+async fn connecting_to_an_unknown_host_fails() {
     let builder = Client::builder("redis://no-such-host.invalid:6379");
-    let error = tokio::time::timeout(SOON, builder.connect()).await.expect("it fails").unwrap_err();
+    let error = tokio::time::timeout(SOON, builder.connect()).await.expect("connect timed out").unwrap_err();
     assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
     assert_eq!(error.address(), Some("no-such-host.invalid:6379"));
 }
 
 #[tokio::test]
-async fn a_held_back_reply_to_a_try_is_an_error_that_says_unknown_and_leaves_no_hold() {
+async fn delayed_acquire_reply_times_out_and_leaves_no_hold() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).command_timeout(ms(150)).connect().await.unwrap();
+    let client = builder_via(&relay, &server).command_timeout(ms(150)).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(ms(2_000)).unwrap();
     relay.hold(Direction::ToClient);
     let error = lock.try_acquire().await.unwrap_err();
-    struck(&error, ErrorKind::TimedOut, Phase::Acquire, &relay.address(), ms(150));
-    assert!(error.may_have_changed_server(), "the server did take it");
+    assert_error(&error, ErrorKind::TimedOut, Phase::Acquire, &relay.address(), ms(150));
+    assert!(error.may_have_changed_server(), "the request did reach the server");
     assert_eq!(error.lock(), Some(lock.name()));
     relay.let_go();
-    // Whatever it took is given back, and nobody renews it.
+    // The client releases the hold that it may have acquired, and does not renew it.
     let other = options(&server).connect().await.unwrap();
-    drop(until_taken(&other.lock("a").unwrap()).await);
-    drop(until_taken(&lock).await);
+    drop(acquire_eventually(&other.lock("a").unwrap()).await);
+    drop(acquire_eventually(&lock).await);
 }
 
 #[tokio::test]
-async fn a_black_hole_is_told_by_every_call_with_its_phase() {
+async fn every_call_into_a_black_hole_fails_with_its_phase() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).command_timeout(ms(100)).connect().await.unwrap();
+    let client = builder_via(&relay, &server).command_timeout(ms(100)).connect().await.unwrap();
     let (lock, other) = (client.lock("a").unwrap(), client.lock("b").unwrap());
     let guard = take(&lock).await;
     relay.refuse();
     relay.hold(Direction::Both);
-    let within = |error: Error, kinds: &[ErrorKind], phase: Phase| {
+    let check = |error: Error, kinds: &[ErrorKind], phase: Phase| {
         assert!(kinds.contains(&error.kind()), "{error}");
         assert_eq!(error.phase(), Some(phase), "{error}");
         assert_eq!(error.address(), Some(relay.address().as_str()), "{error}");
@@ -115,24 +115,24 @@ async fn a_black_hole_is_told_by_every_call_with_its_phase() {
     };
     let kinds = [ErrorKind::TimedOut, ErrorKind::Unavailable];
     let calls = async {
-        within(other.try_acquire().await.unwrap_err(), &kinds, Phase::Acquire);
-        within(lock.inspect().await.unwrap_err(), &kinds, Phase::Inspect);
-        within(guard.confirm().await.unwrap_err(), &kinds, Phase::Renew);
-        within(guard.extend_to(Duration::from_secs(60)).await.unwrap_err(), &kinds, Phase::Renew);
-        assert!(guard.is_held(), "time remains: a failed question is no loss");
+        check(other.try_acquire().await.unwrap_err(), &kinds, Phase::Acquire);
+        check(lock.inspect().await.unwrap_err(), &kinds, Phase::Inspect);
+        check(guard.confirm().await.unwrap_err(), &kinds, Phase::Renew);
+        check(guard.extend_to(Duration::from_secs(60)).await.unwrap_err(), &kinds, Phase::Renew);
+        assert!(guard.is_held(), "a failed request must not end a hold whose lease has time left");
         assert_eq!(guard.release().await.unwrap(), Outcome::Unknown);
     };
-    tokio::time::timeout(SOON * 2, calls).await.expect("no call hangs");
+    tokio::time::timeout(SOON * 2, calls).await.expect("a call hangs");
 }
 
 #[tokio::test]
-async fn a_timed_wait_ends_in_time_whatever_the_server_does() {
+async fn bounded_wait_ends_in_time_in_any_server_state() {
     let server = Server::own().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let guard = take(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
-    for trouble in ["none", "paused", "dead"] {
-        match trouble {
+    for fault in ["none", "paused", "dead"] {
+        match fault {
             "paused" => server.pause().await,
             "dead" => {
                 server.resume().await;
@@ -140,42 +140,42 @@ async fn a_timed_wait_ends_in_time_whatever_the_server_does() {
             }
             _ => {}
         }
-        let began = Instant::now();
-        let ended = lock.acquire_within(ms(500)).await;
-        assert!(began.elapsed() >= ms(500) || trouble != "none", "{trouble}");
-        assert!(began.elapsed() < SOON, "{trouble}: {:?}", began.elapsed());
-        match (trouble, ended) {
+        let start = Instant::now();
+        let result = lock.acquire_within(ms(500)).await;
+        assert!(start.elapsed() >= ms(500) || fault != "none", "{fault}");
+        assert!(start.elapsed() < SOON, "{fault}: {:?}", start.elapsed());
+        match (fault, result) {
             ("none", Ok(attempt)) => assert!(attempt.is_busy()),
             ("paused" | "dead", Err(error)) => {
                 assert!(matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::Unavailable), "{error}");
                 assert!(error.phase().is_some() && error.elapsed().unwrap() < SOON, "{error}");
             }
-            (_, ended) => panic!("{trouble}: {ended:?}"),
+            (_, result) => panic!("{fault}: {result:?}"),
         }
     }
-    assert!(guard.is_held(), "its lease of 30 s is longer than all of this");
+    assert!(guard.is_held(), "the 30 s lease outlasts this test");
 }
 
 #[tokio::test]
-async fn case_x12_case_x32_a_command_time_out_of_long_is_waited_for() {
+async fn long_command_timeout_is_honoured() {
     let server = Server::own().await;
     let client = options(&server).command_timeout(Duration::from_secs(20)).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     drop(take(&lock).await);
     server.pause().await;
-    let trying = tokio::spawn({
+    let attempt = tokio::spawn({
         let lock = client.lock("b").unwrap();
         async move { take(&lock).await }
     });
-    // Case X12: a stall longer than the usual 500 ms of client libraries.
+    // Stalls for longer than the 500 ms timeout that is common in client libraries.
     tokio::time::sleep(ms(900)).await;
-    assert!(!trying.is_finished());
+    assert!(!attempt.is_finished());
     server.resume().await;
-    assert!(trying.await.unwrap().confirm().await.is_ok());
+    assert!(attempt.await.unwrap().confirm().await.is_ok());
 }
 
 #[tokio::test]
-async fn a_full_server_says_so_and_still_lets_go() {
+async fn full_server_refuses_acquires_but_allows_releases() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -183,22 +183,23 @@ async fn a_full_server_says_so_and_still_lets_go() {
     admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await;
     let error = client.lock("b").unwrap().try_acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::ServerFull, false), "{error}");
-    assert!(held.confirm().await.is_ok(), "a hold goes on");
+    assert!(held.confirm().await.is_ok(), "an existing hold must stay valid");
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
     admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
-    drop(until_taken(&client.lock("b").unwrap()).await);
+    drop(acquire_eventually(&client.lock("b").unwrap()).await);
 }
 
-/// What undoes a request leaves something behind, and there could be as many as were tried in an hour.
+/// Cleaning up after a cancelled request writes a tombstone. Requests that were never sent must not be
+/// cleaned up, or a long outage would pile up tombstones.
 #[tokio::test]
-async fn whoever_gives_up_in_a_long_outage_has_nothing_to_undo() {
+async fn cancelling_during_an_outage_leaves_nothing_to_clean_up() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
-    let client = through(&relay, &server).command_timeout(ms(200)).connect().await.unwrap();
+    let client = builder_via(&relay, &server).command_timeout(ms(200)).connect().await.unwrap();
     let (first, lock) = (client.lock("a").unwrap(), client.lock("b").unwrap());
     relay.refuse();
     relay.cut();
-    eventually("nothing is sent any more", SOON, async || {
+    eventually("the client has noticed the disconnect", SOON, async || {
         first.try_acquire().await.is_err_and(|error| error.to_string().contains("no connection"))
     })
     .await;
@@ -208,7 +209,7 @@ async fn whoever_gives_up_in_a_long_outage_has_nothing_to_undo() {
         assert!(tokio::time::timeout(ms(10), both.acquire()).await.is_err());
     }
     relay.accept();
-    drop(until_taken(&first).await);
+    drop(acquire_eventually(&first).await);
     client.close_within(SOON).await;
     let waiters = format!("{{{}}}:waiters", lock.name());
     assert_eq!(server.admin().await.call(&["EXISTS", &waiters]).await.int(), 0);

@@ -1,74 +1,81 @@
-//! When a hold is lost, and when the server cannot be reached.
+//! Lost holds and unreachable servers.
 
 use std::time::Duration;
 
-use leasehold::{Client, ErrorKind, Evicted, LostReason, Outcome, Phase};
+use leasehold::{ErrorKind, Evicted, LostReason, Outcome, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::{client, give_up, take};
+use leasehold_tests::{builder_via, client, give_up, take};
 
-const SOON: Duration = Duration::from_secs(8);
+use crate::SOON;
 
 #[tokio::test]
-async fn a_holder_that_is_cut_off_is_told_before_anybody_else_holds_the_lock() {
+async fn partitioned_holder_learns_of_the_loss_before_another_client_acquires() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let cut = Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap();
-    let guard = take(&cut.lock("a").unwrap().renewed(Duration::from_millis(1_500)).unwrap()).await;
+    let relayed = builder_via(&relay, &server).connect().await.unwrap();
+    let guard = take(&relayed.lock("a").unwrap().renewed(Duration::from_millis(1_500)).unwrap()).await;
     let states = guard.states();
-    let stop = guard.cancellation_token();
+    let cancellation = guard.cancellation_token();
     let lock = client(&server).await.lock("a").unwrap();
     relay.hold(Direction::Both);
-    eventually("it sees it coming", SOON, async || states.get().is_at_risk() || !guard.is_held()).await;
-    let next = tokio::time::timeout(SOON, lock.acquire()).await.expect("the lease ended").unwrap();
-    assert!(!guard.is_held() && stop.is_cancelled(), "told first");
+    eventually("the hold is at risk", SOON, async || states.get().is_at_risk() || !guard.is_held()).await;
+    let next = tokio::time::timeout(SOON, lock.acquire()).await.expect("the lease did not expire").unwrap();
+    assert!(
+        !guard.is_held() && cancellation.is_cancelled(),
+        "the loss must be reported before the next acquisition"
+    );
     assert_eq!(guard.lost().await, LostReason::Unreachable);
-    assert!(next.token() > guard.token(), "and a store that checks tokens refuses its late writes");
+    assert!(next.token() > guard.token(), "the next token must fence off the old holder");
     relay.let_go();
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Unreachable));
-    assert!(next.confirm().await.is_ok(), "its release leaves the next one's lock");
+    assert!(next.confirm().await.is_ok(), "a stale release removed the next hold");
 }
 
 #[tokio::test]
-async fn a_deleted_record_is_told() {
+async fn deleted_key_is_reported() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let guard = take(&lock.clone().renewed(Duration::from_millis(900)).unwrap()).await;
     server.admin().await.call(&["DEL", lock.name()]).await;
-    assert_eq!(tokio::time::timeout(SOON, guard.lost()).await.expect("told"), LostReason::Gone);
+    assert_eq!(
+        tokio::time::timeout(SOON, guard.lost()).await.expect("the loss was not reported"),
+        LostReason::Gone
+    );
     assert_eq!(guard.confirm().await.unwrap_err().kind(), ErrorKind::Lost);
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
 }
 
 #[tokio::test]
-async fn force_frees_what_was_seen_and_its_holder_is_told_by_push() {
+async fn forced_release_frees_the_inspected_hold_and_notifies_its_holder() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let held = take(&two.lock("warm").unwrap()).await;
-    // Its first wait opens the push channel.
+    // The first wait opens the client's push connection.
     give_up(&one.lock("warm").unwrap()).await;
     drop(held);
     let guard = take(&one.lock("a").unwrap()).await;
-    let ops = two.lock("a").unwrap();
-    let seen = ops.inspect().await.unwrap();
-    assert_eq!(ops.force_release(&seen).await.unwrap(), Evicted::Freed);
-    assert_eq!(ops.force_release(&seen).await.unwrap(), Evicted::Changed);
-    // Its next renewal is 10 s away.
-    let reason = tokio::time::timeout(Duration::from_secs(5), guard.lost()).await.expect("pushed");
+    let operator = two.lock("a").unwrap();
+    let seen = operator.inspect().await.unwrap();
+    assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
+    assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Changed);
+    // The next renewal is 10 s away, so only a push can report the loss in time.
+    let reason =
+        tokio::time::timeout(Duration::from_secs(5), guard.lost()).await.expect("the loss was not pushed");
     assert_eq!(reason, LostReason::Taken);
 }
 
 #[tokio::test]
-async fn a_cut_connection_is_made_again() {
+async fn hold_survives_reconnects() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let client = Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap();
+    let client = builder_via(&relay, &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     let guard = take(&lock).await;
     relay.cut();
     eventually("the hold is confirmed", SOON, async || guard.confirm().await.is_ok()).await;
     relay.cut();
-    eventually("the lock can be had again", SOON, async || {
+    eventually("the client has reconnected", SOON, async || {
         lock.inspect().await.is_ok_and(|seen| seen.held().is_some())
     })
     .await;
@@ -76,25 +83,25 @@ async fn a_cut_connection_is_made_again() {
 }
 
 #[tokio::test]
-async fn a_server_that_does_not_answer_is_an_error_and_never_an_answer() {
+async fn unresponsive_server_causes_an_error() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let quick = Client::builder(&relay.url()).command_timeout(Duration::from_millis(150));
-    let client = quick.prefix(server.prefix()).connect().await.unwrap();
+    let builder = builder_via(&relay, &server).command_timeout(Duration::from_millis(150));
+    let client = builder.connect().await.unwrap();
     relay.hold(Direction::ToClient);
     let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Acquire)), "{error}");
     assert!(error.may_have_changed_server(), "{error}");
     relay.let_go();
     let lock = leasehold_tests::client(&server).await.lock("a").unwrap();
-    eventually("what it may have taken is given back", SOON, async || {
+    eventually("the hold of the failed attempt is released", SOON, async || {
         lock.inspect().await.unwrap().is_free()
     })
     .await;
 }
 
 #[tokio::test]
-async fn scripts_that_the_server_forgot_are_sent_again() {
+async fn flushed_scripts_are_reloaded() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;

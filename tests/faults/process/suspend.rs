@@ -1,0 +1,122 @@
+//! The holder's process is suspended with SIGSTOP.
+
+use std::time::Duration;
+
+use leasehold::Outcome;
+use leasehold_testkit::{Server, eventually, stats};
+use leasehold_tests::{client, holder, take, wait_for_waiters};
+
+use super::controller::{HolderProcess, SOON, now};
+
+#[tokio::test]
+async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let client = holder(&server).await;
+    let mut process = HolderProcess::start(&server).await;
+    let held = process.request_number("hold a 1500", "held").await;
+    let running = process.request_number("run b 1500", "running").await;
+    // The program never checks this hold, so only the background thread can detect its expiry.
+    let kept = process.request_number("keep c 1500", "held").await;
+    eventually("the process checks its hold and runs its work", SOON, async || {
+        let activity = process.activity().await;
+        activity.last_held > 0 && activity.last_poll > 0
+    })
+    .await;
+
+    process.suspend().await;
+    let mut next = Vec::new();
+    for (lock, before) in [("a", held), ("b", running), ("c", kept)] {
+        // A fixed hold sends nothing for a third of its lease, so it does not affect the counts below.
+        let lock = client.lock(lock).unwrap().fixed(Duration::from_secs(600)).unwrap();
+        let guard = lock.acquire_within(SOON).await.unwrap().acquired().expect("the lease did not expire");
+        assert!(guard.token().sequence() > before, "the token did not increase");
+        next.push(guard);
+    }
+    let before = stats(&mut admin).await;
+    let resumed = now();
+    process.resume();
+
+    assert_eq!(process.expect_reply("ran").await, "Some(Expired)");
+    // The process releases its three holds in the background. Any stray renewal would follow within one
+    // lease.
+    eventually("the process releases its holds", SOON, async || {
+        (stats(&mut admin).await - before.clone()).scripts() >= 3
+    })
+    .await;
+    let end = now() + 1_500_000;
+    while now() < end {
+        let activity = process.activity().await;
+        assert!(
+            activity.last_held < resumed,
+            "reported as held {} us after SIGCONT",
+            activity.last_held - resumed
+        );
+        assert!(
+            activity.last_poll < resumed,
+            "work was polled {} us after SIGCONT",
+            activity.last_poll - resumed
+        );
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let sent = stats(&mut admin).await - before;
+    assert_eq!(sent.of("pexpire"), 0, "renewed: {sent:?}");
+    for guard in next {
+        assert!(guard.confirm().await.is_ok(), "a successor's hold was affected");
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    }
+}
+
+#[tokio::test]
+async fn hold_survives_a_suspension_shorter_than_its_lease() {
+    let server = Server::own().await;
+    let client = client(&server).await;
+    let mut process = HolderProcess::start(&server).await;
+    let token = process.request_number("hold a 30000", "held").await;
+    process.suspend().await;
+    let resumed = now();
+    process.resume();
+    eventually("the lock is reported as held", SOON, async || process.activity().await.last_held > resumed)
+        .await;
+    let state = client.lock("a").unwrap().inspect().await.unwrap();
+    assert_eq!(state.held().unwrap().holder().token(), token);
+}
+
+#[tokio::test]
+async fn client_still_works_after_a_forty_second_suspension() {
+    let server = Server::own().await;
+    let client = client(&server).await;
+    let mut process = HolderProcess::start(&server).await;
+    let (lock, early, late) =
+        (client.lock("a").unwrap(), client.lock("early").unwrap(), client.lock("late").unwrap());
+    let first = process.request_number("hold a 1500", "held").await;
+    // The process waits for `early` throughout the suspension, and for `late` only afterwards.
+    let (early_held, late_held) = (take(&early).await, take(&late).await);
+    process.send("wait early").await;
+    process.expect_reply("waiting").await;
+    wait_for_waiters(&early, 1, SOON).await;
+
+    process.suspend().await;
+    tokio::time::sleep(Duration::from_secs(40)).await;
+    process.resume();
+
+    let second = process.request_number("hold a 1500", "held").await;
+    assert!(second > first);
+    let resumed = now();
+    eventually("the hold is renewed", SOON, async || {
+        process.activity().await.last_held > resumed + 3_000_000
+    })
+    .await;
+    assert_eq!(lock.inspect().await.unwrap().held().unwrap().holder().token(), second);
+    process.send("wait late").await;
+    process.expect_reply("waiting").await;
+    for (lock, guard) in [(&early, early_held), (&late, late_held)] {
+        wait_for_waiters(lock, 1, SOON).await;
+        let before = guard.token().sequence();
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+        // The timeout is shorter than the recheck interval, so the grant must arrive by push.
+        let got =
+            tokio::time::timeout(SOON, process.expect_reply("got")).await.expect("the grant was not pushed");
+        assert!(got.parse::<u64>().unwrap() > before);
+    }
+}

@@ -1,0 +1,154 @@
+//! Servers that are reachable but refuse commands.
+
+use std::time::Duration;
+
+use leasehold::{Error, ErrorKind, Guard, Lock, Outcome};
+use leasehold_testkit::{Fault, eventually, patience};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::servers::{Member, Servers};
+use crate::TIMEOUT;
+
+/// Long enough that no lease expires during a test.
+const LEASE: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Refusal {
+    /// The server has reached `maxmemory`.
+    OutOfMemory,
+    /// The user has no permissions.
+    Denied,
+    /// The user cannot log in. Open connections keep working, but no push connection can be opened.
+    LoginDisabled,
+}
+
+impl Refusal {
+    async fn apply(self, Member { server, .. }: &Member) {
+        let args = match self {
+            Self::OutOfMemory => ["CONFIG", "SET", "maxmemory", "1"],
+            Self::Denied => ["ACL", "SETUSER", server.user(), "-@all"],
+            Self::LoginDisabled => ["ACL", "SETUSER", server.user(), "off"],
+        };
+        assert_eq!(server.admin().await.call(&args).await.error(), None);
+    }
+}
+
+async fn wait_until_queued_or_refused(lock: &Lock, waiter: &JoinHandle<Result<Guard, Error>>) {
+    eventually("the waiter is queued or refused", TIMEOUT, async || {
+        waiter.is_finished() || lock.inspect().await.unwrap().held().is_some_and(|hold| hold.waiters() == 1)
+    })
+    .await;
+}
+
+/// Checks that a refusal by one server does not block a hand-over, and that a refusal by a majority is reported.
+async fn check_refusal(refusal: Refusal) {
+    for nth in [0, 2] {
+        let servers = Servers::start(3, false).await.unwrap();
+        let (a, b) = (servers.client(LEASE).await, servers.client(LEASE).await);
+        let (a, contended) = (a.lock("a").unwrap(), b.lock("a").unwrap());
+        let held = a.acquire().await.unwrap();
+        refusal.apply(&servers.0[nth]).await;
+        let waiter = tokio::spawn(async move { contended.acquire().await });
+        wait_until_queued_or_refused(&a, &waiter).await;
+        assert_eq!(held.release().await.unwrap(), Outcome::Released);
+        let next = timeout(patience(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
+        let next = next.unwrap_or_else(|error| panic!("{refusal:?} on server {nth}: {error}"));
+        assert_eq!(next.release().await.unwrap(), Outcome::Released);
+        // The client's push connection is now open, so this acquisition goes straight to the queue.
+        let free = timeout(patience(TIMEOUT), b.lock("b").unwrap().acquire())
+            .await
+            .expect("cannot acquire a free lock");
+        let _ = free
+            .unwrap_or_else(|error| panic!("{refusal:?} on server {nth}: {error}"))
+            .release()
+            .await
+            .unwrap();
+
+        let kind = match refusal {
+            Refusal::OutOfMemory => ErrorKind::ServerFull,
+            Refusal::Denied => ErrorKind::Denied,
+            Refusal::LoginDisabled => continue,
+        };
+        refusal.apply(&servers.0[1]).await;
+        let refused = timeout(patience(TIMEOUT), b.lock("c").unwrap().acquire())
+            .await
+            .expect("the refusal was not reported");
+        assert_eq!(refused.map(drop).unwrap_err().kind(), kind, "a majority refuses");
+    }
+}
+
+#[tokio::test]
+async fn tolerates_one_server_out_of_memory() {
+    check_refusal(Refusal::OutOfMemory).await;
+}
+
+#[tokio::test]
+async fn tolerates_one_server_denying_commands() {
+    check_refusal(Refusal::Denied).await;
+}
+
+#[tokio::test]
+async fn tolerates_one_server_refusing_logins() {
+    check_refusal(Refusal::LoginDisabled).await;
+}
+
+/// One server refuses, and the previous holder's release is still in flight to another. The waiter must wait
+/// for that server's vote instead of failing.
+#[tokio::test]
+async fn waits_for_a_late_release_when_another_server_is_out_of_memory() {
+    let servers = Servers::start(3, false).await.unwrap();
+    let (a, b) = (servers.client(LEASE).await, servers.client(LEASE).await);
+    let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
+    let held = a.acquire().await.unwrap();
+    Refusal::OutOfMemory.apply(&servers.0[2]).await;
+    let waiter = tokio::spawn(async move { b.acquire().await });
+    wait_until_queued_or_refused(&a, &waiter).await;
+    let owner = held.owner_id().into_bytes();
+    servers.0[1].proxy.on_request(move |request| {
+        request.words.contains(&owner).then_some(Fault::Late(Duration::from_millis(200)))
+    });
+    assert_eq!(held.release().await.unwrap(), Outcome::Released);
+    let next = timeout(patience(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
+    assert_eq!(next.unwrap_or_else(|error| panic!("{error}")).release().await.unwrap(), Outcome::Released);
+}
+
+/// The queue's server grants the lock and then denies every command, starting with the claim.
+#[tokio::test]
+async fn denied_claim_falls_back_to_the_next_server() {
+    let servers = Servers::start(3, false).await.unwrap();
+    let lease = Duration::from_secs(6);
+    let (a, b) = (servers.client(lease).await, servers.client(lease).await);
+    let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
+    let held = a.acquire().await.unwrap();
+    let waiter = tokio::spawn(async move { b.acquire().await });
+    wait_until_queued_or_refused(&a, &waiter).await;
+    let Member { server, proxy, .. } = &servers.0[0];
+    let deny = ["ACL", "SETUSER", server.user(), "-@all"].map(str::to_owned).to_vec();
+    let owner = held.owner_id().into_bytes();
+    proxy.on_request(move |request| {
+        let claims = request.script.is_some() && !request.words.contains(&owner);
+        claims.then(|| Fault::Overtaken(deny.clone()))
+    });
+    assert_eq!(held.release().await.unwrap(), Outcome::Released);
+    let next = timeout(patience(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
+    assert_eq!(next.unwrap_or_else(|error| panic!("{error}")).release().await.unwrap(), Outcome::Released);
+}
+
+/// The waiter must poll, every second or two. If it relied on a push, it would recheck only after 30 s.
+#[tokio::test]
+async fn waiter_polls_when_subscribe_is_denied() {
+    let servers = Servers::start(3, false).await.unwrap();
+    let Member { server, .. } = &servers.0[0];
+    let deny = ["ACL", "SETUSER", server.user(), "-subscribe"];
+    assert_eq!(server.admin().await.call(&deny).await.error(), None);
+    let (a, b) = (servers.client(LEASE).await, servers.client(LEASE).await);
+    let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
+    let held = a.acquire().await.unwrap();
+    let waiter = tokio::spawn(async move { b.acquire().await });
+    wait_until_queued_or_refused(&a, &waiter).await;
+    assert_eq!(held.release().await.unwrap(), Outcome::Released);
+    let next =
+        timeout(patience(TIMEOUT / 3), waiter).await.expect("the waiter did not poll").unwrap().unwrap();
+    assert_eq!(next.release().await.unwrap(), Outcome::Released);
+}

@@ -1,0 +1,227 @@
+//! Runs a workload against a server, injects a fault, and checks the history.
+
+use std::time::{Duration, Instant};
+
+use leasehold::{Client, ErrorKind};
+use leasehold_testkit::checkers::{Rule, must_hold};
+use leasehold_testkit::{Builder, Clock, Event, Relay, Server, patience};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::kinds::Kind;
+use leasehold_tests::recording::{How, Told};
+use leasehold_tests::{builder_via, full, ms};
+use tokio::time::sleep;
+
+use crate::TIMEOUT;
+use crate::summary::report;
+use crate::workload::{PHASES, Phase, PhaseLoad, Workload};
+
+/// The modes in which a phase's locks are acquired. The locks cycle through this list.
+const KINDS: [&[Kind]; 3] = [&[Kind::Lock], &[Kind::Reader, Kind::Writer], &[Kind::Permit, Kind::Permits]];
+
+/// The setup of a test for one fault in docs/failures.md, and the effects that the fault may have.
+pub(crate) struct FaultTest {
+    server: Builder,
+    needs_clock: bool,
+    allowed_errors: Vec<ErrorKind>,
+    may_lose_holds: bool,
+    long_lease: Option<Duration>,
+}
+
+impl FaultTest {
+    /// Creates a test on a dedicated server with this configuration.
+    pub(crate) fn on(server: Builder) -> Self {
+        let allowed_errors = vec![ErrorKind::Unavailable, ErrorKind::TimedOut];
+        Self {
+            server: server.own(),
+            needs_clock: false,
+            allowed_errors,
+            may_lose_holds: false,
+            long_lease: None,
+        }
+    }
+
+    /// Allows calls to fail with `kind`, in addition to `Unavailable` and `TimedOut`.
+    pub(crate) fn allow_error(mut self, kind: ErrorKind) -> Self {
+        self.allowed_errors.push(kind);
+        self
+    }
+
+    /// Skips the mutual exclusion check, for faults that lose keys or step the clock forward. Fencing is
+    /// still checked.
+    pub(crate) fn allow_two_holders(mut self) -> Self {
+        self.may_lose_holds = true;
+        self
+    }
+
+    /// The holds of [`Phase::Holding`] get this lease, and must survive the fault.
+    pub(crate) fn require_holds_survive(mut self, lease: Duration) -> Self {
+        self.long_lease = Some(lease);
+        self
+    }
+
+    /// Makes the server's clock adjustable. If that is not possible on this machine, the test is skipped.
+    pub(crate) fn with_adjustable_clock(mut self) -> Self {
+        self.needs_clock = true;
+        self
+    }
+
+    /// Injects `fault` while all phases run together. With `CI_FULL=1`, also injects it into each phase
+    /// alone.
+    pub(crate) async fn run(self, fault: impl AsyncFn(&mut Harness)) {
+        self.run_phases(&PHASES, &fault).await;
+        if full() {
+            for phase in PHASES {
+                self.run_phases(&[phase], &fault).await;
+            }
+        }
+    }
+
+    async fn run_phases(&self, phases: &[Phase], fault: &impl AsyncFn(&mut Harness)) {
+        let (server, clock) = if self.needs_clock {
+            let Some((server, clock)) = self.server.clone().with_clock().await else { return };
+            (server, Some(clock))
+        } else {
+            (self.server.clone().start().await, None)
+        };
+        let mut harness = Harness::start(server, clock, phases, self.long_lease).await;
+        harness.wait_for_progress().await;
+        fault(&mut harness).await;
+        harness.workload.recorder.note("", Event::Calm);
+        harness.wait_for_progress().await;
+        harness.finish(self, phases).await;
+    }
+}
+
+/// A running workload, and the means to inject faults.
+pub(crate) struct Harness {
+    pub(crate) server: Server,
+    pub(crate) relay: Relay,
+    pub(crate) inspector: Inspector,
+    clock: Option<Clock>,
+    workload: Workload,
+    clients: Vec<Client>,
+    /// A client that stays unused until the fault is over.
+    idle: Client,
+    /// The names of the workload's locks.
+    names: Vec<String>,
+}
+
+impl Harness {
+    async fn start(
+        server: Server,
+        clock: Option<Clock>,
+        phases: &[Phase],
+        long_lease: Option<Duration>,
+    ) -> Self {
+        let relay = Relay::to(&server);
+        let connect =
+            || builder_via(&relay, &server).command_timeout(ms(300)).retry(ms(10), ms(100), ms(10)).connect();
+        let clients = vec![connect().await.unwrap(), connect().await.unwrap()];
+        let mut harness = Self {
+            idle: connect().await.unwrap(),
+            inspector: Inspector::on(&server).await,
+            workload: Workload::new("s").await,
+            names: Vec::new(),
+            server,
+            relay,
+            clock,
+            clients,
+        };
+        for phase in phases {
+            let PhaseLoad { locks, tasks, lease, hold_time } = phase.load();
+            let lease = long_lease.filter(|_| *phase == Phase::Holding).unwrap_or(lease);
+            for lock in 0..locks {
+                let name = format!("{phase:?}{lock}");
+                let kinds = KINDS[lock % KINDS.len()];
+                for task in 0..tasks {
+                    let kind = kinds[task % kinds.len()];
+                    let lock = kind.of(&harness.clients[task % 2], &name);
+                    harness.workload.spawn(lock.renewed(lease), kind, hold_time);
+                }
+                harness.names.push(name);
+            }
+        }
+        harness
+    }
+
+    /// Waits until every task has held its lock at some point after this call.
+    pub(crate) async fn wait_for_progress(&mut self) {
+        self.workload.wait_for_progress().await;
+    }
+
+    /// Runs a command as the administrator. It must succeed.
+    pub(crate) async fn command(&mut self, args: &[&str]) {
+        let reply = self.inspector.admin.call(args).await;
+        assert_eq!(reply.error(), None, "{args:?}");
+    }
+
+    /// Replaces the inspector's connection, which a restart or a failover has closed.
+    pub(crate) async fn reconnect_inspector(&mut self) {
+        self.inspector = Inspector::on(&self.server).await;
+    }
+
+    pub(crate) fn clock(&self) -> &Clock {
+        self.clock.as_ref().expect("the test must call `with_adjustable_clock`")
+    }
+
+    /// Returns the keys of the workload's locks.
+    pub(crate) fn locks(&self) -> Vec<String> {
+        self.names.iter().map(|name| self.inspector.key(name)).collect()
+    }
+
+    /// Waits until acquiring a free lock fails with `kind` and an error that contains `message`.
+    pub(crate) async fn expect_error(&self, kind: ErrorKind, message: &str) {
+        let (lock, start) = (self.clients[0].lock("probe").unwrap(), Instant::now());
+        let mut errors = Vec::new();
+        while start.elapsed() < patience(TIMEOUT) {
+            if let Err(error) = lock.try_acquire().await {
+                if error.kind() == kind && error.to_string().contains(message) {
+                    return;
+                }
+                errors.push(error);
+            }
+            sleep(Duration::from_millis(10)).await;
+        }
+        panic!("expected {kind:?} with {message:?}, got {errors:?}");
+    }
+
+    async fn finish(mut self, test: &FaultTest, phases: &[Phase]) {
+        self.workload.stop().await;
+        let Workload { recorder, store, .. } = &self.workload;
+        // The idle client must still work.
+        let lock = Kind::Lock.of(&self.idle, "after");
+        let lock = Told::new(lock, Kind::Lock, recorder, store);
+        let guard = tokio::time::timeout(patience(TIMEOUT), lock.acquire(How::Wait)).await;
+        let guard = guard.expect("the idle client timed out").unwrap().unwrap();
+        assert!(guard.look());
+        drop(guard);
+        self.reconnect_inspector().await;
+        self.inspector.nothing_left(TIMEOUT).await;
+        let locks = self.locks();
+        self.workload.store.tell(&locks, &self.workload.recorder).await;
+        let mut rules =
+            vec![Rule::Tokens, Rule::Fence, Rule::Replay, Rule::Progress(patience(TIMEOUT)), Rule::Leftovers];
+        if !test.may_lose_holds {
+            rules.push(Rule::Exclusion);
+        }
+        let history = self.workload.recorder.history();
+        must_hold(&history, &rules);
+        if test.long_lease.is_some() && phases.contains(&Phase::Holding) {
+            let holds = history.holds();
+            let long: Vec<_> = holds.iter().filter(|hold| hold.lock.contains("Holding")).collect();
+            assert_eq!(long.len(), Phase::Holding.load().locks, "a long hold was lost: {long:?}");
+        }
+        report(
+            &format!("{} {phases:?}", std::thread::current().name().unwrap_or("?")),
+            1,
+            history.holds().len(),
+            0,
+        );
+        for error in self.workload.errors().iter() {
+            assert!(test.allowed_errors.contains(&error.kind()), "{phases:?}: {error}");
+        }
+        for client in self.clients.into_iter().chain([self.idle]) {
+            client.close_within(TIMEOUT).await;
+        }
+    }
+}
