@@ -54,7 +54,6 @@ mod lock;
 mod outcome;
 mod run;
 mod scope;
-mod seeded;
 #[cfg(feature = "serde")]
 mod serde;
 

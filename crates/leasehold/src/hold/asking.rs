@@ -10,7 +10,6 @@ use crate::key::Keys;
 use crate::lease::{HandedOver, Kind};
 use crate::metrics::Class;
 use crate::owner::OwnerId;
-use crate::seeded::{self, Bug};
 use crate::server::{Claim, Fault, Share, Ticket};
 
 /// What an acquisition asks for.
@@ -172,7 +171,7 @@ impl Asking {
 
     /// The pass that ends this owner, if one is needed, must leave a tombstone.
     pub(crate) fn needs_tombstone(&self) -> bool {
-        !seeded::has(Bug::NoTombstone) && (self.in_flight > 0 || self.trace == Trace::Unknown)
+        self.in_flight > 0 || self.trace == Trace::Unknown
     }
 }
 

@@ -15,7 +15,6 @@ use crate::lease::Kind;
 use crate::metrics::{self, Class};
 use crate::outcome::{HoldState, LostReason};
 use crate::owner::OwnerId;
-use crate::seeded::{self, Bug};
 use crate::server::Share;
 
 const SAFE: u8 = 0;
@@ -207,9 +206,6 @@ impl Record {
         self.note_token(sequence);
         self.deadline.fetch_max(deadline.as_micros(), Ordering::AcqRel);
         self.renewal_failed.store(false, Ordering::Release);
-        if seeded::has(Bug::Revived) {
-            self.standing.store(SAFE, Ordering::Release);
-        }
         let safe = self.standing.load(Ordering::Acquire) == AT_RISK
             && self.standing.compare_exchange(AT_RISK, SAFE, Ordering::AcqRel, Ordering::Acquire).is_ok();
         if safe {

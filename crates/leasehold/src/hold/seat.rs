@@ -18,7 +18,6 @@ use crate::key::Kind;
 use crate::lease::{self, Early, HandedOver, Schedule, Told};
 use crate::metrics;
 use crate::owner::OwnerId;
-use crate::seeded::{self, Bug};
 use crate::server::{Fault, Ticket, Why};
 
 /// What came of a hold that was won.
@@ -212,7 +211,6 @@ impl Seat {
 
     fn hold_in_time(&mut self, sent: Moment, token: u64, remaining: Duration) -> Result<Won, Error> {
         let now = clock::now();
-        let sent = if seeded::has(Bug::DeadlineFromReply) { now } else { sent };
         let deadline = lease::deadline(sent, remaining, self.shared.margin(now));
         if deadline.since(now) < self.spec.lease / 2 {
             let fresh = lease::deadline(now, remaining, self.shared.margin(now)).since(now);
@@ -255,9 +253,6 @@ impl Seat {
         }
         record.unsure = table.asking(self.owner.count).is_some_and(|asking| asking.needs_tombstone());
         record.class = self.spec.class.clone();
-        if record.unsure && seeded::has(Bug::CountsRepeats) {
-            record.join();
-        }
         let record = Arc::new(record);
         let first = table.hold(self.owner.count, record.clone(), schedule, unclaimed);
         drop(table);

@@ -28,7 +28,6 @@ use crate::clock::{self, Moment};
 use crate::key::Keys;
 use crate::lease::Margin;
 use crate::owner::OwnerId;
-use crate::seeded::{self, Bug};
 use crate::server::{Pushes, Server};
 
 /// What a client was configured with, as far as the life of a hold needs it.
@@ -77,8 +76,7 @@ impl Shared {
 
     #[inline]
     pub(crate) fn fresh_owner(&self) -> OwnerId {
-        let step = u64::from(!seeded::has(Bug::OneIdForAll));
-        OwnerId { client: self.client, count: self.owners.fetch_add(step, Ordering::Relaxed) }
+        OwnerId { client: self.client, count: self.owners.fetch_add(1, Ordering::Relaxed) }
     }
 
     #[inline]

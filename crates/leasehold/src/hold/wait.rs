@@ -16,7 +16,6 @@ use super::seat::{Seat, Won};
 use super::shared::Shared;
 use crate::busy::{Busy, ClientHolder, Holder};
 use crate::error::{Error, ErrorKind, Phase as At};
-use crate::seeded::{self, Bug};
 use crate::server::{Fault, Why};
 
 pub(crate) enum Waited {
@@ -195,11 +194,6 @@ async fn heed(seat: &mut Seat, news: Stage, retry: &mut u32) -> Result<Option<Ar
 async fn ask(seat: &mut Seat) -> Result<(), Error> {
     let mut retry = 0;
     seat.at = At::Acquire;
-    if seeded::has(Bug::ListensLate) {
-        seat.begin_wait();
-        seat.take().await;
-        return listen(seat, &mut retry).await;
-    }
     let many = seat.shared.server.servers() > 1;
     while !seat.shared.listens() {
         if many && seat.asking(|asking| asking.needs_tombstone())? {

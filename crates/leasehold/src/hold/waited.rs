@@ -7,7 +7,6 @@ use super::ordered::Ordered;
 use crate::clock::Moment;
 use crate::key::{ByKeys, Keys, Kind};
 use crate::lease::Anchors;
-use crate::seeded::{self, Bug};
 use crate::server::Ticket;
 
 /// This client's waiters of one lock. There while there is one.
@@ -168,7 +167,7 @@ impl WaitedLocks {
 
     /// Sets the lock's one timer, if the lock has waiters. True if it is due before the task wakes.
     pub(crate) fn arm(&mut self, keys: &Keys, due: Moment) -> bool {
-        let Some(waited) = self.entry(keys).filter(|_| !seeded::has(Bug::TrustsMessages)) else {
+        let Some(waited) = self.entry(keys) else {
             return false;
         };
         if let Some(old) = waited.due.replace(due) {

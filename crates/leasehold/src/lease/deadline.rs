@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::clock::{Moment, micros};
-use crate::seeded::{self, Bug};
 
 /// What is taken off the remaining time that a server told.
 #[derive(Debug, Clone, Copy)]
@@ -20,9 +19,6 @@ pub(crate) struct Margin {
 /// the server's rounding. Counting from a later transmission would be wrong: the reply cannot tell
 /// which one won (two holders in a fault test of the design).
 pub(crate) fn deadline(sent: Moment, remaining: Duration, margin: Margin) -> Moment {
-    if seeded::has(Bug::NoMargin) {
-        return sent + remaining;
-    }
     // In microseconds: each renewal comes by here, and `Duration` divides seconds and nanoseconds apart.
     let (remaining, safety) = (micros(remaining), micros(margin.safety));
     let certain = remaining.saturating_sub(1_000) / 10 * 9;
@@ -43,10 +39,5 @@ mod tests {
         assert_eq!(at(200), Duration::from_micros(159_100), "the safety margin is at most a tenth");
         assert_eq!(at(0), Duration::ZERO);
         assert_eq!(at(1), Duration::ZERO, "never before the request was sent");
-    }
-
-    #[test]
-    fn without_them_that_fails() {
-        seeded::is_found_by(Bug::NoMargin, margins_come_off);
     }
 }

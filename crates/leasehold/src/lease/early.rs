@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use super::deadline::{Margin, deadline};
 use crate::clock::Moment;
-use crate::seeded::{self, Bug};
 
 /// As many hands as a lock can pass through while a push is on its way, and more.
 const KEPT: usize = 8;
@@ -120,15 +119,10 @@ impl Anchors {
     /// A moment before which the push was not written. Counting from its arrival would be wrong: it may have been on
     /// its way for longer than the hold lasts.
     fn written(&mut self, token: u64, stamp: Stamp, arrived: Moment) -> Option<Moment> {
-        if seeded::has(Bug::GrantFromArrival) {
-            return Some(arrived);
-        }
         if self.process != Some(stamp.process) {
             return None;
         }
-        let before = |known: &&Anchor| {
-            if seeded::has(Bug::AnchorsByClock) { known.at <= stamp.at } else { known.token < token }
-        };
+        let before = |known: &&Anchor| known.token < token;
         let anchor = self.known.iter().rfind(before)?;
         let passed = stamp.at.checked_sub(anchor.at).map(|passed| Duration::from_micros(passed) * 9 / 10);
         let written = passed.map(|passed| anchor.sent + passed).filter(|written| *written <= arrived);

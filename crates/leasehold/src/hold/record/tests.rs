@@ -28,11 +28,6 @@ fn loss_is_for_ever_and_told_once() {
 }
 
 #[test]
-fn a_hold_that_is_revived_is_noticed() {
-    seeded::is_found_by(Bug::Revived, loss_is_for_ever_and_told_once);
-}
-
-#[test]
 fn risk_comes_and_goes() {
     let hold = record();
     assert!(hold.at_risk(Kind::Renewed) && !hold.at_risk(Kind::Renewed));

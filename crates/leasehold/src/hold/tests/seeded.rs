@@ -4,7 +4,6 @@ use super::*;
 use crate::clock::Moment;
 use crate::hold::asking::{Asking, Stage};
 use crate::hold::seat::{Seat, Won};
-use crate::seeded::{Bug, is_found_by};
 
 /// The script may have run as soon as the request was sent.
 #[tokio::test]
@@ -73,19 +72,4 @@ fn who_leaves_with_a_request_under_way_leaves_a_tombstone() {
     assert!(asking.needs_tombstone());
     asking.answered(None);
     assert!(!asking.needs_tombstone(), "a pass behind the answer is enough");
-}
-
-#[test]
-fn each_of_them_finds_its_bug() {
-    let tests: [(Bug, fn()); 6] = [
-        (Bug::DeadlineFromReply, a_lease_counts_from_when_it_was_asked_for),
-        (Bug::CountsRepeats, a_repeated_request_enters_once),
-        (Bug::OneIdForAll, a_late_release_names_no_other_hold),
-        (Bug::ListensLate, the_lock_is_asked_for_behind_the_push_channel),
-        (Bug::TrustsMessages, a_waiter_looks_again_when_the_holders_time_is_over),
-        (Bug::NoTombstone, who_leaves_with_a_request_under_way_leaves_a_tombstone),
-    ];
-    for (bug, test) in tests {
-        is_found_by(bug, test);
-    }
 }

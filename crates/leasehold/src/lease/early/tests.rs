@@ -125,12 +125,6 @@ fn a_late_push_brings_no_more_time() {
 }
 
 #[test]
-fn without_these_rules_that_fails() {
-    seeded::is_found_by(Bug::AnchorsByClock, a_reply_from_after_the_hand_over_says_nothing_about_it);
-    seeded::is_found_by(Bug::GrantFromArrival, a_late_push_brings_no_more_time);
-}
-
-#[test]
 fn what_is_kept_of_a_busy_lock_is_little_and_enough() {
     let mut anchors = seen();
     for n in 0..100 {

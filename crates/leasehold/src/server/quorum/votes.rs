@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::seeded::{self, Bug};
 use crate::server::{Contention, Fault, ServerTime, Voted, Why};
 
 /// One server's yes.
@@ -37,7 +36,7 @@ impl Votes {
     /// A server whose process has had its data for less than `settle` has no vote.
     pub(super) fn take_in(&mut self, server: usize, answer: Voted, settle: Duration) {
         match answer {
-            Voted::Yes { token, remaining, age } if age >= settle || seeded::has(Bug::EmptyVotes) => {
+            Voted::Yes { token, remaining, age } if age >= settle => {
                 self.yes.push(Yes { server, token, remaining });
             }
             Voted::Yes { age, .. } => {
@@ -106,7 +105,7 @@ impl Votes {
 
 /// How many of so many servers hold a lock.
 pub(super) fn majority(servers: usize) -> usize {
-    if seeded::has(Bug::HalfWins) { servers / 2 } else { servers / 2 + 1 }
+    servers / 2 + 1
 }
 
 /// The `majority`-th largest: so long, or so much, has a majority.
@@ -118,7 +117,6 @@ pub(super) fn nth(mut all: Vec<Duration>, majority: usize) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::seeded::is_found_by;
 
     const SETTLE: Duration = Duration::from_secs(5);
 
@@ -170,15 +168,5 @@ mod tests {
         }
         votes.failed(2, full());
         assert_eq!(why(&votes), Why::Full);
-    }
-
-    #[test]
-    fn seeded_half_of_the_servers_is_enough() {
-        is_found_by(Bug::HalfWins, two_majorities_have_a_server_in_common);
-    }
-
-    #[test]
-    fn seeded_an_empty_server_votes() {
-        is_found_by(Bug::EmptyVotes, an_error_counts_the_votes);
     }
 }
