@@ -10,7 +10,7 @@ use leasehold_testkit::{Admin, Server};
 
 use crate::measure::{Bound, Call, Failure, Ratio, Sheet, bare, recorded, server};
 
-const CLOCKED: &str = include_str!("../../crates/leasehold/src/server/scripts/clocked.lua");
+const CLOCKED: &str = include_str!("../../crates/leasehold/src/backend/redis/lua/clocked.lua");
 
 const ROUNDS: usize = 101;
 const PAIRS: u32 = 300;

@@ -34,7 +34,7 @@ fn library_version() -> String {
 
 /// Assembles the scripts from their sources. Every file that no other file includes is a script.
 fn assemble() -> Snapshot {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/leasehold/src/server/scripts");
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/leasehold/src/backend/redis/lua");
     let mut sources = read_scripts(&dir).unwrap();
     sources.insert("issue".to_owned(), ISSUE.to_owned());
     sources.insert("raise_counter".to_owned(), RAISE.to_owned());

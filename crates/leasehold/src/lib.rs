@@ -40,66 +40,35 @@
 #[cfg_attr(docsrs, doc(cfg(feature = "blocking")))]
 pub mod blocking;
 
-mod attempt;
-mod builder;
-mod busy;
+mod backend;
+mod base;
 mod client;
-mod connection_info;
-mod error;
+mod engine;
 mod guard;
-mod hand_off;
-mod holding;
-mod inspect;
-mod lock;
-mod outcome;
-mod run;
-mod scope;
-#[cfg(feature = "serde")]
-mod serde;
-
-mod all;
-mod latch;
-mod quorum;
-mod rw_lock;
-mod semaphore;
-mod shares;
-
-mod hold;
 mod lease;
-mod server;
+mod primitives;
+mod types;
 
-mod background;
-mod backoff;
-mod clock;
-mod key;
-#[cfg(feature = "metrics")]
-mod metrics;
-#[cfg(not(feature = "metrics"))]
-#[path = "no_metrics.rs"]
-mod metrics;
-mod options;
-mod owner;
-mod who;
-
-pub use all::{AllAttempt, AllGuard, AllHeld, AllLocks};
-pub use attempt::Attempt;
-pub use builder::ClientBuilder;
-pub use busy::{Busy, ClientHolder, Holder, Remaining};
-pub use client::Client;
-pub use connection_info::ConnectionInfo;
-pub use error::{Error, ErrorKind, Phase};
-pub use guard::{Guard, Held, Owner};
-pub use hand_off::HandOff;
-pub use inspect::{Evicted, Seen, SeenForeign, SeenHold};
-pub use latch::{Barrier, Latch};
+pub use base::outcome::{HoldState, LostReason, Outcome, States};
+pub use client::builder::ClientBuilder;
+pub use client::connection_info::ConnectionInfo;
+pub use client::quorum::QuorumClient;
+pub use client::single::Client;
+pub use guard::attempt::Attempt;
+pub use guard::multi::{AllGuard, AllHeld};
+pub use guard::single::{Guard, Held, Owner};
 pub use leasehold_fencing::Token;
-pub use lock::Lock;
-pub use outcome::{HoldState, LostReason, Outcome, States};
-pub use quorum::QuorumClient;
-pub use run::Done;
-pub use rw_lock::RwLock;
-pub use semaphore::Semaphore;
-pub use shares::SeenShares;
+pub use primitives::inspect::{Evicted, Seen, SeenForeign, SeenHold};
+pub use primitives::latch::{Barrier, Latch};
+pub use primitives::lock::Lock;
+pub use primitives::multi::{AllAttempt, AllLocks};
+pub use primitives::run::Done;
+pub use primitives::rw_lock::RwLock;
+pub use primitives::semaphore::Semaphore;
+pub use primitives::shares::SeenShares;
+pub use types::busy::{Busy, ClientHolder, Holder, Remaining};
+pub use types::error::{Error, ErrorKind, Phase};
+pub use types::hand_off::HandOff;
 
 /// The code of the pages, compiled.
 #[cfg(doctest)]

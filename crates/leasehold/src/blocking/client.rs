@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{AllLocks, Barrier, Guard, Latch, Lock, RwLock, Semaphore};
-use crate::background::Background;
+use crate::base::background::Background;
 use crate::{ClientBuilder, Error, HandOff};
 
 /// A blocking client of one Redis or Valkey server. Cheap to clone. See [`Client`](crate::Client).

@@ -8,9 +8,10 @@ use std::time::Duration;
 use leasehold_fencing::Holding;
 use tokio_util::sync::CancellationToken;
 
-use crate::background::Background;
-use crate::hold::{Core, SHUTDOWN_WAIT};
-use crate::{Busy, Error, HandOff, HoldState, LostReason, Outcome, Owner, Token, scope};
+use crate::base::background::Background;
+use crate::engine::{Driver, SHUTDOWN_WAIT};
+use crate::guard::scope;
+use crate::{Busy, Error, HandOff, HoldState, LostReason, Outcome, Owner, Token};
 
 /// The result of a try. See [`Attempt`](crate::Attempt).
 #[derive(Debug)]
@@ -57,7 +58,7 @@ pub struct Held {
 
 impl From<crate::Held> for Held {
     fn from(inner: crate::Held) -> Self {
-        Self { background: inner.core.background.clone(), inner }
+        Self { background: inner.driver.background.clone(), inner }
     }
 }
 
@@ -138,11 +139,11 @@ impl States {
 
 /// Waits for the client's background releases when it is dropped. Declared after the guards of a struct, it is
 /// dropped after them.
-pub(super) struct AwaitRelease(pub(super) Arc<Core>);
+pub(super) struct AwaitRelease(pub(super) Arc<Driver>);
 
 impl Drop for AwaitRelease {
     fn drop(&mut self) {
-        self.0.shared.releases.block_until_attempted(SHUTDOWN_WAIT);
+        self.0.context.releases.block_until_attempted(SHUTDOWN_WAIT);
     }
 }
 
@@ -162,7 +163,7 @@ impl From<crate::Guard> for Guard {
     fn from(inner: crate::Guard) -> Self {
         let held = Held::from(inner.held());
         Self {
-            _await_release: AwaitRelease(inner.core.clone()),
+            _await_release: AwaitRelease(inner.driver.clone()),
             inner,
             background: held.background.clone(),
             held,

@@ -9,8 +9,9 @@ use futures_util::future::select_all;
 use super::guard::{AwaitRelease, ended};
 use super::primitives::hold_options;
 use super::{Held, Lock};
-use crate::background::Background;
-use crate::{Busy, Done, Error, HoldState, LostReason, Outcome, Token, scope};
+use crate::base::background::Background;
+use crate::guard::scope;
+use crate::{Busy, Done, Error, HoldState, LostReason, Outcome, Token};
 
 /// Several locks that are held together or not at all. Cheap to clone. See [`AllLocks`](crate::AllLocks).
 #[derive(Debug, Clone)]
@@ -47,7 +48,7 @@ impl AllLocks {
     pub fn acquire_within(&self, within: Duration) -> Result<AllAttempt, Error> {
         let attempt = self.background.block_on(self.inner.acquire_within(within))?;
         if let Some(lock) = self.inner.locks().next().filter(|_| attempt.is_busy()) {
-            drop(AwaitRelease(lock.core.clone()));
+            drop(AwaitRelease(lock.driver.clone()));
         }
         Ok(attempt.into())
     }
@@ -154,10 +155,10 @@ pub struct AllGuard {
 
 impl From<crate::AllGuard> for AllGuard {
     fn from(inner: crate::AllGuard) -> Self {
-        let core = inner.core().clone();
-        let background = core.background.clone();
+        let driver = inner.driver().clone();
+        let background = driver.background.clone();
         let held = AllHeld { inner: inner.held(), background: background.clone() };
-        Self { inner, _await_release: AwaitRelease(core), held, background }
+        Self { inner, _await_release: AwaitRelease(driver), held, background }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Attempt, Guard, Held};
-use crate::background::Background;
+use crate::base::background::Background;
 use crate::{Busy, Done, Error, Evicted, HandOff, Owner, Seen, SeenHold, SeenShares};
 
 /// The options that locks, read-write locks, semaphores and multi-locks have in common.

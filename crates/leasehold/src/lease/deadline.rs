@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::clock::{Moment, micros};
+use crate::base::clock::{Moment, micros};
 
 /// What is taken off the remaining time that a server told.
 #[derive(Debug, Clone, Copy)]

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::deadline::{Margin, deadline};
-use crate::clock::Moment;
+use crate::base::clock::Moment;
 
 /// As many hands as a lock can pass through while a push is on its way, and more.
 const KEPT: usize = 8;
@@ -17,12 +17,12 @@ const CLAIM_DELAY: Duration = Duration::from_millis(80);
 
 /// A server process, which has one clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Process(pub(crate) u64);
+pub(crate) struct RunId(pub(crate) u64);
 
 /// When a push was written: microseconds on the clock of that process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stamp {
-    pub(crate) process: Process,
+    pub(crate) process: RunId,
     pub(crate) at: u64,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Early {
 /// What replies have said about one lock: the last one about each of its last holders.
 #[derive(Debug, Default)]
 pub(crate) struct Anchors {
-    process: Option<Process>,
+    process: Option<RunId>,
     /// By token: that, and no clock, says which script ran before which.
     known: Vec<Anchor>,
     /// The largest token that was heard of.
@@ -77,7 +77,7 @@ pub(crate) struct Anchors {
 }
 
 impl Anchors {
-    pub(crate) fn note(&mut self, process: Process, anchor: Anchor) {
+    pub(crate) fn note(&mut self, process: RunId, anchor: Anchor) {
         if self.process != Some(process) {
             *self = Self { process: Some(process), ..Self::default() };
         }

@@ -5,7 +5,7 @@ mod early;
 mod schedule;
 
 pub(crate) use deadline::{Margin, deadline};
-pub(crate) use early::{Anchor, Anchors, Early, HandedOver, Process, Stamp, Told};
+pub(crate) use early::{Anchor, Anchors, Early, HandedOver, RunId, Stamp, Told};
 pub(crate) use schedule::{Schedule, Step};
 
 use std::time::Duration;

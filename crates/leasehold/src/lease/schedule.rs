@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Kind;
-use crate::clock::{Moment, micros};
+use crate::base::clock::{Moment, micros};
 
 /// The shortest pause between two tries.
 const RETRY_MIN: Duration = Duration::from_millis(10);

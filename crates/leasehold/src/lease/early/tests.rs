@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-const HERE: Process = Process(1);
+const HERE: RunId = RunId(1);
 const CLAIM: Duration = Duration::from_secs(5);
 const MARGIN: Margin = Margin { safety: Duration::from_millis(50) };
 
@@ -79,13 +79,13 @@ fn less_than_half_of_the_claim_time_is_left() {
 fn no_reply_of_that_server_is_known() {
     assert_eq!(start(&mut Anchors::default(), push(2_000, 4, 2_001), 2_001), None);
     let told = |process| Told::Push { arrived: at(2_001), stamp: process };
-    let other = Some(Stamp { process: Process(2), at: theirs(2_000) });
+    let other = Some(Stamp { process: RunId(2), at: theirs(2_000) });
     for stamp in [None, other] {
         let hold = HandedOver { told: told(stamp), ..push(2_000, 4, 2_001) };
         assert_eq!(start(&mut seen(), hold, 2_001), None);
     }
     let mut elsewhere = seen();
-    elsewhere.note(Process(2), anchor(1_500, 3));
+    elsewhere.note(RunId(2), anchor(1_500, 3));
     assert_eq!(start(&mut elsewhere, push(2_000, 4, 2_001), 2_001), None, "one server's replies at a time");
 }
 
@@ -184,7 +184,7 @@ proptest! {
 fn a_late_reply_about_an_earlier_holder_pushes_out_no_later_one() {
     let mut anchors = Anchors::default();
     for token in [9, 7, 9] {
-        anchors.note(Process(1), Anchor { sent: Moment::default(), at: token, token });
+        anchors.note(RunId(1), Anchor { sent: Moment::default(), at: token, token });
         assert_eq!(anchors.known.last().map(|known| known.token), Some(9));
     }
     assert_eq!(anchors.known.len(), 2);

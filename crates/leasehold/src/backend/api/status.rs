@@ -1,0 +1,42 @@
+//! What a backend reports about itself.
+
+use std::time::Duration;
+
+use crate::lease::RunId;
+
+/// Properties that are fixed when the backend is created.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Capabilities {
+    /// A hold that was reported lost may still be recorded on some servers, so the engine must release it.
+    pub(crate) lost_holds_need_release: bool,
+    /// A failed attempt may leave tombstones for its owner, so the engine must use a new owner to wait.
+    pub(crate) failed_attempts_end_owner: bool,
+}
+
+/// The current state of the shard that stores a lock. A standalone server is a single shard.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct ShardStatus {
+    pub(crate) delivery: Delivery,
+    /// The shard reports changes to renewed locks with [`Push::Changed`](super::Push::Changed).
+    pub(crate) tracks_changes: bool,
+    /// The server process that replies now, or an earlier one. `None` if it is unknown or there are several; a
+    /// grant must then be claimed before it is used.
+    pub(crate) run_id: Option<RunId>,
+    /// The measured round-trip time.
+    pub(crate) round_trip: Duration,
+    /// One script may use keys with different hash tags. A sharding proxy sends the whole call to the shard of
+    /// its first key and reports no error, so this is true only for a server known to be a single process.
+    pub(crate) can_mix_hash_tags: bool,
+}
+
+/// How waiters learn that they were granted a lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Delivery {
+    /// The server pushes grants.
+    #[default]
+    Push,
+    /// Waiters poll until the push connection, which is being opened, is ready.
+    Subscribing,
+    /// Push is unavailable or disabled, so waiters poll.
+    Polling,
+}

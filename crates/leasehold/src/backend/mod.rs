@@ -1,0 +1,9 @@
+//! Storage backends. The engine sees only [`api`]; the client's builder chooses an implementation.
+
+pub(crate) mod api;
+mod quorum;
+mod redis;
+
+pub(crate) use quorum::Quorum;
+pub(crate) use redis::endpoint::{BadEndpoint, Endpoint};
+pub(crate) use redis::{Connector, tuning::NodeConfig};

@@ -1,0 +1,218 @@
+//! The task that keeps one link connected.
+//!
+//! A slow server and a dead connection look the same, so a stalled connection is not closed. The supervisor
+//! pings it and opens a replacement at the same time, and keeps whichever responds first.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::DropGuard;
+use tracing::{debug, warn};
+
+use super::Shared;
+use super::connection::{self, Connection, DRAIN, Purpose};
+use super::fault::is_reply;
+use super::links::Link;
+use super::session::Session;
+use crate::backend::api::BackendError;
+use crate::base::{clock, metrics};
+
+/// The least time that a ping gets before a replacement is opened.
+const HEAD_START: Duration = Duration::from_millis(50);
+
+/// Replaced connections that may stay open for late replies. While the server pauses writes, every replacement
+/// stalls in turn. The oldest are kept, because a slow server answers them first.
+const MAX_DRAINING: usize = 2;
+
+/// Failed attempts after which a missing background connection is reported.
+const WARN_AFTER: u32 = 3;
+
+/// A session and the task that drives it. Dropping it closes the connection.
+struct Established {
+    session: Arc<Session>,
+    connection: Connection,
+    _end: DropGuard,
+}
+
+/// Runs until the client is closed, or the link's runtime shuts down.
+pub(super) async fn run(shared: Arc<Shared>, link: Link) {
+    let mut current = None;
+    shared.closed.run_until_cancelled(Supervisor { shared: &shared, link }.maintain(&mut current)).await;
+    if let Some(Established { connection, _end, .. }) = current {
+        connection.close(DRAIN).await;
+    }
+}
+
+struct Supervisor<'a> {
+    shared: &'a Arc<Shared>,
+    link: Link,
+}
+
+impl Supervisor<'_> {
+    async fn maintain(&self, current: &mut Option<Established>) {
+        let shared = self.shared;
+        let mut retiring = JoinSet::new();
+        let mut next = self.connect().await;
+        let mut was_superseded = false;
+        let mut replace_after = Instant::now();
+        loop {
+            let session = Arc::clone(&next.session);
+            if !shared.links.was_connected() {
+                // The push connection will lead to the same process, once it is opened.
+                shared.sender.channel.lead_to(session.process());
+            }
+            shared.links.install(self.link, &session, was_superseded);
+            debug!(server = shared.address(), link = ?self.link, "connected");
+            if let Some(previous) = current.take() {
+                self.announce_reconnect(&session);
+                while retiring.try_join_next().is_some() {}
+                let drain = retiring.len() < MAX_DRAINING;
+                retiring.spawn(retire(Arc::clone(shared), previous, Arc::clone(&session), drain));
+                // A server that stalls or refuses writes for long must not cause a stream of connections.
+                replace_after = Instant::now() + shared.tuning.retry_cap;
+            }
+            let connection = &mut current.insert(next).connection;
+            let when_demoted = async {
+                session.demoted.notified().await;
+                sleep_until(replace_after).await;
+                (self.connect().await, false)
+            };
+            let when_superseded = async {
+                session.superseded.notified().await;
+                (self.connect().await, true)
+            };
+            let replacement = tokio::select! {
+                _ = &mut connection.task => None,
+                replacement = when_demoted => Some(replacement),
+                replacement = when_superseded => Some(replacement),
+                replacement = self.replace_when_stalled(&session, replace_after) => Some((replacement, false)),
+            };
+            (next, was_superseded) = if let Some(replacement) = replacement {
+                replacement
+            } else {
+                debug!(server = shared.address(), link = ?self.link, "connection lost");
+                session.ended.cancel();
+                sleep(shared.retry_delay(0)).await;
+                (self.connect().await, false)
+            };
+        }
+    }
+
+    /// Replies were lost with the previous connection, and the push connection may lead to another server now.
+    fn announce_reconnect(&self, session: &Session) {
+        let shared = self.shared;
+        metrics::reconnected("commands");
+        shared.signals.recheck.notify_one();
+        if session.identity.as_ref().is_some_and(|identity| !shared.ear.fits(identity)) {
+            shared.signals.repair.notify_one();
+        }
+    }
+
+    /// Pings the server at intervals and on request. Returns a new connection if one is established before the
+    /// reply to an overdue ping arrives.
+    async fn replace_when_stalled(&self, session: &Session, not_before: Instant) -> Established {
+        let Shared { links, tuning, .. } = &**self.shared;
+        loop {
+            let _ = timeout(tuning.keep_alive, session.probe.notified()).await;
+            let (sent, expected) = (clock::now(), links.round_trip());
+            let head_start = HEAD_START + expected * 2;
+            let replacement = async {
+                while session.stalled_since().is_none() {
+                    let since = clock::now();
+                    if timeout(self.shared.command_timeout(), session.probe.notified()).await.is_err() {
+                        links.note_overdue(session, since);
+                    }
+                }
+                sleep_until(not_before.max(Instant::now() + head_start)).await;
+                self.connect().await
+            };
+            tokio::select! {
+                biased;
+                () = ping(session) => {}
+                replacement = replacement => return replacement,
+            }
+            links.note_probe(self.link, session, clock::now().since(sent));
+            if links.round_trip() > head_start {
+                // A second sample distinguishes a slow link from a pause that is over.
+                session.probe.notify_one();
+            }
+        }
+    }
+
+    /// Connects, retrying until it succeeds. An attempt that hangs does not delay the next one: a slow link
+    /// needs patience, and a route that has just been repaired needs a new attempt.
+    async fn connect(&self) -> Established {
+        let shared = self.shared;
+        let mut attempts = FuturesUnordered::from_iter([self.attempt()]);
+        let mut next_attempt = Instant::now() + shared.hung_attempt_after();
+        let mut failures = 0;
+        loop {
+            let fault = tokio::select! {
+                biased;
+                Some(attempt) = attempts.next() => match attempt {
+                    Ok(established) => return established,
+                    Err(fault) => fault,
+                },
+                () = sleep_until(next_attempt) => {
+                    attempts.push(self.attempt());
+                    next_attempt = Instant::now() + shared.hung_attempt_after();
+                    continue;
+                }
+            };
+            debug!(server = shared.address(), link = ?self.link, %fault, "connection attempt failed");
+            failures += 1;
+            if failures == WARN_AFTER
+                && !shared.links.is_open(Link::Background)
+                && shared.links.is_open(Link::Foreground)
+            {
+                warn!(
+                    server = shared.address(), %fault,
+                    "cannot open the background connection; until it opens, renewals depend on the runtime that \
+                     connected the client"
+                );
+            }
+            shared.links.note_failed_attempt(self.link, fault);
+            if attempts.is_empty() {
+                next_attempt = Instant::now() + shared.retry_delay(failures);
+            }
+        }
+    }
+
+    async fn attempt(&self) -> Result<Established, BackendError> {
+        let shared = self.shared;
+        let (connection, greeting) = shared.open(Purpose::Commands).await?;
+        let session = Arc::new(Session::new(connection.client.clone(), greeting.identity));
+        shared.links.note_probe(self.link, &session, greeting.round_trip);
+        Ok(Established { _end: session.ended.clone().drop_guard(), session, connection })
+    }
+}
+
+/// Completes when the server replies to a `PING`, even with an error.
+async fn ping(session: &Session) {
+    if !is_reply(&connection::send_raw(&session.client, "PING", Vec::new(), None).await) {
+        // The connection has ended, which the supervisor sees from its task.
+        pending::<()>().await;
+    }
+}
+
+/// Closes a replaced connection; with `drain`, only when no call waits for a reply on it. It is closed on the server
+/// too, if the user may do that, so that requests still in the network never run.
+async fn retire(shared: Arc<Shared>, old: Established, successor: Arc<Session>, drain: bool) {
+    while drain && Arc::strong_count(&old.session) > 1 && !old.connection.task.is_finished() {
+        sleep(Duration::from_millis(20)).await;
+    }
+    let identity = old.session.identity.clone();
+    drop(old);
+    if let (Some(old), Some(new)) = (&identity, &successor.identity)
+        && !shared.kill_denied.load(Ordering::Relaxed)
+        && !connection::kill(&successor.client, old, new, shared.command_timeout()).await
+    {
+        shared.kill_denied.store(true, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,226 @@
+//! The scripts and the connections against a real server.
+
+mod adopt;
+mod connections;
+mod gather;
+mod hand_over;
+mod pass;
+mod programs;
+mod raise;
+mod refusals;
+mod renew;
+mod shares;
+mod smoke;
+mod supervised;
+mod take;
+mod take_all;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use leasehold_testkit::{Admin, Server as TestServer, eventually};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use uuid::Uuid;
+
+use super::Connector;
+use super::channel::Channel;
+use super::endpoint::Endpoint;
+use super::tuning::NodeConfig;
+use crate::backend::api::{
+    Acquire, AcquireReply, Adopt, Backend, BackendError, Call, Claim, Delivery, ExtendedOps, Found, Grant,
+    Mode, Ownership, Push, PushHandler, RaiseToken, Release, ReleaseReply, Renew, Reply, ShardStatus, Share,
+    Target, Ticket, Voter,
+};
+use crate::base::key::{Keys, Kind};
+use crate::base::owner::OwnerId;
+
+/// Longer than any test waits on purpose.
+const LEASE: Duration = Duration::from_secs(30);
+const CLAIM: Duration = Duration::from_secs(5);
+const WITHIN: Duration = Duration::from_secs(5);
+
+/// One client of the library: its server value, its pushes, its owners.
+struct Client {
+    server: Arc<super::RedisServer>,
+    pushes: UnboundedReceiver<Push>,
+    id: Uuid,
+    next: u64,
+}
+
+impl Client {
+    async fn of(server: &TestServer) -> Self {
+        Self::connect(server.url(), server.prefix(), NodeConfig::default()).await.unwrap()
+    }
+
+    /// Where it is told, once it listens.
+    fn channel(&self, server: &TestServer) -> String {
+        Channel::new(server.prefix(), self.id).name(self.status().run_id)
+    }
+
+    async fn connect(url: String, prefix: &str, tuning: NodeConfig) -> Result<Self, BackendError> {
+        let id = Uuid::new_v4();
+        let endpoint = Endpoint::from_url(&url).unwrap();
+        let (pushes, (sender, received)) = (PushHandler::default(), unbounded_channel());
+        pushes.go_to(move |push| drop(sender.send(push)));
+        let server = Connector::for_test(tuning, id, prefix, pushes).connect(&endpoint).await?;
+        Ok(Self { server, pushes: received, id, next: 0 })
+    }
+
+    fn owner(&mut self) -> OwnerId {
+        self.next += 1;
+        OwnerId { client: self.id, count: self.next }
+    }
+
+    async fn take(
+        &self,
+        keys: &Keys,
+        owner: OwnerId,
+        mode: Mode,
+    ) -> Result<Reply<AcquireReply>, BackendError> {
+        self.server.acquire(asks(keys, owner, mode), WITHIN).await
+    }
+
+    /// Takes a free lock.
+    async fn hold(&mut self, keys: &Keys) -> (OwnerId, u64) {
+        let owner = self.owner();
+        let reply = self.take(keys, owner, Mode::Try).await.unwrap();
+        match reply.body {
+            AcquireReply::Held { token, unclaimed: false, .. } => (owner, token),
+            other => panic!("not free: {other:?}"),
+        }
+    }
+
+    /// Queues a new owner for a lock that somebody holds.
+    async fn wait(&mut self, keys: &Keys) -> (OwnerId, Ticket) {
+        let owner = self.owner();
+        let reply = self.take(keys, owner, Mode::Wait(None)).await.unwrap();
+        match reply.body {
+            AcquireReply::Queued { ticket, .. } => (owner, ticket),
+            other => panic!("not queued: {other:?}"),
+        }
+    }
+
+    async fn pass(
+        &self,
+        keys: &Keys,
+        target: Target<'_>,
+        tombstone: Option<Duration>,
+    ) -> Result<Reply<ReleaseReply>, BackendError> {
+        self.server.release(Release { keys, target, tombstone, min_hold: Duration::ZERO }, WITHIN).await
+    }
+
+    async fn release(&self, keys: &Keys, owner: OwnerId) -> Reply<ReleaseReply> {
+        self.pass(keys, Target::Own(owner), None).await.unwrap()
+    }
+
+    async fn claim(&self, keys: &Keys, owner: OwnerId, fixed: bool) -> Ownership {
+        let claim = Claim { keys, owner, lease: LEASE, fixed, who: "wclaimed" };
+        self.server.claim(claim, WITHIN.into()).await.unwrap().body
+    }
+
+    /// Takes over what `giver` handed off.
+    async fn adopt(
+        &self,
+        keys: &Keys,
+        giver: OwnerId,
+        given: u64,
+        owner: OwnerId,
+    ) -> Result<Ownership, BackendError> {
+        let adopt = Adopt { keys, giver, given, owner, lease: LEASE, tombstone: LEASE, who: "wadopted" };
+        Ok(self.server.adopt(adopt, WITHIN).await?.body)
+    }
+
+    async fn renew(&self, keys: &Keys, owner: OwnerId, lease: Duration) -> Result<Ownership, BackendError> {
+        let batch = [Renew { keys: keys.clone(), owner, lease, watch: true }];
+        self.server.renew(&batch, WITHIN.into()).await?.remove(0)
+    }
+
+    async fn raise(&self, keys: &Keys, owner: OwnerId, past: u64) -> Result<Ownership, BackendError> {
+        self.server.raise_token(RaiseToken { keys, owner, past }, WITHIN).await.map(|reply| reply.body)
+    }
+
+    async fn listen(&self) {
+        if let Some(subscribed) = self.subscribe() {
+            subscribed.await.unwrap();
+        }
+    }
+
+    fn subscribe(&self) -> Option<Call<'_, ()>> {
+        self.server.subscribe(any_key(), WITHIN)
+    }
+
+    fn status(&self) -> ShardStatus {
+        self.server.status(any_key())
+    }
+
+    fn polls(&self) -> bool {
+        self.status().delivery != Delivery::Push
+    }
+
+    async fn pushed(&mut self) -> Push {
+        tokio::time::timeout(WITHIN, self.pushes.recv()).await.expect("nothing was pushed").expect("closed")
+    }
+
+    async fn granted(&mut self) -> Grant {
+        loop {
+            match self.pushed().await {
+                Push::Grants(mut grants) => return grants.remove(0),
+                Push::Missed => {}
+                other => panic!("no grant: {other:?}"),
+            }
+        }
+    }
+}
+
+fn asks(keys: &Keys, owner: OwnerId, mode: Mode) -> Acquire<'_> {
+    Acquire {
+        keys,
+        share: Share::LOCK,
+        owner,
+        lease: LEASE,
+        claim: CLAIM,
+        mode,
+        check_max: LEASE,
+        max_waiters: 0,
+        who: "wtest",
+    }
+}
+
+fn keys(server: &TestServer, name: &str) -> Keys {
+    Keys::new(server.prefix(), name).unwrap()
+}
+
+/// One command of the administrator, which must not be an error.
+async fn ask(admin: &mut Admin, words: &[&str]) -> leasehold_testkit::Reply {
+    let reply = admin.call(words).await;
+    assert!(reply.error().is_none(), "{words:?}: {reply:?}");
+    reply
+}
+
+/// Every key under the prefix ends by itself.
+async fn assert_all_expire(server: &TestServer) {
+    let mut admin = server.admin().await;
+    for key in leasehold_testkit::keys(&mut admin).await {
+        let left = ask(&mut admin, &["PTTL", &key]).await.int();
+        assert!(left > 0 || left == -2, "{key} has PTTL {left}");
+    }
+}
+
+fn held(reply: &Reply<AcquireReply>) -> (u64, Duration, bool) {
+    match &reply.body {
+        AcquireReply::Held { token, remaining, unclaimed } => (*token, *remaining, *unclaimed),
+        other => panic!("not held: {other:?}"),
+    }
+}
+
+/// The one grant that a reply told of.
+fn told<T>(reply: Reply<T>) -> Option<Grant> {
+    assert!(reply.grants.len() <= 1, "{:?}", reply.grants);
+    reply.grants.into_iter().next()
+}
+
+/// A key for calls whose result is the same for every key on a single server.
+fn any_key() -> &'static Keys {
+    static KEYS: std::sync::LazyLock<Keys> = std::sync::LazyLock::new(|| Keys::new("", "any").unwrap());
+    &KEYS
+}

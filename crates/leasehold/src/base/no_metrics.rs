@@ -1,0 +1,35 @@
+//! What stands in the place of `metrics.rs` without the feature: the same functions, empty.
+#![allow(clippy::needless_pass_by_value, clippy::unused_self, reason = "as those with a body")]
+
+use std::marker::PhantomData;
+
+use crate::base::clock::Moment;
+use crate::base::outcome::LostReason;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Class(());
+
+pub(crate) struct AcquireTimer<'a>(PhantomData<&'a Class>);
+
+impl<'a> AcquireTimer<'a> {
+    pub(crate) fn begin(_: &'a Class) -> Self {
+        Self(PhantomData)
+    }
+
+    pub(crate) fn end(self, _: &'static str) {}
+
+    pub(crate) fn forget(self) {}
+}
+
+pub(crate) fn waiter_came(_: &Class) {}
+pub(crate) fn waiter_left(_: &Class) {}
+pub(crate) fn hold_began(_: &Class) {}
+pub(crate) fn hold_ended(_: &Class, _: Moment) {}
+pub(crate) fn risk_began(_: &Class) {}
+pub(crate) fn risk_ended(_: &Class) {}
+pub(crate) fn lost(_: &Class, _: LostReason) {}
+pub(crate) fn reissued(_: &Class) {}
+pub(crate) fn renewal(_: &'static str) {}
+pub(crate) fn renewal_timer(_: Moment) {}
+pub(crate) fn script_call(_: &'static str, _: bool) {}
+pub(crate) fn reconnected(_: &'static str) {}

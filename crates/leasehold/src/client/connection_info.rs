@@ -1,0 +1,109 @@
+//! The URL parser and TLS setup, for connections that this library does not open itself.
+
+use crate::backend::{BadEndpoint, Endpoint};
+use crate::types::error::Error;
+
+/// A server's address, database, credentials and TLS settings, parsed from a URL.
+///
+/// [`Client::builder`](crate::Client::builder) parses its URL in the same way. Use this type to validate a URL
+/// without connecting, or to open a [`fred`] connection of your own to the database that holds the locks. fred's
+/// own parser ignores `?db=` and `?ssl=`.
+///
+/// Errors and the `Debug` output never contain a password or a private key.
+///
+/// # URL syntax
+///
+/// | Form | Meaning |
+/// |---|---|
+/// | `redis://[user:password@]host[:port][/database]` | TCP. The default port is 6379. |
+/// | `rediss://…` | TLS (feature `tls`) |
+/// | `host:port` | Short for `redis://host:port` |
+/// | `redis+unix://[user:password@localhost]/path`, `unix://…` | Unix socket (feature `unix-sockets`) |
+/// | `/path` | Unix socket. The path is literal: no percent-decoding and no parameters. |
+///
+/// `valkey` can replace `redis` in every scheme. Percent-encode `/`, `?`, `#` and `%` in a user name, password or
+/// socket path. Cluster and Sentinel URLs are not supported yet.
+///
+/// | Parameter | Meaning |
+/// |---|---|
+/// | `db=N` | The database, 0 to 255 |
+/// | `ssl=true`, `tls=true` | TLS, like `rediss://`. The value can be `true`, `yes`, `1`, `false`, `no` or `0`. |
+/// | `ssl_cert_reqs=required`, `ssl_check_hostname=true` | No effect: TLS always verifies the server. |
+/// | `protocol=2` | No effect: the protocol is always RESP2. |
+///
+/// Nothing else is ignored. Any other parameter or value, a `#fragment`, and parts that contradict each other
+/// (`/2?db=1`, `rediss://…?ssl=false`) are errors.
+///
+/// # Examples
+///
+/// ```
+/// use leasehold::ConnectionInfo;
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let config = ConnectionInfo::from_url("redis://redis.internal?db=1")?.to_fred_config()?;
+/// assert_eq!(config.database, Some(1));
+///
+/// // One configuration for your own commands and for the locks.
+/// let redis = fred::types::Builder::from_config(config).build()?;
+/// let locks = leasehold::Client::builder_from_fred(&redis);
+///
+/// let error = ConnectionInfo::from_url("redis://redis.internal?pool_size=4").unwrap_err();
+/// assert!(error.to_string().contains("`pool_size` is not supported"));
+/// # Ok(()) }
+/// ```
+#[derive(Debug, Clone)]
+pub struct ConnectionInfo(Endpoint);
+
+impl ConnectionInfo {
+    /// Parses a URL. Does not connect.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL is malformed, specifies something that is not
+    /// supported, or needs a feature that is turned off.
+    pub fn from_url(url: &str) -> Result<Self, Error> {
+        Endpoint::from_url(url).map(Self).map_err(invalid)
+    }
+
+    /// Trusts the certificate authorities in `pem` instead of those of the system.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL does not use TLS, or if `pem` is malformed or
+    /// holds no certificate.
+    #[cfg(feature = "tls")]
+    #[cfg_attr(docsrs, doc(cfg(feature = "tls")))]
+    pub fn with_authorities(self, pem: &[u8]) -> Result<Self, Error> {
+        self.0.with_ca(pem).map(Self).map_err(invalid)
+    }
+
+    /// Presents a client certificate to the server. Both the certificate `chain` and its unencrypted private `key`
+    /// are PEM.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL does not use TLS, if either argument is
+    /// malformed, or if the key does not match the certificate.
+    #[cfg(feature = "tls")]
+    #[cfg_attr(docsrs, doc(cfg(feature = "tls")))]
+    pub fn with_client_certificate(self, chain: &[u8], key: &[u8]) -> Result<Self, Error> {
+        self.0.with_client_certificate(chain, key).map(Self).map_err(invalid)
+    }
+
+    /// Returns a fred configuration for this server, with TLS set up if the URL asks for it.
+    ///
+    /// Do not log the result: fred's `Debug` output includes the password.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL uses TLS, no authorities were given, and the
+    /// system has none.
+    pub fn to_fred_config(&self) -> Result<fred::types::config::Config, Error> {
+        self.0.config().map_err(invalid)
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
+fn invalid(error: BadEndpoint) -> Error {
+    Error::invalid(error.to_string())
+}

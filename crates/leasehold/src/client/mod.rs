@@ -1,0 +1,6 @@
+//! Clients and their builder, which selects the backend.
+
+pub(crate) mod builder;
+pub(crate) mod connection_info;
+pub(crate) mod quorum;
+pub(crate) mod single;

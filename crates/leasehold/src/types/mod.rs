@@ -1,0 +1,8 @@
+//! Public data types and argument limits.
+
+pub(crate) mod busy;
+pub(crate) mod error;
+pub(crate) mod hand_off;
+pub(crate) mod limits;
+#[cfg(feature = "serde")]
+mod serde;
