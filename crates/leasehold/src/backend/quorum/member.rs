@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tracing::{debug, warn};
 
-use crate::backend::api::{Backend, BackendError, ServerTime, Voter};
+use crate::backend::api::{BackendError, ServerTime, Voter};
 use crate::backend::{Connector, Endpoint};
 use crate::base::clock::{self, Moment};
 

@@ -10,9 +10,7 @@ use tracing::debug;
 
 use super::retries::Retries;
 use super::{Ballot, Ballots, reply};
-use crate::backend::api::{
-    Backend, BackendError, Push, PushHandler, Release, ReleaseReply, Reply, Target, Voter,
-};
+use crate::backend::api::{BackendError, Push, PushHandler, Release, ReleaseReply, Reply, Target, Voter};
 use crate::base::background::Background;
 use crate::base::key::Keys;
 use crate::base::owner::OwnerId;

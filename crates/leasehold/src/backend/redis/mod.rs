@@ -49,7 +49,7 @@ use self::request::Sender;
 use self::shared::Shared;
 use self::tracking::TrackingTarget;
 use self::tuning::{NodeConfig, millis};
-use crate::backend::api::{Backend, BackendError, BackendErrorKind, PushHandler};
+use crate::backend::api::{BackendError, BackendErrorKind, PushHandler};
 use crate::base::background::Background;
 use crate::base::backoff::Rng;
 
