@@ -1,8 +1,22 @@
-//! The public API on a real server.
+//! Tests of the public API against a real server.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
+mod all_kinds;
+mod barrier;
 mod cancel;
-mod kinds;
+mod docs;
+mod latch;
 mod lock;
+mod multi;
 mod renewal;
+mod rw_lock;
+mod semaphore;
+mod support;
 mod waiting;
+
+/// The entry point of [`leasehold_tests::child`], which selects this test by its exact name. It must therefore
+/// stay in the crate root.
+#[test]
+fn child_process() {
+    leasehold_tests::child::play();
+}

@@ -1,4 +1,5 @@
-//! A shortest hold: whoever releases early leaves a lock that rests.
+//! A lock that is released before its minimum hold time rests: it stays unavailable until that time has
+//! passed.
 
 use std::time::{Duration, Instant};
 
@@ -6,10 +7,11 @@ use leasehold::{Attempt, Client, Evicted, Holder, LostReason, Outcome, Remaining
 use leasehold_testkit::{Direction, Relay, Server};
 use leasehold_tests::{client, options, push_connection, take};
 
-use crate::lock::support::{SOON, busy, ms, until_waiting};
+use crate::lock::support::{TIMEOUT, assert_busy};
+use crate::support::{ms, options_at, until_queued};
 
 #[tokio::test]
-async fn the_machine_whose_clock_is_late_finds_the_lock_taken() {
+async fn early_release_leaves_the_lock_resting() {
     let server = Server::start().await;
     let one = options(&server).label("web-1").connect().await.unwrap();
     let two = client(&server).await;
@@ -18,65 +20,74 @@ async fn the_machine_whose_clock_is_late_finds_the_lock_taken() {
     let owner = guard.owner_id();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
-    let late = two.lock("report").unwrap();
-    let told = busy(&late).await;
-    let Some(Holder::Resting(last)) = told.holder() else { panic!("{told:?}") };
+    let other = two.lock("report").unwrap();
+    let busy = assert_busy(&other).await;
+    let Some(Holder::Resting(last)) = busy.holder() else { panic!("{busy:?}") };
     assert_eq!((last.owner(), last.label()), (&*owner, Some("web-1")));
-    assert!(told.to_string().contains("resting for another") && told.to_string().contains("web-1"), "{told}");
-    let Remaining::For(rest) = told.remaining() else { panic!("{told:?}") };
-    assert!(rest > Duration::from_secs(30) && rest <= Duration::from_secs(60), "counted from the beginning");
+    assert!(busy.to_string().contains("resting for another") && busy.to_string().contains("web-1"), "{busy}");
+    let Remaining::For(rest) = busy.remaining() else { panic!("{busy:?}") };
+    assert!(
+        rest > Duration::from_secs(30) && rest <= Duration::from_secs(60),
+        "the minimum counts from the acquire"
+    );
 
-    let seen = late.inspect().await.unwrap();
+    let seen = other.inspect().await.unwrap();
     assert!(matches!(&seen, Seen::Resting(hold) if hold.holder().owner() == owner), "{seen:?}");
-    assert_eq!(late.force_release(&seen).await.unwrap(), Evicted::Changed, "its purpose would be lost");
-    busy(&lock).await;
+    assert_eq!(
+        other.force_release(&seen).await.unwrap(),
+        Evicted::Changed,
+        "a resting lock cannot be force-released"
+    );
+    assert_busy(&lock).await;
 }
 
-/// Its old holder's lease is 30 s: a waiter that was not told would look then.
+/// The previous holder's lease is 30 s, so a waiter that was not notified would recheck only then.
 #[tokio::test]
-async fn a_waiter_is_served_when_the_rest_is_over_and_not_before() {
+async fn waiter_acquires_when_min_hold_ends() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let shortest = ms(1_500);
-    for (name, waits) in [("theirs", &two), ("our own", &one)] {
-        let lock = one.lock(name).unwrap().min_hold(shortest).unwrap();
-        let begun = Instant::now();
+    let min_hold = ms(1_500);
+    for (name, waiting) in [("other client", &two), ("same client", &one)] {
+        let lock = one.lock(name).unwrap().min_hold(min_hold).unwrap();
+        let start = Instant::now();
         let guard = take(&lock).await;
         let waiter = tokio::spawn({
-            let lock = waits.lock(name).unwrap();
-            async move { lock.acquire_within(SOON).await.unwrap() }
+            let lock = waiting.lock(name).unwrap();
+            async move { lock.acquire_within(TIMEOUT).await.unwrap() }
         });
-        until_waiting(&lock, 1).await;
+        until_queued(&lock, 1).await;
         drop(guard);
-        let Attempt::Acquired(next) = waiter.await.unwrap() else { panic!("{name}: it was not told") };
-        assert!(begun.elapsed() + ms(20) >= shortest, "{name}: after {:?}", begun.elapsed());
-        // Held for longer than that, it passes on at once.
-        let lock = waits.lock(name).unwrap();
+        let Attempt::Acquired(next) = waiter.await.unwrap() else {
+            panic!("{name}: the waiter was not notified")
+        };
+        assert!(start.elapsed() + ms(20) >= min_hold, "{name}: after {:?}", start.elapsed());
+        // The second hold has no minimum, so its release frees the lock immediately.
+        let lock = waiting.lock(name).unwrap();
         assert_eq!(next.release().await.unwrap(), Outcome::Released);
         assert!(lock.inspect().await.unwrap().is_free());
     }
 }
 
-/// The first in line was told when to look, and then left, or never heard of it. The second would look by itself when
-/// the old lease of 30 s is over.
+/// The first waiter is sent the time to recheck, but then cancels or never receives the message. Unless it is
+/// notified too, the second waiter rechecks only when the old 30 s lease ends.
 #[tokio::test]
-async fn nobody_sleeps_on_behind_a_lock_that_rests() {
+async fn second_waiter_is_woken_when_a_lock_rests() {
     let server = Server::start().await;
     let (one, three) = (client(&server).await, client(&server).await);
     for leaves in [true, false] {
         let relay = Relay::to(&server);
-        let two = Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap();
+        let two = options_at(&relay.url(), &server).connect().await.unwrap();
         let name = format!("leaves {leaves}");
         let lock = one.lock(&name).unwrap().min_hold(ms(1_500)).unwrap();
         let guard = take(&lock).await;
-        let waits = |client: &Client| {
+        let spawn_acquire = |client: &Client| {
             let lock = client.lock(&name).unwrap();
             tokio::spawn(async move { lock.acquire().await.map(drop).unwrap() })
         };
-        let first = waits(&two);
-        until_waiting(&lock, 1).await;
-        let second = waits(&three);
-        until_waiting(&lock, 2).await;
+        let first = spawn_acquire(&two);
+        until_queued(&lock, 1).await;
+        let second = spawn_acquire(&three);
+        until_queued(&lock, 2).await;
         if !leaves {
             push_connection(&relay).hold(Direction::ToClient);
         }
@@ -84,24 +95,27 @@ async fn nobody_sleeps_on_behind_a_lock_that_rests() {
         if leaves {
             first.abort();
         }
-        tokio::time::timeout(Duration::from_secs(20), second).await.expect("it was woken").unwrap();
+        tokio::time::timeout(Duration::from_secs(20), second)
+            .await
+            .expect("the second waiter is woken")
+            .unwrap();
         relay.let_go();
     }
 }
 
 #[tokio::test]
-async fn a_lease_that_ends_does_not_rest() {
+async fn expired_lease_ignores_min_hold() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let lock = one.lock("report").unwrap().fixed(ms(1_000)).unwrap().min_hold(SOON * 10).unwrap();
-    for adopted_by_nobody in [false, true] {
+    let lock = one.lock("report").unwrap().fixed(ms(1_000)).unwrap().min_hold(TIMEOUT * 10).unwrap();
+    for handed_off in [false, true] {
         let guard = lock.acquire().await.unwrap();
-        if adopted_by_nobody {
-            let _nobody_adopts = guard.hand_off().unwrap();
+        if handed_off {
+            let _never_adopted = guard.hand_off().unwrap();
         } else {
             assert_eq!(guard.lost().await, LostReason::Expired);
         }
-        let next = two.lock("report").unwrap().acquire_within(SOON).await.unwrap();
-        assert!(matches!(next, Attempt::Acquired(_)), "{adopted_by_nobody}: {next:?}");
+        let next = two.lock("report").unwrap().acquire_within(TIMEOUT).await.unwrap();
+        assert!(matches!(next, Attempt::Acquired(_)), "{handed_off}: {next:?}");
     }
 }

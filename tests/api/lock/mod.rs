@@ -1,19 +1,21 @@
-//! One lock on a real server: who gets it, for how long, who may end it, and what others see of it.
+//! The exclusive lock.
 
+mod acquire;
 mod anonymous;
-mod conformance;
-mod conformance_many;
+mod batching;
+mod concurrency;
+mod counter_expiry;
 mod exclusion;
-mod gathered;
+mod force_release;
+mod foreign_values;
 mod hand_off;
 mod inspect;
 mod large_values;
 mod lease;
 mod min_hold;
-mod odd_values;
 mod owners;
-mod promises;
-mod refused;
-mod retention;
+mod reentry;
 mod support;
 mod tokens;
+mod validation;
+mod wait_until_free;

@@ -1,62 +1,42 @@
-//! What these tests ask a server behind the library's back.
+//! Helpers for the lock tests.
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Busy, Held, Lock, LostReason, SeenHold};
+use leasehold::{Busy, Lock, QuorumClient, SeenHold};
 use leasehold_testkit::{Admin, Server, eventually};
 
-/// Far longer than anything here takes, far shorter than the default lease.
-pub(crate) const SOON: Duration = Duration::from_secs(8);
+use crate::support::{expect_busy, ms, side_key};
 
-pub(crate) const fn ms(ms: u64) -> Duration {
-    Duration::from_millis(ms)
+/// Far longer than any operation takes, and far shorter than the default 30 s lease.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Returns the key of the fencing token counter of the lock `name`.
+pub(crate) fn counter_key(server: &Server, name: &str) -> String {
+    side_key(server, name, "fence")
 }
 
-/// The holder's record of the lock `name`.
-pub(crate) fn key(server: &Server, name: &str) -> String {
-    format!("{}{name}", server.prefix())
-}
-
-/// Milliseconds until `key` ends; -1: never, -2: it is not there.
-pub(crate) async fn pttl(admin: &mut Admin, key: &str) -> i64 {
-    admin.call(&["PTTL", key]).await.int()
-}
-
-pub(crate) async fn exists(admin: &mut Admin, key: &str) -> bool {
-    admin.call(&["EXISTS", key]).await.int() == 1
-}
-
-/// The holder's record, field by field.
+/// Returns the fields of the hash at `key`, sorted by name.
 pub(crate) async fn record(admin: &mut Admin, key: &str) -> Vec<(String, String)> {
     let mut pairs = admin.call(&["HGETALL", key]).await.pairs();
     pairs.sort();
     pairs
 }
 
-/// The hold that stands at the lock.
-pub(crate) async fn seen(lock: &Lock) -> SeenHold {
-    lock.inspect().await.unwrap().held().expect("a client holds it").clone()
+/// Inspects a lock that must be held.
+pub(crate) async fn current_hold(lock: &Lock) -> SeenHold {
+    lock.inspect().await.unwrap().held().expect("a client holds the lock").clone()
 }
 
-pub(crate) async fn busy(lock: &Lock) -> Busy {
-    match lock.try_acquire().await.unwrap() {
-        Attempt::Busy(busy) => busy,
-        Attempt::Acquired(_) => panic!("two holders of {}", lock.name()),
-    }
-}
-
-pub(crate) async fn until_waiting(lock: &Lock, waiters: u64) {
-    eventually("the waiters stand in the queue", SOON, async || {
-        lock.inspect().await.unwrap().held().is_some_and(|hold| hold.waiters() == waiters)
-    })
-    .await;
+/// Asserts that an attempt to acquire the lock fails, and returns the reason.
+pub(crate) async fn assert_busy(lock: &Lock) -> Busy {
+    expect_busy(lock.try_acquire().await.unwrap())
 }
 
 pub(crate) async fn until_free(lock: &Lock) {
-    eventually("the lock is free", SOON, async || lock.inspect().await.unwrap().is_free()).await;
+    eventually("the lock is free", TIMEOUT, async || lock.inspect().await.unwrap().is_free()).await;
 }
 
-/// Why the hold is lost: told, or a failure.
-pub(crate) async fn loss_of(hold: &Held) -> LostReason {
-    tokio::time::timeout(SOON, hold.lost()).await.expect("the loss is told")
+pub(crate) async fn quorum_client(servers: &[Server]) -> QuorumClient {
+    let builder = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
+    builder.settle(ms(0)).command_timeout(TIMEOUT).connect().await.unwrap()
 }

@@ -1,4 +1,4 @@
-//! Fencing tokens: strictly increasing, exact, and one for each hold.
+//! Fencing tokens are exact, strictly increasing, and constant during a hold.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -8,14 +8,15 @@ use leasehold_testkit::Server;
 use leasehold_tests::{client, options, take};
 use tokio::task::JoinSet;
 
-use crate::lock::support::{busy, key, ms, record, seen};
+use crate::lock::support::{assert_busy, counter_key, current_hold, record};
+use crate::support::{key, ms};
 
 #[tokio::test]
-async fn tokens_rise_strictly_whoever_gets_the_lock_and_however_it_ended() {
+async fn tokens_increase_however_a_hold_ends() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let clients = [client(&server).await, client(&server).await];
-    let ops = clients[0].lock("a").unwrap();
+    let operator = clients[0].lock("a").unwrap();
     let mut last = 0;
     for round in 0..200 {
         let lock = clients[round % 2].lock("a").unwrap();
@@ -27,8 +28,8 @@ async fn tokens_rise_strictly_whoever_gets_the_lock_and_however_it_ended() {
             0 => assert_eq!(guard.release().await.unwrap(), Outcome::Released),
             1 => drop(guard),
             2 => {
-                let seen = ops.inspect().await.unwrap();
-                assert_eq!(ops.force_release(&seen).await.unwrap(), Evicted::Freed);
+                let seen = operator.inspect().await.unwrap();
+                assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
             }
             _ => {
                 admin.call(&["DEL", &key(&server, "a")]).await;
@@ -38,7 +39,7 @@ async fn tokens_rise_strictly_whoever_gets_the_lock_and_however_it_ended() {
 }
 
 #[tokio::test]
-async fn sixteen_digits_are_the_same_number_everywhere() {
+async fn sixteen_digit_tokens_are_exact() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -48,13 +49,13 @@ async fn sixteen_digits_are_the_same_number_everywhere() {
         let token = guard.token();
         let digits = token.sequence().to_string();
         assert_eq!(digits.len(), 16, "{digits}");
-        assert_eq!(seen(&lock).await.holder().token(), token.sequence());
-        assert_eq!(busy(&lock).await.holder().unwrap().client().unwrap().token(), token.sequence());
-        let facts = record(&mut admin, &key(&server, "a")).await;
-        let facts = &facts.iter().find(|(field, _)| field == "f").unwrap().1;
-        assert!(facts.starts_with(&format!("t{digits} ")), "{facts}");
-        let counter = admin.call(&["GET", &fence(&server, "a")]).await.text();
-        assert_eq!(counter, digits, "not a digit was rounded on the way through Lua");
+        assert_eq!(current_hold(&lock).await.holder().token(), token.sequence());
+        assert_eq!(assert_busy(&lock).await.holder().unwrap().client().unwrap().token(), token.sequence());
+        let metadata = record(&mut admin, &key(&server, "a")).await;
+        let metadata = &metadata.iter().find(|(field, _)| field == "f").unwrap().1;
+        assert!(metadata.starts_with(&format!("t{digits} ")), "{metadata}");
+        let counter = admin.call(&["GET", &counter_key(&server, "a")]).await.text();
+        assert_eq!(counter, digits, "Lua did not round the token");
         assert_eq!(token.resource(), lock.name());
         assert_eq!(token.to_string().parse::<leasehold::Token>().unwrap(), token);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -62,7 +63,7 @@ async fn sixteen_digits_are_the_same_number_everywhere() {
 }
 
 #[tokio::test]
-async fn a_lost_counter_still_gives_a_larger_token() {
+async fn tokens_increase_after_the_counter_is_lost() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -70,7 +71,7 @@ async fn a_lost_counter_still_gives_a_larger_token() {
     let mut last = 0;
     for loss in ["none", "counter", "everything"] {
         match loss {
-            "counter" => drop(admin.call(&["DEL", &fence(&server, "a")]).await),
+            "counter" => drop(admin.call(&["DEL", &counter_key(&server, "a")]).await),
             "everything" => drop(admin.call(&["FLUSHALL"]).await),
             _ => {}
         }
@@ -82,13 +83,13 @@ async fn a_lost_counter_still_gives_a_larger_token() {
 }
 
 #[tokio::test]
-async fn a_counter_ahead_of_the_clock_goes_on_counting() {
+async fn counter_ahead_of_the_clock_keeps_incrementing() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let ahead = 9_007_199_254_000_000_u64; // near 2^53, where a float would begin to skip
-    admin.call(&["SET", &fence(&server, "a"), &ahead.to_string()]).await;
+    let ahead = 9_007_199_254_000_000_u64; // near 2^53, above which a double skips integers
+    admin.call(&["SET", &counter_key(&server, "a"), &ahead.to_string()]).await;
     for n in 1..=5 {
         let guard = take(&lock).await;
         assert_eq!(guard.token().sequence(), ahead + n);
@@ -97,7 +98,7 @@ async fn a_counter_ahead_of_the_clock_goes_on_counting() {
 }
 
 #[tokio::test]
-async fn one_hold_has_one_token_through_renewals_re_entry_and_moves_of_its_end() {
+async fn token_is_stable_across_renewal_reentry_and_extension() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(ms(1_500)).unwrap();
@@ -108,11 +109,11 @@ async fn one_hold_has_one_token_through_renewals_re_entry_and_moves_of_its_end()
     tokio::time::sleep(ms(2_000)).await;
     guard.confirm().await.unwrap();
     assert_eq!((guard.token(), inner.token()), (token.clone(), token.clone()));
-    assert_eq!(seen(&lock).await.holder().token(), token.sequence());
+    assert_eq!(current_hold(&lock).await.holder().token(), token.sequence());
 }
 
 #[tokio::test]
-async fn a_handed_over_hold_has_a_larger_token_than_the_one_before() {
+async fn tokens_increase_across_hand_overs() {
     let server = Server::start().await;
     let clients = [client(&server).await, client(&server).await, client(&server).await];
     let tokens = Arc::new(Mutex::new(Vec::new()));
@@ -122,7 +123,7 @@ async fn a_handed_over_hold_has_a_larger_token_than_the_one_before() {
         let tokens = tokens.clone();
         waiters.spawn(async move {
             let guard = lock.acquire().await.unwrap();
-            tokens.lock().unwrap().push(guard.token().sequence()); // while it is held: in their order
+            tokens.lock().unwrap().push(guard.token().sequence()); // under the lock, so in hold order
             tokio::task::yield_now().await;
             assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         });
@@ -133,10 +134,9 @@ async fn a_handed_over_hold_has_a_larger_token_than_the_one_before() {
     assert!(tokens.is_sorted_by(|a, b| a < b), "{tokens:?}");
 }
 
-/// testTokenIncrease of Redisson's fenced lock, in plain numbering as there: each way of taking the lock
-/// gives the next number.
+/// Corresponds to `testTokenIncrease` of Redisson's fenced lock: every acquire method gets the next number.
 #[tokio::test]
-async fn conf_4_plain_tokens_are_one_two_three_by_every_way_of_acquiring() {
+async fn plain_tokens_count_from_one() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = options(&server).plain_tokens().connect().await.unwrap();
@@ -151,7 +151,11 @@ async fn conf_4_plain_tokens_are_one_two_three_by_every_way_of_acquiring() {
         assert_eq!(guard.token().sequence(), n);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
-    assert_eq!(admin.call(&["PTTL", &fence(&server, "a")]).await.int(), -1, "it must not begin again");
+    assert_eq!(
+        admin.call(&["PTTL", &counter_key(&server, "a")]).await.int(),
+        -1,
+        "a plain counter must not expire"
+    );
 }
 
 #[tokio::test]
@@ -163,11 +167,7 @@ async fn a_counter_expires_after_a_minute_or_the_configured_retention() {
     for (client, seconds) in [(default, 60), (hour, 3_600)] {
         let name = format!("kept-{seconds}");
         drop(take(&client.lock(&name).unwrap()).await);
-        let left = admin.call(&["PTTL", &fence(&server, &name)]).await.int();
+        let left = admin.call(&["PTTL", &counter_key(&server, &name)]).await.int();
         assert!((seconds * 900..=seconds * 1_000).contains(&left), "{left} ms of {seconds} s");
     }
-}
-
-fn fence(server: &Server, name: &str) -> String {
-    format!("{{{}}}:fence", key(server, name))
 }

@@ -1,159 +1,173 @@
-//! Acquisitions that are dropped half-way, and guards that are dropped by the thousand.
+//! Cancelled acquires and dropped guards leave nothing that is renewed.
 
 use std::time::Duration;
 
-use leasehold::{Client, Guard, Outcome};
+use leasehold::{Guard, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys, stats};
 use leasehold_tests::rng::Rng;
 use leasehold_tests::{client, holder, take};
 use tokio::task::JoinSet;
 
-use crate::renewal::support::{LEASE, SOON, exists, options_through, pttl, quiet, tasks, throughout, turns};
+use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts, check_during, ttl};
+use crate::support::{exists, load_scripts, options_at, task_count};
+
+/// Drops `future` if it has not completed after the task has yielded `count` times.
+async fn cancel_after_yields<T>(count: u64, future: impl Future<Output = T>) -> Option<T> {
+    let yields = async {
+        for _ in 0..count {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        biased;
+        output = future => Some(output),
+        () = yields => None,
+    }
+}
 
 #[tokio::test]
-async fn case_r1_ten_thousand_cancelled_acquisitions_leave_nothing_that_renews() {
+async fn ten_thousand_cancelled_acquires_leave_nothing_to_renew() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
     let first = take(&lock).await;
-    assert!(lock.acquire_within(LEASE / 10).await.unwrap().is_busy(), "the push connection is open");
+    assert!(lock.acquire_within(LEASE / 10).await.unwrap().is_busy(), "this wait opens the push connection");
     assert_eq!(first.release().await.unwrap(), Outcome::Released);
-    let before = tasks();
+    let before = task_count();
     let mut rng = Rng::new(7);
     let mut held = 0;
     for _ in 0..10_000 {
         let guard = match rng.below(3) {
-            0 => turns(rng.below(40), lock.acquire()).await.map(Result::unwrap),
-            1 => {
-                turns(rng.below(40), lock.try_acquire()).await.and_then(|attempt| attempt.unwrap().acquired())
-            }
+            0 => cancel_after_yields(rng.below(40), lock.acquire()).await.map(Result::unwrap),
+            1 => cancel_after_yields(rng.below(40), lock.try_acquire())
+                .await
+                .and_then(|attempt| attempt.unwrap().acquired()),
             _ => Some(lock.acquire().await.unwrap()),
         };
         let Some(guard) = guard else { continue };
         held += 1;
         match rng.below(3) {
             0 => drop(guard),
-            1 => drop(turns(rng.below(20), guard.release()).await),
+            1 => drop(cancel_after_yields(rng.below(20), guard.release()).await),
             _ => drop(guard.release().await.unwrap()),
         }
     }
     assert!((3_333..9_000).contains(&held), "cancelled too few or too many: {held} of 10,000 were held");
 
-    let mut least = Duration::MAX;
-    eventually("the key is gone", SOON, async || {
-        let left = pttl(&mut admin, "t:a").await;
-        assert!(left <= least, "renewed after the last one was over: {left:?} behind {least:?}");
-        least = left.max(Duration::from_millis(1));
+    let mut lowest = Duration::MAX;
+    eventually("the key is deleted", TIMEOUT, async || {
+        let left = ttl(&mut admin, "t:a").await;
+        assert!(left <= lowest, "renewed after the last release: {left:?} after {lowest:?}");
+        lowest = left.max(Duration::from_millis(1));
         !exists(&mut admin, "t:a").await
     })
     .await;
-    quiet(&mut admin, LEASE * 2).await;
+    assert_no_scripts(&mut admin, LEASE * 2).await;
     assert_eq!(keys(&mut admin).await, ["{t:a}:fence", "{t:a}:waiters"], "no holder, no queue");
-    assert_eq!(tasks(), before, "no task is left");
+    assert_eq!(task_count(), before, "no task is left");
 }
 
-/// The server knows the scripts: what is sent runs, whether or not a reply comes back.
-async fn warm(client: &Client) {
-    let guard = take(&client.lock("warm").unwrap()).await;
-    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-}
-
-/// The reply is on its way when the future is dropped: what it says is ours is given back at once.
+/// The acquire is cancelled while its request or its reply is in flight.
 #[tokio::test]
-async fn case_r3_dropped_between_send_and_reply_it_is_given_back_at_once() {
+async fn acquire_cancelled_in_flight_is_released_immediately() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
-    let client = options_through(&server, &relay).connect().await.unwrap();
+    let client = options_at(&relay.url(), &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
-    warm(&client).await;
+    load_scripts(&client).await;
     for direction in [Direction::ToClient, Direction::ToServer] {
         relay.hold(direction);
         let before = stats(&mut admin).await;
         tokio::select! {
             biased;
-            _ = lock.acquire() => panic!("an answer came through"),
+            _ = lock.acquire() => panic!("the relay let a reply through"),
             () = async {
                 if direction == Direction::ToClient {
-                    eventually("the key is there", SOON, async || exists(&mut admin, "t:a").await).await;
+                    eventually("the key exists", TIMEOUT, async || exists(&mut admin, "t:a").await).await;
                 } else {
-                    throughout(Duration::from_millis(50), async || ()).await;
+                    check_during(Duration::from_millis(50), async || ()).await;
                 }
             } => {}
         }
         if direction == Direction::ToServer {
             relay.let_go();
-            eventually("the request arrives", SOON, async || {
+            eventually("the request arrives", TIMEOUT, async || {
                 (stats(&mut admin).await - before.clone()).scripts() >= 2
             })
             .await;
         }
-        // Its lease is 30 s: what is gone now was given back.
-        eventually("the key is gone", SOON, async || !exists(&mut admin, "t:a").await).await;
+        // The lease is 30 s, so a key that is gone now was released.
+        eventually("the key is deleted", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
         relay.let_go();
-        eventually("a later one wins", SOON, async || lock.try_acquire().await.is_ok_and(|a| !a.is_busy()))
-            .await;
-        eventually("and is released", SOON, async || !exists(&mut admin, "t:a").await).await;
+        eventually("a later attempt succeeds", TIMEOUT, async || {
+            lock.try_acquire().await.is_ok_and(|a| !a.is_busy())
+        })
+        .await;
+        eventually("the later hold is released", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
     }
 }
 
-/// Nothing can be given back, since the server cannot be reached any more: one lease ends it.
+/// The cleanup cannot reach the server, so the hold expires after one lease.
 #[tokio::test]
-async fn case_r3_dropped_and_cut_off_it_is_never_renewed() {
+async fn acquire_cancelled_while_disconnected_is_never_renewed() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
-    let client = options_through(&server, &relay).connect().await.unwrap();
+    let client = options_at(&relay.url(), &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
-    warm(&client).await;
+    load_scripts(&client).await;
     relay.hold(Direction::ToClient);
     tokio::select! {
         biased;
-        _ = lock.try_acquire() => panic!("an answer came through"),
+        _ = lock.try_acquire() => panic!("the relay let a reply through"),
         () = async {
-            eventually("the key is there", SOON, async || exists(&mut admin, "t:a").await).await;
+            eventually("the key exists", TIMEOUT, async || exists(&mut admin, "t:a").await).await;
             relay.refuse();
             relay.cut();
         } => {}
     }
-    let mut least = LEASE;
-    eventually("the key expires", SOON, async || {
-        let left = pttl(&mut admin, "t:a").await;
-        assert!(left <= least, "it was renewed: {left:?} behind {least:?}");
-        least = left;
+    let mut lowest = LEASE;
+    eventually("the key expires", TIMEOUT, async || {
+        let left = ttl(&mut admin, "t:a").await;
+        assert!(left <= lowest, "the key was renewed: {left:?} after {lowest:?}");
+        lowest = left;
         !exists(&mut admin, "t:a").await
     })
     .await;
     relay.accept();
     relay.let_go();
-    eventually("a later one wins", SOON, async || lock.try_acquire().await.is_ok_and(|a| !a.is_busy())).await;
+    eventually("a later attempt succeeds", TIMEOUT, async || {
+        lock.try_acquire().await.is_ok_and(|a| !a.is_busy())
+    })
+    .await;
 }
 
 #[tokio::test]
-async fn case_x53_ten_thousand_dropped_guards_make_no_task_each() {
+async fn dropping_ten_thousand_guards_spawns_no_task() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let client = holder(&server).await;
-    warm(&client).await;
-    let before = tasks();
+    load_scripts(&client).await;
+    let before = task_count();
     let mut guards: Vec<Guard> = Vec::new();
-    for hundred in 0..100 {
-        let mut some = JoinSet::new();
-        for one in 0..100 {
-            let lock = client.lock(&format!("g{hundred}:{one}")).unwrap();
-            some.spawn(async move { take(&lock).await });
+    for batch in 0..100 {
+        let mut acquires = JoinSet::new();
+        for n in 0..100 {
+            let lock = client.lock(&format!("g{batch}:{n}")).unwrap();
+            acquires.spawn(async move { take(&lock).await });
         }
-        guards.extend(some.join_all().await);
+        guards.extend(acquires.join_all().await);
     }
     assert_eq!(guards.len(), 10_000);
-    assert_eq!(tasks(), before);
+    assert_eq!(task_count(), before);
     drop(guards);
-    let mut most = tasks();
-    eventually("all are released", SOON * 2, async || {
-        most = most.max(tasks());
+    let mut peak = task_count();
+    eventually("all locks are released", TIMEOUT * 2, async || {
+        peak = peak.max(task_count());
         !keys(&mut admin).await.iter().any(|key| key.starts_with("t:g"))
     })
     .await;
-    assert_eq!(most, before, "tasks for drops");
+    assert_eq!(peak, before, "dropping guards spawned tasks");
 }

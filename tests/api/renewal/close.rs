@@ -1,15 +1,17 @@
-//! The end of a client that holds and waits.
+//! Closing a client that has holds and waiters.
 
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, ErrorKind, Guard, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys};
+use leasehold_tests::log::Log;
 use leasehold_tests::{client, options, take};
 use tokio::task::JoinSet;
 
-use crate::renewal::support::{Log, SOON, lost, options_through, quiet, tasks};
+use crate::renewal::support::{TIMEOUT, assert_no_scripts};
+use crate::support::{loss_reason, options_at, task_count};
 
-async fn hold(client: &Client, count: usize) -> Vec<Guard> {
+async fn acquire_many(client: &Client, count: usize) -> Vec<Guard> {
     let mut guards = Vec::new();
     for n in 0..count {
         guards.push(take(&client.lock(&format!("a{n}")).unwrap()).await);
@@ -18,29 +20,29 @@ async fn hold(client: &Client, count: usize) -> Vec<Guard> {
 }
 
 #[tokio::test]
-async fn case_r17_closing_with_a_hundred_holds_logs_no_error_and_leaves_no_task() {
+async fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let log = Log::keep();
-    let before = tasks();
+    let before = task_count();
     let client = client(&server).await;
-    let guards = hold(&client, 100).await;
-    let mut waits = JoinSet::new();
+    let guards = acquire_many(&client, 100).await;
+    let mut waiters = JoinSet::new();
     for n in 0..10 {
         let lock = client.lock(&format!("a{n}")).unwrap();
-        waits.spawn(async move { lock.acquire().await });
+        waiters.spawn(async move { lock.acquire().await });
     }
-    eventually("all wait", SOON, async || {
+    eventually("all waiters are queued", TIMEOUT, async || {
         keys(&mut admin).await.iter().filter(|key| key.ends_with(":queue")).count() == 10
     })
     .await;
 
-    client.close_within(SOON).await;
-    for ended in waits.join_all().await {
-        assert_eq!(ended.unwrap_err().kind(), ErrorKind::Closed);
+    client.close_within(TIMEOUT).await;
+    for result in waiters.join_all().await {
+        assert_eq!(result.unwrap_err().kind(), ErrorKind::Closed);
     }
     for guard in &guards {
-        assert_eq!(lost(guard).await, LostReason::Closed);
+        assert_eq!(loss_reason(guard).await, LostReason::Closed);
         assert!(!guard.is_held());
     }
     let left = keys(&mut admin).await;
@@ -52,94 +54,94 @@ async fn case_r17_closing_with_a_hundred_holds_logs_no_error_and_leaves_no_task(
     assert_eq!(lock.try_acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     assert_eq!(lock.acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     assert_eq!(lock.inspect().await.unwrap_err().kind(), ErrorKind::Closed);
-    // Once more is nothing.
-    client.close_within(SOON).await;
-    eventually("no task is left", SOON, async || tasks() == before).await;
+    // Closing again has no effect.
+    client.close_within(TIMEOUT).await;
+    eventually("no task is left", TIMEOUT, async || task_count() == before).await;
     assert_eq!(log.errors(), [""; 0]);
     assert_eq!(log.with("lock lost").len(), 100);
-    quiet(&mut admin, Duration::from_millis(500)).await;
+    assert_no_scripts(&mut admin, Duration::from_millis(500)).await;
 }
 
 #[tokio::test]
-async fn case_r18_closing_with_a_hundred_holds_lets_the_waiters_elsewhere_run() {
+async fn close_hands_locks_over_to_other_clients() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guards = hold(&one, 100).await;
-    let mut waits = JoinSet::new();
+    let guards = acquire_many(&one, 100).await;
+    let mut waiters = JoinSet::new();
     for n in 0..100 {
         let lock = two.lock(&format!("a{n}")).unwrap();
-        waits.spawn(async move { lock.acquire_within(SOON).await.unwrap().acquired() });
+        waiters.spawn(async move { lock.acquire_within(TIMEOUT).await.unwrap().acquired() });
     }
-    eventually("all wait", SOON, async || {
+    eventually("all waiters are queued", TIMEOUT, async || {
         keys(&mut admin).await.iter().filter(|key| key.ends_with(":queue")).count() == 100
     })
     .await;
-    one.close_within(SOON).await;
-    // The leases are 30 s: each of them was served by a release.
-    for guard in waits.join_all().await {
+    one.close_within(TIMEOUT).await;
+    // The leases are 30 s, so each waiter was served by a release.
+    for guard in waiters.join_all().await {
         assert!(guard.expect("a waiter was left waiting").is_held());
     }
     assert!(guards.iter().all(|guard| !guard.is_held()));
 }
 
-/// The last handle is dropped instead: what was held is released all the same, in the background.
+/// Dropping the last handle releases the holds in the background.
 #[tokio::test]
-async fn case_r18_dropping_the_last_handle_releases_and_ends_the_tasks() {
+async fn dropping_the_last_handle_releases_and_stops_the_tasks() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
-    let before = tasks();
+    let before = task_count();
     let client = client(&server).await;
-    let guards = hold(&client, 100).await;
+    let guards = acquire_many(&client, 100).await;
     drop(client);
     drop(guards);
-    eventually("all are released", SOON, async || {
+    eventually("all locks are released", TIMEOUT, async || {
         !keys(&mut admin).await.iter().any(|key| key.starts_with("t:"))
     })
     .await;
-    eventually("no task is left", SOON, async || tasks() == before).await;
+    eventually("no task is left", TIMEOUT, async || task_count() == before).await;
 }
 
-/// Leases end what could not be released in time; closing does not wait for that.
+/// Holds that cannot be released in time are left to expire. Closing does not wait for them.
 #[tokio::test]
-async fn must_8_closing_on_a_silent_server_takes_no_longer_than_it_may() {
+async fn close_on_a_silent_server_keeps_its_timeout() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
-    let before = tasks();
-    let client = options_through(&server, &relay).connect().await.unwrap();
-    let guards = hold(&client, 3_000).await;
+    let before = task_count();
+    let client = options_at(&relay.url(), &server).connect().await.unwrap();
+    let guards = acquire_many(&client, 3_000).await;
     relay.hold(Direction::Both);
-    let began = Instant::now();
+    let start = Instant::now();
     client.close_within(Duration::from_secs(1)).await;
-    let took = began.elapsed();
-    // One after the other, or in rounds, the 3,000 releases would time out for most of a minute.
-    assert!(took < SOON, "closing took {took:?}");
+    let took = start.elapsed();
+    // Sent one by one or in rounds, the 3,000 releases would take most of a minute to time out.
+    assert!(took < TIMEOUT, "closing took {took:?}");
     assert!(guards.iter().all(|guard| !guard.is_held()));
-    assert_eq!(lost(&guards[0]).await, LostReason::Closed);
-    eventually("no task is left", SOON, async || tasks() == before).await;
+    assert_eq!(loss_reason(&guards[0]).await, LostReason::Closed);
+    eventually("no task is left", TIMEOUT, async || task_count() == before).await;
 }
 
-/// The lock goes from the closed client to the next one, and not by way of its own waiter: in plain
-/// numbering the tokens tell how many have had it.
+/// The lock goes directly to the other client. Plain tokens count the holders, so a grant to the closing
+/// client's own waiter would show as a gap.
 #[tokio::test]
-async fn trap_f26_closing_serves_others_and_not_its_own_waiters() {
+async fn close_skips_the_clients_own_waiters() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let plain = async || options(&server).plain_tokens().connect().await.unwrap();
     let (one, two) = (plain().await, plain().await);
     let guard = take(&one.lock("a").unwrap()).await;
     assert_eq!(guard.token().sequence(), 1);
-    let mut waits = Vec::new();
+    let mut waiters = Vec::new();
     for (place, client) in [&one, &two].into_iter().enumerate() {
         let lock = client.lock("a").unwrap();
-        waits.push(tokio::spawn(async move { lock.acquire().await }));
-        eventually("it is in line", SOON, async || {
+        waiters.push(tokio::spawn(async move { lock.acquire().await }));
+        eventually("the waiter is queued", TIMEOUT, async || {
             admin.call(&["ZCARD", "{t:a}:queue"]).await.int() == i64::try_from(place).unwrap() + 1
         })
         .await;
     }
-    one.close_within(SOON).await;
-    let next = waits.pop().unwrap().await.unwrap().unwrap();
+    one.close_within(TIMEOUT).await;
+    let next = waiters.pop().unwrap().await.unwrap().unwrap();
     assert_eq!(next.token().sequence(), 2);
-    assert_eq!(waits.pop().unwrap().await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+    assert_eq!(waiters.pop().unwrap().await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
 }

@@ -1,12 +1,12 @@
-//! Renewal and loss: what is held stays held, and what is lost is told, once and in time.
+//! Lease renewal, loss detection and background release.
 
-mod alarm;
 mod cancelled;
 mod close;
-mod dropped;
-mod lost;
-mod many;
+mod guard_drop;
+mod independence;
+mod invalidation;
+mod loss;
 mod outage;
-mod renewed;
+mod run;
+mod scale;
 mod support;
-mod work;

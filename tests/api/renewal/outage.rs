@@ -1,19 +1,21 @@
-//! The server cannot be reached: for a while, or until the lease is over.
+//! The server is unreachable for part of a lease or for all of it.
 
 use std::time::{Duration, Instant};
 
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
-use leasehold_testkit::{Relay, Server, eventually};
+use leasehold_testkit::{Direction, Relay, Server, eventually};
+use leasehold_tests::log::Log;
 use leasehold_tests::{client, options, take};
 use tokio::task::JoinHandle;
 
-use crate::renewal::support::{LEASE, Log, SOON, exists, lost, options_through, throughout};
+use crate::renewal::support::{LEASE, TIMEOUT, check_during};
+use crate::support::{exists, loss_reason, ms, options_at};
 
-/// Long enough that the margins of a hold, a good tenth of it, are more than a busy machine's delays.
-const LONG: Duration = Duration::from_secs(3);
+/// A lease whose safety margin, slightly over a tenth, exceeds the delays of a busy machine.
+const LONG_LEASE: Duration = Duration::from_secs(3);
 
-/// Every state that the hold is seen in, with its time, until it is over.
-fn watch(guard: &Guard) -> JoinHandle<Vec<(Instant, HoldState)>> {
+/// Records each state of the hold with its time, until the hold ends.
+fn record_states(guard: &Guard) -> JoinHandle<Vec<(Instant, HoldState)>> {
     let mut states = guard.states();
     tokio::spawn(async move {
         let mut seen = vec![(Instant::now(), states.get())];
@@ -25,22 +27,21 @@ fn watch(guard: &Guard) -> JoinHandle<Vec<(Instant, HoldState)>> {
 }
 
 #[tokio::test]
-async fn case_r16_case_x19_a_hold_survives_an_outage_shorter_than_its_lease() {
+async fn hold_survives_an_outage_shorter_than_its_lease() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
-    // Connects again at least every 200 ms, so that an outage that is over is soon over here.
-    let ms = Duration::from_millis;
+    // Reconnect at least every 200 ms, so that the client recovers soon after the server does.
     let client = options(&server).retry(ms(20), ms(200), ms(20)).connect().await.unwrap();
-    let lease = LONG * 3 / 2;
+    let lease = LONG_LEASE * 3 / 2;
     let lock = client.lock("a").unwrap().renewed(lease).unwrap();
     let guard = take(&lock).await;
     let token = guard.token();
-    let seen = watch(&guard);
+    let seen = record_states(&guard);
     server.kill().await;
-    eventually("a renewal fails", SOON, async || guard.state().is_at_risk()).await;
-    assert!(guard.is_held(), "at risk is not lost");
+    eventually("a renewal fails", TIMEOUT, async || guard.state().is_at_risk()).await;
+    assert!(guard.is_held(), "a hold at risk is still held");
     server.restart().await;
-    eventually("a renewal goes through", SOON, async || guard.state() == HoldState::Safe).await;
-    throughout(lease, async || assert!(guard.is_held(), "{guard:?}")).await;
+    eventually("a renewal succeeds", TIMEOUT, async || guard.state() == HoldState::Safe).await;
+    check_during(lease, async || assert!(guard.is_held(), "{guard:?}")).await;
     assert_eq!(guard.token(), token);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let seen = seen.await.unwrap();
@@ -49,34 +50,33 @@ async fn case_r16_case_x19_a_hold_survives_an_outage_shorter_than_its_lease() {
 }
 
 #[tokio::test]
-async fn case_l1_case_x19_case_x21_an_unreachable_server_is_seen_as_risk_then_told_as_loss_within_the_lease()
-{
+async fn unreachable_server_is_reported_as_at_risk_then_lost() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
     let log = Log::keep();
-    let client = options_through(&server, &relay).connect().await.unwrap();
-    let lock = client.lock("a").unwrap().renewed(LONG).unwrap();
+    let client = options_at(&relay.url(), &server).connect().await.unwrap();
+    let lock = client.lock("a").unwrap().renewed(LONG_LEASE).unwrap();
     let guard = take(&lock).await;
-    let (seen, cancelled) = (watch(&guard), guard.cancellation_token());
+    let (seen, cancelled) = (record_states(&guard), guard.cancellation_token());
     relay.refuse();
     relay.cut();
-    assert_eq!(lost(&guard).await, LostReason::Unreachable);
-    assert!(exists(&mut admin, "t:a").await, "told while nobody else could have it");
+    assert_eq!(loss_reason(&guard).await, LostReason::Unreachable);
+    assert!(exists(&mut admin, "t:a").await, "the loss is reported before the key expires");
     assert!(cancelled.is_cancelled() && guard.cancellation_token().is_cancelled());
     assert!(!guard.is_held());
     assert_eq!(guard.remaining(), Duration::ZERO);
 
-    // Whatever happens afterwards, it stays so and is not told again.
+    // The loss is final and is not reported again, even after the server is reachable.
     relay.accept();
-    eventually("the server answers", SOON, async || lock.inspect().await.is_ok()).await;
+    eventually("the server is reachable", TIMEOUT, async || lock.inspect().await.is_ok()).await;
     let error = guard.confirm().await.unwrap_err();
     assert_eq!(error.lost_reason(), Some(LostReason::Unreachable), "{error}");
-    let error = guard.extend_to(LONG).await.unwrap_err();
+    let error = guard.extend_to(LONG_LEASE).await.unwrap_err();
     assert_eq!((error.kind(), error.lost_reason()), (ErrorKind::Lost, Some(LostReason::Unreachable)));
-    eventually("what it left is passed", SOON, async || !exists(&mut admin, "t:a").await).await;
-    throughout(LEASE, async || assert!(!guard.is_held() && !guard.states().has_changed())).await;
-    assert_eq!(lost(&guard).await, LostReason::Unreachable);
+    eventually("the cleanup removes the record", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
+    check_during(LEASE, async || assert!(!guard.is_held() && !guard.states().has_changed())).await;
+    assert_eq!(loss_reason(&guard).await, LostReason::Unreachable);
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Unreachable));
 
     let seen: Vec<_> = seen.await.unwrap().into_iter().map(|(_, state)| state).collect();
@@ -91,51 +91,55 @@ async fn case_l1_case_x19_case_x21_an_unreachable_server_is_seen_as_risk_then_to
     assert_eq!(log.with("at risk").len(), 1, "warned once");
 }
 
-/// Silence instead of refusal: nothing is closed, and nothing comes through.
+/// The holder's connections are either cut, or stay open and deliver nothing.
 #[tokio::test]
-async fn case_l3_an_isolated_holder_is_told_before_another_client_has_the_lock() {
+async fn isolated_holder_sees_the_loss_before_another_client_acquires() {
     let server = Server::own().await;
-    for cut in [true, false] {
+    for disconnect in [true, false] {
         let relay = Relay::to(&server);
-        let isolated = options_through(&server, &relay).connect().await.unwrap();
+        let isolated = options_at(&relay.url(), &server).connect().await.unwrap();
         let other = client(&server).await;
-        let guard = take(&isolated.lock("a").unwrap().renewed(LONG).unwrap()).await;
+        let guard = take(&isolated.lock("a").unwrap().renewed(LONG_LEASE).unwrap()).await;
         let first = guard.token();
         let held = guard.held();
-        let told = tokio::spawn(async move {
-            let reason = lost(&guard).await;
+        let loss = tokio::spawn(async move {
+            let reason = loss_reason(&guard).await;
             (Instant::now(), reason)
         });
         let next = tokio::spawn(async move {
             let guard = other.lock("a").unwrap().acquire().await.unwrap();
             (Instant::now(), held.is_held(), guard)
         });
-        if cut {
+        if disconnect {
             relay.refuse();
             relay.cut();
         } else {
-            relay.hold(leasehold_testkit::Direction::Both);
+            relay.hold(Direction::Both);
         }
-        let (told, reason) = told.await.unwrap();
-        let (got, still_held, guard) = next.await.unwrap();
+        let (lost_at, reason) = loss.await.unwrap();
+        let (acquired_at, still_held, guard) = next.await.unwrap();
         assert_eq!(reason, LostReason::Unreachable);
         assert!(!still_held, "two holders");
-        assert!(told < got, "told {:?} too late", told.duration_since(got));
+        assert!(
+            lost_at < acquired_at,
+            "the loss was reported {:?} too late",
+            lost_at.duration_since(acquired_at)
+        );
         assert!(guard.token() > first);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
 }
 
-/// A pause of the server, its connections open: the same, without a new connection in between.
+/// The server is paused with its connections open.
 #[tokio::test]
-async fn case_r16_a_hold_survives_a_server_that_stands_still_for_half_a_lease() {
+async fn hold_survives_a_short_server_pause() {
     let server = Server::own().await;
     let client = client(&server).await;
-    let guard = take(&client.lock("a").unwrap().renewed(LONG).unwrap()).await;
+    let guard = take(&client.lock("a").unwrap().renewed(LONG_LEASE).unwrap()).await;
     server.pause().await;
-    eventually("a renewal fails", SOON, async || guard.state().is_at_risk()).await;
+    eventually("a renewal fails", TIMEOUT, async || guard.state().is_at_risk()).await;
     server.resume().await;
-    eventually("a renewal goes through", SOON, async || guard.state() == HoldState::Safe).await;
-    throughout(LONG, async || assert!(guard.is_held(), "{guard:?}")).await;
+    eventually("a renewal succeeds", TIMEOUT, async || guard.state() == HoldState::Safe).await;
+    check_during(LONG_LEASE, async || assert!(guard.is_held(), "{guard:?}")).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }

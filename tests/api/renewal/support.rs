@@ -1,68 +1,34 @@
-//! What these modules share.
+//! Helpers for the renewal tests.
 
 use std::time::{Duration, Instant};
 
-use leasehold::{Client, ClientBuilder, Guard, LostReason};
-use leasehold_testkit::{Admin, Relay, Server, patience, stats};
-pub(crate) use leasehold_tests::log::Log;
+use leasehold_testkit::{Admin, stats};
+
+use crate::support::pttl;
 
 /// The lease of most tests.
 pub(crate) const LEASE: Duration = Duration::from_millis(1_500);
 
-/// Far from what anything takes here, and below the default lease of 30 s: what happens within it was
-/// done by a command and not by an expiry.
-pub(crate) const SOON: Duration = Duration::from_secs(15);
+/// Far longer than any operation takes, but below the default 30 s lease, so that an expiry cannot pass for a
+/// release.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Looks again and again while `span` lasts.
-pub(crate) async fn throughout(span: Duration, mut look: impl AsyncFnMut()) {
-    let began = Instant::now();
-    while began.elapsed() < span {
-        look().await;
+/// Calls `check` repeatedly for the duration of `span`.
+pub(crate) async fn check_during(span: Duration, mut check: impl AsyncFnMut()) {
+    let start = Instant::now();
+    while start.elapsed() < span {
+        check().await;
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
-/// Sees to it that no script runs while `span` lasts: nothing is renewed, retried or polled.
-pub(crate) async fn quiet(admin: &mut Admin, span: Duration) {
+/// Asserts that no script runs during `span`, which rules out renewals, retries and polls.
+pub(crate) async fn assert_no_scripts(admin: &mut Admin, span: Duration) {
     let before = stats(admin).await.scripts();
-    throughout(span, async || assert_eq!(stats(admin).await.scripts(), before, "a command was sent")).await;
+    check_during(span, async || assert_eq!(stats(admin).await.scripts(), before, "a script ran")).await;
 }
 
-/// The reason of the loss that is bound to come.
-pub(crate) async fn lost(guard: &Guard) -> LostReason {
-    let lost = tokio::time::timeout(patience(SOON * 2), guard.lost()).await;
-    lost.unwrap_or_else(|_| panic!("a loss was never told: {guard:?}"))
-}
-
-/// A client of `server` through a relay.
-pub(crate) fn options_through(server: &Server, relay: &Relay) -> ClientBuilder {
-    Client::builder(&relay.url()).prefix(server.prefix())
-}
-
-pub(crate) async fn exists(admin: &mut Admin, key: &str) -> bool {
-    admin.call(&["EXISTS", key]).await.int() == 1
-}
-
-pub(crate) async fn pttl(admin: &mut Admin, key: &str) -> Duration {
-    let left = admin.call(&["PTTL", key]).await.int();
-    Duration::from_millis(u64::try_from(left).unwrap_or(0))
-}
-
-/// Tasks of this runtime.
-pub(crate) fn tasks() -> usize {
-    tokio::runtime::Handle::current().metrics().num_alive_tasks()
-}
-
-/// Gives `work` so many turns of the runtime, then drops it if it is not done.
-pub(crate) async fn turns<T>(count: u64, work: impl Future<Output = T>) -> Option<T> {
-    let over = async {
-        for _ in 0..count {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::select! {
-        biased;
-        done = work => Some(done),
-        () = over => None,
-    }
+/// Returns the TTL of `key`, or zero if it has no expiry or does not exist.
+pub(crate) async fn ttl(admin: &mut Admin, key: &str) -> Duration {
+    Duration::from_millis(u64::try_from(pttl(admin, key).await).unwrap_or(0))
 }

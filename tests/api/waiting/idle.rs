@@ -1,4 +1,4 @@
-//! Waiting costs nothing but a check now and then.
+//! Idle waiters send only periodic rechecks.
 
 use std::time::{Duration, Instant};
 
@@ -8,15 +8,16 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, holder, take};
 use tokio::task::JoinSet;
 
-use crate::waiting::LONG;
+use crate::waiting::support::TIMEOUT;
 
-/// Ten clients with a hundred waiters each, behind a hold that is renewed: one and a half checks per lease and
-/// *client* at the most, and not a command more.
+/// Ten clients with a hundred waiters each wait behind a renewed hold. Each client, not each waiter, sends at
+/// most one and a half rechecks per lease.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn trap_f28_idle_waiting_sends_nothing_but_its_checks() {
+async fn idle_waiters_send_only_rechecks() {
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
-    // Long, so that a busy machine loses no hold, and renews it in time: checks go by what renewals leave.
+    // The lease is long enough for a busy machine to renew on time. This matters because rechecks are
+    // scheduled from the remaining lease.
     let lease = Duration::from_secs(6);
     let guard = take(&holder(&server).await.lock("a").unwrap().renewed(lease).unwrap()).await;
     let mut clients = Vec::new();
@@ -31,22 +32,22 @@ async fn trap_f28_idle_waiting_sends_nothing_but_its_checks() {
         clients.push(client);
     }
     inspector.queue_is("a", 1_000).await;
-    let (begun, before) = (Instant::now(), inspector.stats().await);
+    let (start, before) = (Instant::now(), inspector.stats().await);
     tokio::time::sleep(lease * 3).await;
-    let (ran, leases) =
-        (inspector.stats().await - before, begun.elapsed().as_secs_f64() / lease.as_secs_f64());
+    let (calls, leases) =
+        (inspector.stats().await - before, start.elapsed().as_secs_f64() / lease.as_secs_f64());
     assert!(guard.is_held());
-    // Every check, and nothing else here, asks how many subscribers its client has.
-    let checks = ran.of("pubsub|numsub");
-    let renewals = ran.scripts() - checks;
+    // Only rechecks call PUBSUB NUMSUB here, once each.
+    let checks = calls.of("pubsub|numsub");
+    let renewals = calls.scripts() - checks;
     println!("{leases:.1} leases, 10 clients with 100 waiters each: {checks} checks, {renewals} renewals");
-    #[expect(clippy::cast_precision_loss, reason = "a handful")]
+    #[expect(clippy::cast_precision_loss, reason = "the counts are small")]
     let (checks, renewals) = (checks as f64, renewals as f64);
-    // One more for each client, whose first check may be due at once.
+    // Allow one more per client, whose first recheck may be due immediately.
     assert!(checks <= 10.0 * (1.5 * leases + 1.0), "{checks} checks in {leases} leases of ten clients");
-    assert!(checks >= 10.0 * (leases / 2.0).floor(), "{checks} checks in {leases} leases: they stopped");
+    assert!(checks >= 10.0 * (leases / 2.0).floor(), "only {checks} checks in {leases} leases");
     assert!(renewals <= 2.0 * (3.0 * leases + 1.0), "{renewals} renewals in {leases} leases");
-    // Besides: what the scripts call, our own looks, and the probe of a push connection.
+    // Also expected: commands called by the scripts, the test's own reads, and push connection pings.
     let known = [
         "evalsha",
         "eval",
@@ -68,14 +69,14 @@ async fn trap_f28_idle_waiting_sends_nothing_but_its_checks() {
         "info",
         "ping",
     ];
-    let strange: Vec<_> = ran.iter().filter(|(command, _)| !known.contains(command)).collect();
-    assert!(strange.is_empty(), "{strange:?}");
-    // Every 5 s for each client.
-    let most = 10 * (begun.elapsed().as_secs() / 5 + 2);
-    assert!(ran.of("ping") <= most, "{} pings", ran.of("ping"));
+    let unexpected: Vec<_> = calls.iter().filter(|(command, _)| !known.contains(command)).collect();
+    assert!(unexpected.is_empty(), "{unexpected:?}");
+    // Each client pings every 5 s.
+    let max_pings = 10 * (start.elapsed().as_secs() / 5 + 2);
+    assert!(calls.of("ping") <= max_pings, "{} pings", calls.of("ping"));
     waiters.shutdown().await;
     inspector.queue_is("a", 0).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(LONG).await;
+    inspector.nothing_left(TIMEOUT).await;
     drop(clients);
 }

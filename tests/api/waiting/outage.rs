@@ -1,64 +1,68 @@
-//! The server goes, and comes back with nothing.
+//! Waiters survive server restarts, pauses, clock steps and evictions.
 
 use std::time::Duration;
 
-use leasehold::{Client, LostReason, Outcome};
+use leasehold::{LostReason, Outcome};
 use leasehold_testkit::{Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, holder, take};
 use tokio::task::JoinSet;
 
-use crate::waiting::{LONG, line_up, within};
+use crate::support::{options_at, within};
+use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
-/// Three waiters of each of three clients, in turn; the queue is lost with the server, and stands
-/// again by their tickets, whoever comes back first.
+/// Nine waiters arrive from three clients in rotation. After the restart their tickets restore the order,
+/// whichever client reconnects first.
 #[tokio::test]
-async fn trap_f15_a_restart_loses_the_queue_and_the_order_is_rebuilt_from_tickets() {
+async fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
-    // Only the waiters come through it: somebody else can be there before them.
+    // Only the waiters use the relay, so another client can acquire before they reconnect.
     let relay = Relay::to(&server);
     let first = holder(&server).await;
     let lease = Duration::from_secs(2);
     let held = take(&first.lock("a").unwrap().renewed(lease).unwrap()).await;
     let mut clients = Vec::new();
     for _ in 0..3 {
-        clients.push(Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap());
+        clients.push(options_at(&relay.url(), &server).connect().await.unwrap());
     }
     let mut waiters = Vec::new();
     for n in 0..9 {
-        // A long lease: a busy machine must not lose what is held here.
+        // The default lease is long enough that a busy machine does not lose these holds.
         let lock = clients[n % 3].lock("a").unwrap();
-        waiters.push(line_up(&mut inspector, "a", &lock, n + 1).await);
+        waiters.push(spawn_waiter(&mut inspector, "a", &lock, n + 1).await);
     }
     relay.refuse();
     relay.cut();
     server.restart().await;
     let mut inspector = Inspector::on(&server).await;
     assert_eq!(inspector.queued("a").await, 0, "the server has lost everything");
-    let lost = within("the holder is told", LONG, held.lost()).await;
+    let lost = within("the loss is reported", TIMEOUT, held.lost()).await;
     assert!(matches!(lost, LostReason::Gone | LostReason::Unreachable), "{lost}");
     let second = holder(&server).await;
-    let between = take(&second.lock("a").unwrap()).await;
-    assert!(between.token().sequence() > held.token().sequence(), "the counter was lost, and is above");
+    let interim = take(&second.lock("a").unwrap()).await;
+    assert!(
+        interim.token().sequence() > held.token().sequence(),
+        "tokens increase although the counter was lost"
+    );
     relay.accept();
     inspector.queue_is("a", 9).await;
-    // Whoever cannot be told yet is passed over.
-    eventually("all three clients listen", LONG, async || inspector.channels().await.len() == 3).await;
-    let mut before = between.token().sequence();
-    assert_eq!(between.release().await.unwrap(), Outcome::Released);
+    // A release would skip a waiter that has not subscribed yet.
+    eventually("all three clients subscribe", TIMEOUT, async || inspector.channels().await.len() == 3).await;
+    let mut before = interim.token().sequence();
+    assert_eq!(interim.release().await.unwrap(), Outcome::Released);
     for (n, waiter) in waiters.into_iter().enumerate() {
-        let guard = within("the next in the queue", LONG, waiter).await.unwrap();
-        assert!(guard.token().sequence() > before, "{n} is served out of turn");
+        let guard = within("the next waiter acquires", TIMEOUT, waiter).await.unwrap();
+        assert!(guard.token().sequence() > before, "waiter {n} was served out of order");
         before = guard.token().sequence();
         let _ = guard.release().await.unwrap();
     }
-    inspector.nothing_left(LONG).await;
+    inspector.nothing_left(TIMEOUT).await;
 }
 
-/// Waiters of many locks, none of them held any more: everybody is served, whatever was lost.
+/// The restart frees every lock and deletes every queue.
 #[tokio::test]
-async fn a_restart_with_waiters_of_many_locks_serves_them_all() {
+async fn restart_serves_the_waiters_of_many_locks() {
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -69,28 +73,28 @@ async fn a_restart_with_waiters_of_many_locks_serves_them_all() {
         held.push(take(&one.lock(&name).unwrap()).await);
         for place in 1..=2 {
             let lock = two.lock(&name).unwrap();
-            waiters.push(line_up(&mut inspector, &name, &lock, place).await);
+            waiters.push(spawn_waiter(&mut inspector, &name, &lock, place).await);
         }
     }
     server.restart().await;
-    // Their checks are due in 30 s; the reconnect brings them at once. The queues are gone, so either waiter of a
-    // lock may come first.
+    // The reconnect triggers the rechecks, which would otherwise be due in 30 s. The queues are gone, so
+    // either waiter of a lock may acquire first.
     let mut served = JoinSet::new();
     for waiter in waiters {
         served.spawn(async move { waiter.await.unwrap().release().await.unwrap() });
     }
-    within("everybody is served", LONG, served.join_all()).await;
+    within("all waiters are served", TIMEOUT, served.join_all()).await;
     for guard in held {
-        let lost = within("every holder is told", LONG, guard.lost()).await;
+        let lost = within("every loss is reported", TIMEOUT, guard.lost()).await;
         assert!(matches!(lost, LostReason::Gone | LostReason::Taken), "{lost}");
     }
-    Inspector::on(&server).await.nothing_left(LONG).await;
+    Inspector::on(&server).await.nothing_left(TIMEOUT).await;
 }
 
-/// The server stands still for longer than every lease and time-out, with everything connected. What
-/// was promised is over for everyone: whoever looks first is served first, and then everyone.
+/// The server pauses for longer than every lease and timeout, with connections open. All liveness deadlines
+/// pass, so the order is not kept, but every waiter is served.
 #[tokio::test]
-async fn a_server_that_stood_still_serves_everybody() {
+async fn long_server_pause_serves_every_waiter() {
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
     let lease = Duration::from_secs(1);
@@ -110,52 +114,52 @@ async fn a_server_that_stood_still_serves_everybody() {
         inspector.queue_is("a", n).await;
     }
     server.pause().await;
-    let lost = within("the holder is told", LONG, held.lost()).await;
+    let lost = within("the loss is reported", TIMEOUT, held.lost()).await;
     assert_eq!(lost, LostReason::Unreachable);
     tokio::time::sleep(lease * 3).await;
     assert!(waiters.try_join_next().is_none());
     server.resume().await;
-    let served = within("everybody is served", LONG, waiters.join_all()).await;
+    let served = within("all waiters are served", TIMEOUT, waiters.join_all()).await;
     println!("{served:?}");
     assert!(served.iter().all(|(token, ..)| *token > held.token().sequence()));
     assert!(served.iter().all(|(.., outcome)| *outcome == Outcome::Released), "{served:?}");
-    inspector.nothing_left(LONG).await;
+    inspector.nothing_left(TIMEOUT).await;
 }
 
-/// What a waiter heard while it waited says nothing about its hold: its claim's answer does.
+/// The deadline of a hold comes from the reply to its claim, not from replies received while waiting.
 #[tokio::test]
-async fn trap_f2_a_step_of_the_servers_clock_during_the_wait_moves_no_deadline() {
+async fn server_clock_step_during_a_wait_does_not_extend_the_deadline() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
-    // Forward, and back again: neither step is as long as the lease of 30 s.
+    // Step forward, then back. Both steps are shorter than the 30 s lease.
     for ahead in [10, 0] {
         let guard = take(&one.lock("a").unwrap()).await;
-        let waiter = line_up(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
+        let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
         clock.ahead(&server, Duration::from_secs(ahead)).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-        let guard = within("the waiter", LONG, waiter).await.unwrap();
+        let guard = within("the waiter acquires", TIMEOUT, waiter).await.unwrap();
         let key = inspector.key("a");
         let left = inspector.pttl(&key).await;
         assert!(guard.is_held() && left > 0);
-        let believed = guard.remaining();
-        assert!(believed <= Duration::from_millis(left.unsigned_abs()), "{believed:?} of {left} ms");
+        let local = guard.remaining();
+        assert!(local <= Duration::from_millis(left.unsigned_abs()), "{local:?} of {left} ms");
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
 }
 
-/// The server has evicted the queue, and nothing else happened that anybody could notice. One who stood in it
-/// is served, though others of its client come and go without a pause.
+/// The server evicts the queue without any sign to the client. The waiter whose entry was lost is served
+/// although other tasks of its client acquire continuously.
 #[tokio::test]
-async fn a_waiter_that_the_queue_has_lost_is_not_starved_by_those_who_keep_coming() {
+async fn waiter_with_an_evicted_entry_is_not_starved() {
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(Duration::from_secs(1)).unwrap();
     let held = take(&lock).await;
-    let lost = line_up(&mut inspector, "a", &lock, 1).await;
-    for what in ["queue", "waiters"] {
-        let key = inspector.side("a", what);
+    let evicted = spawn_waiter(&mut inspector, "a", &lock, 1).await;
+    for suffix in ["queue", "waiters"] {
+        let key = inspector.side("a", suffix);
         assert_eq!(inspector.admin.call(&["DEL", &key]).await.int(), 1);
     }
     let mut others = JoinSet::new();
@@ -169,9 +173,9 @@ async fn a_waiter_that_the_queue_has_lost_is_not_starved_by_those_who_keep_comin
             }
         });
     }
-    // On a slow machine the lost one may have come back by then.
-    eventually("others stand in the queue", LONG, async || inspector.queued("a").await >= 2).await;
+    // On a slow machine the evicted waiter may already have queued again.
+    eventually("other waiters are queued", TIMEOUT, async || inspector.queued("a").await >= 2).await;
     let _ = held.release().await.unwrap();
-    let guard = within("the lost one is served", LONG * 2, lost).await.unwrap();
+    let guard = within("the evicted waiter acquires", TIMEOUT * 2, evicted).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }

@@ -1,39 +1,34 @@
-//! Must hold 5: two commands that race on the server, ten thousand times.
+//! Releases that race with other commands on the server, thousands of times.
 
 use std::time::{Duration, Instant};
 
-use leasehold::{Client, ErrorKind, Outcome};
+use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::options;
 use tokio::task::JoinSet;
 
-use crate::waiting::{LONG, within};
+use crate::support::{patient_client, within};
+use crate::waiting::support::TIMEOUT;
 
-/// A wake-up that is missed costs the claim time of a lease of 30 s, or a check's 30 s.
-const MISSED: Duration = Duration::from_secs(4);
+/// A missed wake-up costs at least the claim time of the default lease, which is longer than this.
+const MISSED_WAKE_UP: Duration = Duration::from_secs(4);
 
-/// Lanes that race beside each other, each on a lock of its own.
+/// The number of races that run concurrently, each on its own lock.
 const LANES: usize = 8;
 
-/// A busy machine is no reason for a time-out here.
-async fn patient(server: &Server) -> Client {
-    options(server).command_timeout(LONG).connect().await.unwrap()
-}
-
-/// Where in the other's round trip a side begins: some turns of the scheduler later.
-async fn stagger(turns: usize) {
-    for _ in 0..turns % 7 {
+/// Yields a few times, to vary when one side of a race starts.
+async fn stagger(yields: usize) {
+    for _ in 0..yields % 7 {
         tokio::task::yield_now().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn must_5_case_x35_ten_thousand_releases_race_with_enqueues() {
+async fn releases_racing_with_enqueues_miss_no_wake_up() {
     const ROUNDS: usize = 10_000 / LANES;
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (patient(&server).await, patient(&server).await);
+    let (one, two) = (patient_client(&server).await, patient_client(&server).await);
     let mut lanes = JoinSet::new();
     for lane in 0..LANES {
         let name = format!("a{lane}");
@@ -41,8 +36,8 @@ async fn must_5_case_x35_ten_thousand_releases_race_with_enqueues() {
         lanes.spawn(async move {
             let mut slowest = Duration::ZERO;
             for round in 0..ROUNDS {
-                let guard = one.try_acquire().await.unwrap().acquired().expect("nobody else is left");
-                let begun = Instant::now();
+                let guard = one.try_acquire().await.unwrap().acquired().expect("the lock is free");
+                let start = Instant::now();
                 let releases = async {
                     stagger(round).await;
                     guard.release().await.unwrap()
@@ -52,8 +47,8 @@ async fn must_5_case_x35_ten_thousand_releases_race_with_enqueues() {
                     two.acquire().await.unwrap()
                 };
                 let (released, next) = tokio::join!(releases, enqueues);
-                slowest = slowest.max(begun.elapsed());
-                assert!(slowest < MISSED, "{round}: a wake-up was missed: {slowest:?}");
+                slowest = slowest.max(start.elapsed());
+                assert!(slowest < MISSED_WAKE_UP, "{round}: a wake-up was missed: {slowest:?}");
                 assert_eq!(released, Outcome::Released, "{round}");
                 assert!(next.is_held(), "{round}");
                 assert_eq!(next.release().await.unwrap(), Outcome::Released, "{round}");
@@ -61,74 +56,76 @@ async fn must_5_case_x35_ten_thousand_releases_race_with_enqueues() {
             slowest
         });
     }
-    let slowest = within("every lane ends", LONG * 4, lanes.join_all()).await.into_iter().max().unwrap();
-    let ran = inspector.stats().await;
-    println!("slowest of 10,000: {slowest:?}; enqueued before the release: {}", ran.of("publish"));
-    assert!((1..10_000).contains(&ran.of("publish")), "one side always won: {}", ran.of("publish"));
-    inspector.nothing_left(LONG).await;
+    let slowest =
+        within("every race finishes", TIMEOUT * 4, lanes.join_all()).await.into_iter().max().unwrap();
+    let calls = inspector.stats().await;
+    println!("slowest of 10,000: {slowest:?}; enqueued before the release: {}", calls.of("publish"));
+    assert!((1..10_000).contains(&calls.of("publish")), "one side always won: {}", calls.of("publish"));
+    inspector.nothing_left(TIMEOUT).await;
 }
 
-/// Each hold is released about when its first renewal is due.
+/// Each hold is released at about the time of its first renewal.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn must_5_case_x17_trap_f25_ten_thousand_releases_race_with_renewals() {
+async fn releases_racing_with_renewals_report_no_false_loss() {
     const LOCKS: usize = 1_000;
     const ROUNDS: usize = 10;
-    // Longer than a busy machine stands still.
+    // Longer than any stall of a busy machine.
     let lease = Duration::from_secs(6);
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
-    let client = patient(&server).await;
+    let client = patient_client(&server).await;
     let mut holds = JoinSet::new();
     for n in 0..LOCKS {
         let lock = client.lock(&format!("a{n}")).unwrap().renewed(lease).unwrap();
         holds.spawn(async move {
-            // Spread, so that it is a race of two and not a crowd.
+            // Spread the starts, so that each release races only with its own renewal.
             tokio::time::sleep(lease / 3 * u32::try_from(n).unwrap() / 1_000).await;
             let mut unknown = 0;
             for round in 0..ROUNDS {
-                let asked = Instant::now();
+                let start = Instant::now();
                 let guard = lock.acquire().await.unwrap();
-                let lost = guard.held();
+                let held = guard.held();
                 let offset = Duration::from_micros(((n * 7 + round * 131) % 1_000) as u64 * 16);
-                let due = asked + (lease / 3).saturating_sub(Duration::from_millis(8)) + offset;
+                let due = start + (lease / 3).saturating_sub(Duration::from_millis(8)) + offset;
                 tokio::time::sleep_until(due.into()).await;
                 match guard.release().await.unwrap() {
                     Outcome::Released => {}
-                    // A machine so busy that the connection was taken for dead, and made anew.
+                    // The machine was so busy that the client timed out and replaced the connection.
                     Outcome::Unknown => unknown += 1,
-                    // Or that stood still until the lease was over: then the loss is a true one.
-                    Outcome::Lost(_) if asked.elapsed() >= lease => unknown += 1,
+                    // The machine stalled for a whole lease, so the loss is real.
+                    Outcome::Lost(_) if start.elapsed() >= lease => unknown += 1,
                     outcome => panic!("{n} {round}: a false loss: {outcome:?}"),
                 }
-                assert!(!lost.state().is_lost() || asked.elapsed() >= lease, "{n} {round}: a false loss");
+                assert!(!held.state().is_lost() || start.elapsed() >= lease, "{n} {round}: a false loss");
             }
             unknown
         });
     }
-    let unknown: usize = within("all are released", LONG * 4, holds.join_all()).await.into_iter().sum();
-    let ran = inspector.stats().await;
-    // One when it is taken, and one for each renewal.
-    let renewals = ran.of("pexpire").saturating_sub(u64::try_from(LOCKS * ROUNDS).unwrap());
-    println!("{renewals} renewals beside 10,000 holds, {unknown} unknown");
+    let unknown: usize =
+        within("all locks are released", TIMEOUT * 4, holds.join_all()).await.into_iter().sum();
+    let calls = inspector.stats().await;
+    // PEXPIRE runs once per acquire and once per renewal.
+    let renewals = calls.of("pexpire").saturating_sub(u64::try_from(LOCKS * ROUNDS).unwrap());
+    println!("{renewals} renewals during 10,000 holds, {unknown} unknown outcomes");
     assert!(unknown < 500, "{unknown} outcomes are unknown");
     assert!(renewals > 100, "renewals were never due");
-    inspector.nothing_left(LONG).await;
+    inspector.nothing_left(TIMEOUT).await;
 }
 
-/// The holder's own question, which renews, and its release, in one moment.
+/// `confirm`, which also renews, runs at the same time as the release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn must_5_releases_race_with_confirms() {
+async fn releases_racing_with_confirms_report_no_false_loss() {
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
-    let client = patient(&server).await;
+    let client = patient_client(&server).await;
     let mut lanes = JoinSet::new();
     for lane in 0..LANES {
         let lock = client.lock(&format!("a{lane}")).unwrap();
         lanes.spawn(async move {
             for round in 0..250 {
-                let guard = lock.try_acquire().await.unwrap().acquired().expect("nobody else is here");
+                let guard = lock.try_acquire().await.unwrap().acquired().expect("the lock is free");
                 let held = guard.held();
-                let asks = async {
+                let confirms = async {
                     stagger(round / 7).await;
                     held.confirm().await
                 };
@@ -136,15 +133,15 @@ async fn must_5_releases_race_with_confirms() {
                     stagger(round).await;
                     guard.release().await.unwrap()
                 };
-                let (asked, released) = tokio::join!(asks, releases);
+                let (confirmed, released) = tokio::join!(confirms, releases);
                 assert_eq!(released, Outcome::Released, "{round}");
-                if let Err(error) = asked {
+                if let Err(error) = confirmed {
                     assert_eq!(error.kind(), ErrorKind::Invalid, "{round}: a false loss: {error}");
                 }
                 assert!(!held.state().is_lost(), "{round}");
             }
         });
     }
-    within("every lane ends", LONG * 2, lanes.join_all()).await;
-    inspector.nothing_left(LONG).await;
+    within("every race finishes", TIMEOUT * 2, lanes.join_all()).await;
+    inspector.nothing_left(TIMEOUT).await;
 }

@@ -1,0 +1,96 @@
+//! Acquires and releases that are dropped after each number of polls leave nothing behind.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use leasehold_testkit::Server;
+use leasehold_tests::cancel::{Cut, poll_up_to};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::kinds::KINDS;
+
+use crate::all_kinds::support::Fixture;
+use crate::support::TIMEOUT;
+
+/// An upper bound on the polls that any future in this module needs.
+const MAX_POLLS: usize = 60;
+
+/// Runs the test for one kind at a time, each on its own server, so that any leftover key belongs to it.
+async fn for_each_kind_in_isolation(test: impl AsyncFn(&mut Fixture)) {
+    for kind in KINDS {
+        println!("{kind:?}");
+        let mut fixture = Fixture::on(Server::own().await, kind).await;
+        // Load the scripts and open the push connection, since both need extra polls.
+        fixture.until_free().await;
+        let conflicting = fixture.rival().take().await;
+        let handle = fixture.handle();
+        let warm = tokio::spawn(async move { drop(handle.acquire().await.unwrap()) });
+        fixture.until_queued().await;
+        drop(conflicting);
+        warm.await.unwrap();
+        fixture.inspector.nothing_left(TIMEOUT).await;
+        test(&mut fixture).await;
+    }
+}
+
+#[tokio::test]
+async fn every_kind_cancels_at_any_poll_when_free() {
+    for_each_kind_in_isolation(async |fixture: &mut Fixture| {
+        for when in [Cut::AtOnce, Cut::WhenWoken] {
+            for polls in 1..=MAX_POLLS {
+                assert!(polls < MAX_POLLS, "the call never completes");
+                let handle = fixture.handle();
+                let done = poll_up_to(polls, when, async {
+                    drop(handle.try_acquire().await.unwrap());
+                    handle.acquire().await.unwrap().release().await.unwrap()
+                });
+                let done = done.await.is_some();
+                fixture.inspector.nothing_left(TIMEOUT).await;
+                if done {
+                    assert!(polls > 2, "the call was never cancelled");
+                    break;
+                }
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn every_kind_cancels_at_any_poll_when_contended() {
+    for_each_kind_in_isolation(async |fixture: &mut Fixture| {
+        for when in [Cut::AtOnce, Cut::WhenWoken] {
+            for polls in 1..=MAX_POLLS {
+                assert!(polls < MAX_POLLS, "the call never completes");
+                let done = poll_contended(fixture, when, polls).await;
+                fixture.inspector.nothing_left(TIMEOUT).await;
+                if done {
+                    assert!(polls > 2, "the call was never cancelled");
+                    break;
+                }
+            }
+        }
+    })
+    .await;
+}
+
+/// Polls an acquire up to `polls` times while a conflicting hold lasts until the acquire is queued or has
+/// ended. Returns whether the acquire completed.
+async fn poll_contended(fixture: &Fixture, when: Cut, polls: usize) -> bool {
+    let conflicting = fixture.rival().take().await;
+    let ended = Arc::new(AtomicBool::new(false));
+    let release = tokio::spawn({
+        let (mut inspector, name, ended) =
+            (Inspector::on(&fixture.server).await, fixture.kind.waits_at("a"), ended.clone());
+        async move {
+            while inspector.queued(&name).await == 0 && !ended.load(Ordering::Acquire) {
+                tokio::task::yield_now().await;
+            }
+            conflicting.release().await.unwrap()
+        }
+    });
+    let handle = fixture.handle();
+    let done = poll_up_to(polls, when, async { drop(handle.acquire().await.unwrap()) }).await;
+    ended.store(true, Ordering::Release);
+    let _ = release.await.unwrap();
+    done.is_some()
+}

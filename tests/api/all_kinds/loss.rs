@@ -1,0 +1,195 @@
+//! A hold that ends without a release is reported lost, once and with its reason.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use leasehold::{ErrorKind, Evicted, Held, HoldState, LostReason, Outcome, SeenHold};
+use leasehold_testkit::{Server, eventually, patience};
+use leasehold_tests::client;
+use leasehold_tests::kinds::{Hold, KINDS};
+
+use crate::all_kinds::support::{Fixture, for_each_kind};
+use crate::support::{DropFlag, TIMEOUT};
+
+/// Asserts that every accessor reports the loss, and that the state changes only once.
+async fn assert_lost(hold: Hold, reason: LostReason) {
+    let mut states: Vec<_> = hold.holds().iter().map(Held::states).collect();
+    let reported = tokio::time::timeout(patience(TIMEOUT), hold.lost()).await.expect("the loss is reported");
+    assert_eq!(reported, reason);
+    assert!(!hold.is_held());
+    assert_eq!(hold.state(), HoldState::Lost(reason));
+    assert_eq!(hold.confirm().await.unwrap_err().kind(), ErrorKind::Lost);
+    let mut lost = 0;
+    for (held, states) in hold.holds().iter().zip(&mut states) {
+        if held.state().is_lost() {
+            lost += 1;
+            // The loss may have been reported before this point.
+            states.changed().await;
+            assert_eq!(states.get(), HoldState::Lost(reason));
+            assert!(held.cancellation_token().is_cancelled());
+            assert_eq!(held.lost().await, reason, "a later call returns the same reason");
+        }
+    }
+    assert!(lost > 0);
+    let views = hold.holds();
+    assert_eq!(hold.release().await.unwrap(), Outcome::Lost(reason));
+    for (held, states) in views.iter().zip(&states) {
+        assert!(!held.state().is_lost() || !states.has_changed(), "the loss was reported twice");
+    }
+}
+
+#[tokio::test]
+async fn deleted_hold_is_lost_as_gone() {
+    for_each_kind(|mut fixture: Fixture| async move {
+        // The next renewal detects the loss.
+        let hold = fixture.handle().renewed(Duration::from_secs(12)).take().await;
+        fixture.delete_record().await;
+        assert_lost(hold, LostReason::Gone).await;
+        fixture.until_free().await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn force_released_hold_is_lost_as_taken() {
+    for_each_kind(|fixture: Fixture| async move {
+        // A wait opens the client's push connection, on which the eviction is reported.
+        let other = fixture.two.lock("other").unwrap().acquire().await.unwrap();
+        let waited = fixture.one.lock("other").unwrap().acquire_within(Duration::from_secs(3)).await;
+        assert!(waited.unwrap().is_busy());
+        let hold = fixture.handle().renewed(Duration::from_secs(3_600)).take().await;
+        let operator = fixture.kind.of(&fixture.two, "a");
+        let seen = operator.seen().await.pop().unwrap();
+        assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
+        assert_lost(hold, LostReason::Taken).await;
+        drop(other);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn expired_hold_is_lost_and_admits_a_waiter() {
+    for_each_kind(|fixture: Fixture| async move {
+        let hold = fixture.handle().fixed(Duration::from_secs(3)).take().await;
+        let rival = fixture.rival();
+        let next = tokio::spawn(async move { rival.acquire().await.unwrap() });
+        assert_lost(hold, LostReason::Expired).await;
+        let next = tokio::time::timeout(TIMEOUT, next).await.expect("the waiter acquires").unwrap();
+        assert!(next.confirm().await.is_ok(), "the late release left the next hold alone");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn max_hold_ends_every_kind() {
+    for_each_kind(|fixture: Fixture| async move {
+        let hold = fixture.handle().max_hold(Duration::from_millis(400)).take().await;
+        assert_lost(hold, LostReason::MaxHold).await;
+        fixture.until_free().await;
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn close_ends_holds_and_waits_of_every_kind() {
+    for_each_kind(|mut fixture: Fixture| async move {
+        let hold = fixture.handle().take().await;
+        let conflicting = fixture.kind.rival(&fixture.two, "b").take().await;
+        let waiter = fixture.kind.of(&fixture.one, "b");
+        let waiter = tokio::spawn(async move { waiter.acquire().await.map(drop) });
+        fixture.inspector.queue_is(&fixture.kind.waits_at("b"), 1).await;
+        fixture.one.close_within(TIMEOUT).await;
+        assert_eq!(waiter.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+        assert_eq!(hold.lost().await, LostReason::Closed);
+        // The hold was released and not left to expire after 30 s.
+        assert!(fixture.rival().try_acquire().await.unwrap().is_some());
+        assert_eq!(fixture.handle().acquire().await.unwrap_err().kind(), ErrorKind::Closed);
+        drop(conflicting);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn holds_on_a_dead_server_are_lost_as_unreachable() {
+    let server = Server::own().await;
+    let client = client(&server).await;
+    let mut holds = Vec::new();
+    for (n, kind) in KINDS.into_iter().enumerate() {
+        let lease = Duration::from_secs(4);
+        holds.push(kind.of(&client, &format!("a{n}")).renewed(lease).take().await);
+    }
+    server.kill().await;
+    for hold in holds {
+        let reason =
+            tokio::time::timeout(patience(TIMEOUT), hold.lost()).await.expect("the loss is reported");
+        assert_eq!(reason, LostReason::Unreachable, "{hold:?}");
+    }
+}
+
+/// The server restarts without its data while every kind is held.
+#[tokio::test]
+async fn holds_acquired_after_a_restart_are_renewed() {
+    let server = Server::own().await;
+    let client = client(&server).await;
+    let handles = KINDS.map(|kind| kind.of(&client, &format!("{kind:?}")).renewed(Duration::from_secs(12)));
+    let mut holds = Vec::new();
+    for handle in &handles {
+        holds.push(handle.take().await);
+    }
+    server.restart().await;
+    eventually("the server is reachable", TIMEOUT, async || {
+        client.lock("x").unwrap().inspect().await.is_ok()
+    })
+    .await;
+    for hold in holds {
+        assert_eq!(hold.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
+    }
+    let mut holds = Vec::new();
+    for handle in &handles {
+        holds.push(handle.take().await);
+    }
+    for handle in &handles {
+        eventually("the hold is renewed", TIMEOUT, async || {
+            let seen = handle.seen().await;
+            let was_renewed = |hold: &SeenHold| {
+                hold.holder().held_for().unwrap() > hold.renewed_ago().unwrap() + Duration::from_secs(1)
+            };
+            !seen.is_empty() && seen.iter().all(was_renewed)
+        })
+        .await;
+    }
+    for hold in holds {
+        assert_eq!(hold.release().await.unwrap(), Outcome::Released);
+    }
+}
+
+#[tokio::test]
+async fn run_drops_the_work_of_every_kind_on_loss() {
+    for_each_kind(|mut fixture: Fixture| async move {
+        let handle = fixture.handle().renewed(Duration::from_secs(12));
+        let done = handle.run(async { 7 }).await.unwrap();
+        assert_eq!((done.output, done.release.unwrap()), (7, Outcome::Released));
+        let dropped = Arc::new(AtomicBool::new(false));
+        let work = DropFlag(dropped.clone());
+        let running = tokio::spawn(async move {
+            handle
+                .run(async move {
+                    let _work = work;
+                    std::future::pending::<()>().await;
+                })
+                .await
+        });
+        eventually("the work starts", TIMEOUT, async || {
+            !fixture.kind.of(&fixture.two, "a").seen().await.is_empty()
+        })
+        .await;
+        fixture.delete_record().await;
+        let error = tokio::time::timeout(TIMEOUT, running).await.expect("run returns").unwrap().unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Lost);
+        assert!(error.to_string().contains(&fixture.inspector.key("a")), "{error}");
+        assert!(dropped.load(Ordering::Acquire));
+        fixture.until_free().await;
+    })
+    .await;
+}

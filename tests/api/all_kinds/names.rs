@@ -1,0 +1,77 @@
+//! Names that are invalid or in use by another primitive.
+
+use leasehold::{Client, Error, ErrorKind, Guard};
+use leasehold_testkit::{Server, keys};
+use leasehold_tests::client;
+use leasehold_tests::kinds::KINDS;
+
+const PRIMITIVES: [(&str, &str); 5] = [
+    ("lock", "a lock"),
+    ("rw_lock", "a read-write lock"),
+    ("semaphore", "a semaphore"),
+    ("latch", "a latch"),
+    ("barrier", "a barrier"),
+];
+
+/// Uses the name as the given primitive, and returns the guard if the primitive has one.
+async fn use_as(client: &Client, kind: &str, waits: bool) -> Result<Option<Guard>, Error> {
+    let attempt = match (kind, waits) {
+        ("lock", false) => client.lock("name")?.try_acquire().await?,
+        ("rw_lock", false) => client.rw_lock("name")?.try_read().await?,
+        ("semaphore", false) => client.semaphore("name", 3)?.try_acquire().await?,
+        ("lock", true) => return client.lock("name")?.acquire().await.map(Some),
+        ("rw_lock", true) => return client.rw_lock("name")?.write().await.map(Some),
+        ("semaphore", true) => return client.semaphore("name", 3)?.acquire().await.map(Some),
+        ("latch", false) => return client.latch("name")?.close(1).await.map(|_| None),
+        ("latch", true) => return client.latch("name")?.wait().await.map(|()| None),
+        _ => return client.barrier("name", 2)?.wait().await.map(|()| None),
+    };
+    Ok(attempt.acquired())
+}
+
+#[tokio::test]
+async fn name_in_use_is_rejected_for_other_kinds() {
+    let server = Server::start().await;
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    for (held, noun) in &PRIMITIVES[..4] {
+        let guard = use_as(&client, held, false).await.unwrap();
+        assert!(guard.is_some() || *held == "latch");
+        let before = keys(&mut admin).await;
+        for (other, wanted) in PRIMITIVES.iter().filter(|(other, _)| other != held) {
+            for waits in [false, true] {
+                let error = use_as(&client, other, waits).await.unwrap_err();
+                assert_eq!(error.kind(), ErrorKind::WrongKind, "{error}");
+                let text = error.to_string();
+                assert!(text.contains(noun) && text.contains(wanted), "{text}");
+                assert!(!error.may_have_changed_server());
+            }
+        }
+        assert_eq!(keys(&mut admin).await, before, "nothing was written");
+        match guard {
+            Some(guard) => drop(guard.release().await.unwrap()),
+            None => drop(client.latch("name").unwrap().count_down().await.unwrap()),
+        }
+    }
+}
+
+/// The side keys of these names would not hash to the same cluster slot as the name.
+#[tokio::test]
+async fn every_kind_rejects_names_with_invalid_hash_tags() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    for name in ["foo{bar", "foo}bar", "{}x", ""] {
+        let errors = [
+            client.lock(name).map(drop).unwrap_err(),
+            client.rw_lock(name).map(drop).unwrap_err(),
+            client.semaphore(name, 1).map(drop).unwrap_err(),
+            client.latch(name).map(drop).unwrap_err(),
+            client.barrier(name, 2).map(drop).unwrap_err(),
+            client.all(["a", name]).map(drop).unwrap_err(),
+        ];
+        assert!(errors.iter().all(|error| error.kind() == ErrorKind::Invalid), "{name}: {errors:?}");
+    }
+    for kind in KINDS {
+        drop(kind.of(&client, &format!("{{{kind:?}}}:abc:key")).take().await);
+    }
+}

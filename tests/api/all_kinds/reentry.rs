@@ -1,0 +1,113 @@
+//! Re-entering a hold.
+
+use std::time::Duration;
+
+use leasehold::{ErrorKind, Outcome, Remaining};
+use leasehold_tests::kinds::{Hold, Kind};
+
+use crate::all_kinds::support::{Fixture, for_each_kind, tokens};
+use crate::support::TIMEOUT;
+
+#[tokio::test]
+async fn last_guard_releases_a_reentered_hold() {
+    for_each_kind(|fixture: Fixture| async move {
+        let hold = fixture.handle().take().await;
+        let again = hold.reenter();
+        assert_eq!(tokens(&again), tokens(&hold));
+        assert_eq!(hold.release().await.unwrap(), Outcome::StillHeld, "one guard remains");
+        assert!(fixture.rival().try_acquire().await.unwrap().is_none());
+        let third = again.reenter();
+        drop(again);
+        assert_eq!(third.release().await.unwrap(), Outcome::Released, "this was the last guard");
+        assert!(fixture.rival().try_acquire().await.unwrap().is_some());
+    })
+    .await;
+}
+
+/// Outside a scope, a second acquire by the same task is an independent request.
+#[tokio::test]
+async fn acquire_reenters_only_inside_a_scope() {
+    for_each_kind(|fixture: Fixture| async move {
+        let hold = fixture.handle().take().await;
+        let again = fixture.handle().try_acquire().await.unwrap();
+        assert_eq!(again.is_some(), matches!(fixture.kind, Kind::Reader | Kind::Permit));
+        assert!(
+            again.is_none_or(|again| tokens(&again) != tokens(&hold)),
+            "the second acquire is a separate hold"
+        );
+        hold.scope(async {
+            for again in [
+                fixture.handle().take().await,
+                fixture.handle().acquire().await.unwrap(),
+                fixture.handle().acquire_within(TIMEOUT).await.unwrap().unwrap(),
+            ] {
+                assert_eq!(tokens(&again), tokens(&hold));
+                assert_eq!(again.release().await.unwrap(), Outcome::StillHeld);
+            }
+        })
+        .await;
+        assert_eq!(hold.release().await.unwrap(), Outcome::Released);
+    })
+    .await;
+}
+
+/// Returns the remaining lease of each hold, as the server reports it.
+async fn remaining_leases(fixture: &Fixture) -> Vec<Duration> {
+    let seen = fixture.kind.of(&fixture.two, "a").seen().await;
+    let left = seen.iter().map(|hold| match hold.remaining() {
+        Remaining::For(span) => span,
+        other => panic!("{other:?}"),
+    });
+    left.collect()
+}
+
+#[tokio::test]
+async fn reentry_does_not_change_the_lease() {
+    for_each_kind(|fixture: Fixture| async move {
+        let lease = Duration::from_secs(60);
+        let hold = fixture.handle().fixed(lease).take().await;
+        let assert_remaining = async |min: Duration, max: Duration| {
+            let left = remaining_leases(&fixture).await;
+            assert!(left.iter().all(|left| (min..=max).contains(left)), "{left:?}");
+        };
+        for other in [Duration::from_secs(1), Duration::from_secs(600)] {
+            let entered = hold.scope(async { fixture.handle().renewed(other).take().await }).await;
+            assert_remaining(lease / 2, lease).await;
+            assert_eq!(entered.release().await.unwrap(), Outcome::StillHeld);
+            assert_remaining(lease / 2, lease).await;
+        }
+        // `extend_to` sets the remaining lease. It does not add to it and never shortens it.
+        for span in [300, 300, 10] {
+            assert!(hold.extend_to(Duration::from_secs(span)).await.unwrap() > lease * 2);
+            assert_remaining(lease * 3, Duration::from_secs(300)).await;
+        }
+        assert_eq!(hold.release().await.unwrap(), Outcome::Released);
+    })
+    .await;
+}
+
+/// An owner re-enters its hold only through the primitive that acquired it.
+#[tokio::test]
+async fn owner_reenters_only_its_own_kind() {
+    for_each_kind(|fixture: Fixture| async move {
+        let hold = fixture.handle().take().await;
+        let Hold::One(guard) = &hold else { return };
+        let owner = guard.owner();
+        let (lock, rw_lock) = (fixture.one.lock("a").unwrap(), fixture.one.rw_lock("a").unwrap());
+        let semaphore = fixture.one.semaphore("a", 3).unwrap();
+        let entered = [lock.acquire_as(&owner), rw_lock.acquire_as(&owner), semaphore.acquire_as(&owner)];
+        let own = match fixture.kind {
+            Kind::Lock | Kind::All => 0,
+            Kind::Reader | Kind::Writer => 1,
+            Kind::Permit | Kind::Permits => 2,
+        };
+        for (n, entered) in entered.into_iter().enumerate() {
+            match entered {
+                Ok(again) => assert_eq!((n, again.token()), (own, guard.token())),
+                Err(error) => assert!(n != own && error.kind() == ErrorKind::Invalid, "{error}"),
+            }
+        }
+        assert_eq!(hold.release().await.unwrap(), Outcome::Released);
+    })
+    .await;
+}

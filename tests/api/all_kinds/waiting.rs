@@ -1,0 +1,102 @@
+//! Waiting, timeouts and queue limits.
+
+use std::time::{Duration, Instant};
+
+use leasehold::{Client, ErrorKind, Guard, Outcome};
+use leasehold_testkit::{Server, Stats, stats};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::kinds::Kind;
+
+use crate::all_kinds::support::{Fixture, for_each_kind};
+use crate::support::{TIMEOUT, idle_client};
+
+#[tokio::test]
+async fn timed_out_wait_leaves_the_queue() {
+    for_each_kind(|mut fixture: Fixture| async move {
+        let conflicting = fixture.rival().take().await;
+        let start = Instant::now();
+        let limit = Duration::from_secs(3);
+        assert!(fixture.handle().acquire_within(limit).await.unwrap().is_none());
+        assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
+        fixture.inspector.queue_is(&fixture.kind.waits_at("a"), 0).await;
+        assert!(conflicting.confirm().await.is_ok());
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn waiter_acquires_on_release() {
+    for_each_kind(|mut fixture: Fixture| async move {
+        // The lease is long enough that only the release can admit the waiter.
+        let conflicting = fixture.rival().fixed(Duration::from_secs(3_600)).take().await;
+        let handle = fixture.handle();
+        let waiter = tokio::spawn(async move { handle.acquire_within(TIMEOUT * 4).await.unwrap() });
+        fixture.until_queued().await;
+        let released = Instant::now();
+        assert_eq!(conflicting.release().await.unwrap(), Outcome::Released);
+        let hold = waiter.await.unwrap().expect("the waiter acquires");
+        assert!(
+            released.elapsed() < Duration::from_secs(25),
+            "acquired by a recheck, not by a notification: {:?}",
+            released.elapsed()
+        );
+        assert_eq!(hold.release().await.unwrap(), Outcome::Released);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn full_queue_fails_immediately_for_every_kind() {
+    for_each_kind(|mut fixture: Fixture| async move {
+        let conflicting = fixture.rival().take().await;
+        let handle = fixture.handle().max_waiters(1);
+        let first = tokio::spawn({
+            let handle = handle.clone();
+            async move { handle.acquire().await.unwrap() }
+        });
+        fixture.until_queued().await;
+        // With a multi-lock, the first waiter already holds the first lock, so a second would queue there.
+        if fixture.kind != Kind::All {
+            assert_eq!(handle.acquire().await.unwrap_err().kind(), ErrorKind::QueueFull);
+        }
+        drop(conflicting);
+        drop(first.await.unwrap());
+    })
+    .await;
+}
+
+/// Acquires the primitive named `kind` exclusively, waiting if necessary.
+async fn acquire_exclusive(client: &Client, kind: &str) -> Guard {
+    match kind {
+        "lock" => client.lock(kind).unwrap().acquire().await.unwrap(),
+        "rw" => client.rw_lock(kind).unwrap().write().await.unwrap(),
+        _ => client.semaphore(kind, 3).unwrap().acquire_many(3).await.unwrap(),
+    }
+}
+
+#[tokio::test]
+async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let (a, b) = (idle_client(&server).await, idle_client(&server).await);
+    for kind in ["lock", "rw", "semaphore"] {
+        let mut calls = Stats::default();
+        // Only the second round counts. The first opens the push connection and loads the scripts.
+        for _ in 0..2 {
+            let before = stats(&mut admin).await;
+            let holder = acquire_exclusive(&a, kind).await;
+            let waiter = tokio::spawn({
+                let b = b.clone();
+                async move { acquire_exclusive(&b, kind).await }
+            });
+            Inspector::on(&server).await.queue_is(kind, 1).await;
+            assert_eq!(holder.release().await.unwrap(), Outcome::Released);
+            assert_eq!(waiter.await.unwrap().release().await.unwrap(), Outcome::Released);
+            calls = stats(&mut admin).await - before;
+        }
+        // The holder acquires and releases. The waiter enqueues and releases, and claims in between if the
+        // hold is a shared kind.
+        let waiter = if kind == "lock" { 2 } else { 3 };
+        assert_eq!((calls.scripts(), calls.of("publish")), (2 + waiter, 1), "{kind}: {calls:?}");
+    }
+}

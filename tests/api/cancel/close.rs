@@ -1,0 +1,151 @@
+//! A client that is closed or dropped leaves no subscription, connection or task.
+
+use std::time::Duration;
+
+use leasehold::{ErrorKind, LostReason};
+use leasehold_testkit::{Server, eventually};
+use leasehold_tests::cancel::{Cut, poll_up_to};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, holder, take};
+
+use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
+use crate::support::task_count;
+
+#[tokio::test]
+async fn close_leaves_no_subscription_connection_or_task() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let other = holder(&server).await;
+    let other_guard = take(&other.lock("b").unwrap()).await;
+    let (tasks, connections) = (task_count(), inspector.connections().await.len());
+    for _ in 0..3 {
+        let closing = client(&server).await;
+        let guard = take(&closing.lock("a").unwrap()).await;
+        // Queue some waiters, then cancel a few more at different polls.
+        let mut waiters = tokio::task::JoinSet::new();
+        for name in ["a", "b", "b"] {
+            let lock = closing.lock(name).unwrap();
+            waiters.spawn(async move { lock.acquire().await.map(drop).unwrap_err() });
+        }
+        inspector.queue_is("a", 1).await;
+        inspector.queue_is("b", 2).await;
+        inspector.none_polls("a").await;
+        inspector.none_polls("b").await;
+        for polls in 1..5 {
+            let lock = closing.lock("b").unwrap();
+            // A queued waiter is not woken again, so the timeout ends the later iterations.
+            let acquire = poll_up_to(polls, Cut::AtOnce, lock.acquire());
+            let result = tokio::time::timeout(Duration::from_millis(50), acquire).await;
+            assert!(!matches!(result, Ok(Some(_))), "{polls}");
+        }
+        assert!(!inspector.channels().await.is_empty());
+        closing.close_within(TIMEOUT).await;
+        // The socket is closed, but the server may take a moment to notice.
+        eventually("the client's channel is closed", TIMEOUT, async || inspector.channels().await.is_empty())
+            .await;
+        eventually("the client's connections are closed", TIMEOUT, async || {
+            inspector.connections().await.len() == connections
+        })
+        .await;
+        for error in waiters.join_all().await {
+            assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
+        }
+        assert_eq!(guard.lost().await, LostReason::Closed);
+        assert_eq!(inspector.queued("b").await, 0, "the waiters left the queue");
+        assert_eq!(inspector.holder("a").await, None, "the client released its holds");
+        until_tasks_at_most(tasks).await;
+        let error = closing.lock("a").unwrap().acquire().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Closed, "{error}");
+        drop(guard);
+    }
+    assert!(other_guard.is_held());
+}
+
+/// A client has one channel however many locks it waits for, and closing the client removes it.
+#[tokio::test]
+async fn finished_waits_leave_no_extra_channel() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let (other, closing) = (holder(&server).await, client(&server).await);
+    for round in 0..3 {
+        let mut guards = Vec::new();
+        let mut waiters = Vec::new();
+        for n in 0..20 {
+            let name = format!("{round}-{n}");
+            guards.push(take(&other.lock(&name).unwrap()).await);
+            let lock = closing.lock(&name).unwrap();
+            waiters.push(tokio::spawn(async move { lock.acquire().await.map(drop) }));
+            inspector.queue_is(&name, 1).await;
+            inspector.none_polls(&name).await;
+        }
+        for (n, waiter) in waiters.into_iter().enumerate() {
+            if n % 2 == 0 {
+                drop(guards.remove(0));
+                waiter.await.unwrap().unwrap();
+            } else {
+                waiter.abort();
+                assert!(waiter.await.unwrap_err().is_cancelled());
+                drop(guards.remove(0));
+            }
+        }
+        assert_eq!(inspector.channels().await.len(), 1, "one channel for all locks");
+    }
+    closing.close_within(TIMEOUT).await;
+    // The socket is closed, but the server may take a moment to notice.
+    eventually("the client's channel is closed", TIMEOUT, async || inspector.channels().await.is_empty())
+        .await;
+}
+
+/// Dropping the last handle cleans up like `close_within`, but in the background.
+#[tokio::test]
+async fn last_drop_leaves_no_subscription_connection_or_task() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let other = client(&server).await;
+    let other_guard = take(&other.lock("b").unwrap()).await;
+    let (tasks, connections) = (task_count(), inspector.connections().await.len());
+    let dropped = client(&server).await;
+    let guard = take(&dropped.lock("a").unwrap()).await;
+    let lock = dropped.lock("b").unwrap();
+    let waiter = tokio::spawn(async move { lock.acquire().await.map(drop) });
+    inspector.queue_is("b", 1).await;
+    waiter.abort();
+    drop((guard, dropped));
+    assert!(waiter.await.unwrap_err().is_cancelled());
+    until_tasks_at_most(tasks).await;
+    eventually("the client's connections are closed", TIMEOUT, async || {
+        inspector.connections().await.len() == connections
+    })
+    .await;
+    // The socket is closed, but the server may take a moment to notice.
+    eventually("the client's channel is closed", TIMEOUT, async || inspector.channels().await.is_empty())
+        .await;
+    assert_eq!(inspector.queued("b").await, 0);
+    assert_eq!(inspector.holder("a").await, None);
+    drop(other_guard);
+}
+
+/// A program may share one client among several runtimes.
+#[test]
+fn waiter_outlives_the_runtime_that_created_the_client() {
+    let runtime =
+        || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let (first, second) = (runtime(), runtime());
+    let server = second.block_on(Server::start());
+    let (lock, guard) = first.block_on(async {
+        let lock = client(&server).await.lock("a").unwrap();
+        (lock.clone(), take(&lock).await)
+    });
+    let waiting = second.spawn({
+        let lock = lock.clone();
+        async move { lock.acquire().await.map(|guard| guard.token()) }
+    });
+    let mut inspector = second.block_on(Inspector::on(&server));
+    second.block_on(inspector.queue_is("a", 1));
+    drop(first);
+    let token = guard.token();
+    drop(guard);
+    let result =
+        second.block_on(async { tokio::time::timeout(TIMEOUT, waiting).await.expect("the waiter acquires") });
+    assert!(result.unwrap().unwrap() > token);
+}

@@ -1,0 +1,24 @@
+//! Helpers for the cancellation tests.
+
+use std::time::Duration;
+
+use leasehold::Client;
+use leasehold_testkit::{Relay, Server, eventually};
+
+use crate::support::{options_at, task_count};
+
+/// The time limit for a cleanup. It is well below the default 30 s lease, whose expiry would hide a missing one.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Waits until the current runtime has at most `limit` live tasks.
+pub(crate) async fn until_tasks_at_most(limit: usize) {
+    let what = format!("the task count drops from {} to at most {limit}", task_count());
+    eventually(&what, TIMEOUT, async || task_count() <= limit).await;
+}
+
+/// Connects a client through a new relay.
+pub(crate) async fn client_with_relay(server: &Server, command_timeout: Duration) -> (Relay, Client) {
+    let relay = Relay::to(server);
+    let client = options_at(&relay.url(), server).command_timeout(command_timeout).connect().await.unwrap();
+    (relay, client)
+}

@@ -1,0 +1,59 @@
+//! Checks that `docs/guarantees.md` cites tests that exist.
+
+use std::collections::HashSet;
+use std::fs;
+use std::path::Path;
+
+/// Adds the name of every test function under `directory` to `names`.
+fn collect_test_names(directory: &Path, names: &mut HashSet<String>) {
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            collect_test_names(&path, names);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let mut is_test = false;
+            for line in fs::read_to_string(&path).unwrap().lines().map(str::trim) {
+                if line == "#[test]" || line.starts_with("#[tokio::test") {
+                    is_test = true;
+                } else if let Some(signature) = line.trim_start_matches("async ").strip_prefix("fn ")
+                    && std::mem::take(&mut is_test)
+                {
+                    names.extend(signature.split('(').next().map(str::to_owned));
+                }
+            }
+        }
+    }
+}
+
+fn last_cell(row: &str) -> &str {
+    row.trim_end().trim_end_matches('|').rsplit('|').next().unwrap().trim()
+}
+
+/// Returns the body rows of all tables whose last column is headed `Test`.
+fn guarantee_rows(page: &str) -> Vec<&str> {
+    let lines: Vec<_> = page.lines().collect();
+    lines
+        .split(|line| !line.starts_with('|'))
+        .filter(|table| table.first().is_some_and(|header| last_cell(header) == "Test"))
+        .flat_map(|table| table.iter().skip(2).copied())
+        .collect()
+}
+
+#[test]
+fn every_guarantee_cites_an_existing_test() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let mut names = HashSet::new();
+    for directory in ["crates", "tests"] {
+        collect_test_names(&root.join(directory), &mut names);
+    }
+    let page = fs::read_to_string(root.join("docs/guarantees.md")).unwrap();
+    let rows = guarantee_rows(&page);
+    assert!(rows.len() > 20, "only {} rows are in tables with a `Test` column", rows.len());
+    let mut missing = Vec::new();
+    for row in rows {
+        let cited: Vec<_> = last_cell(row).split('`').skip(1).step_by(2).collect();
+        assert!(!cited.is_empty(), "this guarantee cites no test: {row}");
+        missing.extend(cited.into_iter().filter(|name| !names.contains(*name)));
+    }
+    assert!(missing.is_empty(), "these cited tests do not exist: {missing:#?}");
+}

@@ -1,0 +1,257 @@
+//! The count-down latch.
+
+use std::time::Duration;
+
+use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually, stats};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, options};
+use tokio::task::JoinSet;
+
+use crate::support::{TIMEOUT, options_at};
+
+#[tokio::test]
+async fn latch_closes_counts_down_and_reopens() {
+    let server = Server::start().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    for name in ["a", "{a}b", "b{a}"] {
+        let latch = client.latch(name).unwrap();
+        assert_eq!(latch.count().await.unwrap(), 0);
+        latch.wait().await.unwrap();
+        assert!(latch.close(0).await.unwrap(), "a count of 0 succeeds and leaves the latch open");
+        assert!(latch.close(3).await.unwrap());
+        assert!(!latch.close(5).await.unwrap());
+        assert_eq!(latch.count().await.unwrap(), 3);
+        assert!(!latch.wait_within(Duration::from_secs(1)).await.unwrap());
+        let queue = format!(
+            "{}:queue",
+            if name == "a" { format!("{{{}}}", latch.name()) } else { latch.name().into() }
+        );
+        eventually("the timed-out waiter leaves the queue", TIMEOUT, async || {
+            inspector.admin.call(&["EXISTS", &queue]).await.int() == 0
+        })
+        .await;
+        assert_eq!(latch.count().await.unwrap(), 3, "waiting does not change the count");
+        assert_eq!(latch.count_down_by(2).await.unwrap(), 1);
+        assert_eq!(latch.count_down_by(9).await.unwrap(), 0, "the count stops at zero");
+        assert_eq!(latch.count_down().await.unwrap(), 0);
+        assert!(latch.wait_within(TIMEOUT).await.unwrap());
+        assert!(latch.close(1).await.unwrap(), "an open latch can be closed again");
+        assert_eq!(latch.count_down_by(u32::MAX).await.unwrap(), 0);
+    }
+}
+
+#[tokio::test]
+async fn count_down_to_zero_releases_all_waiters() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let mut clients = Vec::new();
+    for _ in 0..5 {
+        clients.push(client(&server).await);
+    }
+    let ready = clients[0].latch("ready").unwrap();
+    assert!(ready.close(2).await.unwrap());
+    assert!(!ready.close(5).await.unwrap(), "the latch is already closed");
+    let mut waiting = JoinSet::new();
+    for n in 0..100 {
+        let ready = clients[n % 5].latch("ready").unwrap();
+        waiting.spawn(async move { ready.wait().await.unwrap() });
+    }
+    let queue = format!("{{{}}}:queue", ready.name());
+    eventually("all waiters are queued", TIMEOUT, async || admin.call(&["ZCARD", &queue]).await.int() == 100)
+        .await;
+    let before = stats(&mut admin).await.scripts();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(stats(&mut admin).await.scripts(), before, "no command while idle");
+
+    assert_eq!(ready.count_down().await.unwrap(), 1);
+    assert!(!ready.wait_within(Duration::from_millis(300)).await.unwrap());
+    assert_eq!(ready.count_down().await.unwrap(), 0);
+    tokio::time::timeout(TIMEOUT, waiting.join_all()).await.expect("all waiters are released");
+    assert_eq!(ready.count_down().await.unwrap(), 0, "an open latch stays open");
+    assert_eq!(ready.count().await.unwrap(), 0);
+    ready.wait().await.unwrap();
+}
+
+/// A client's first wait opens its push connection. A count-down during that time must not be missed.
+#[tokio::test]
+async fn count_down_while_subscribing_is_not_missed() {
+    let server = Server::start().await;
+    let other = client(&server).await.latch("a").unwrap();
+    for n in 0..20 {
+        assert!(other.close(1).await.unwrap());
+        let client = client(&server).await;
+        let latch = client.latch("a").unwrap();
+        let count_down = async {
+            for _ in 0..n * 2 {
+                tokio::task::yield_now().await;
+            }
+            other.count_down().await.unwrap()
+        };
+        let wait = tokio::time::timeout(TIMEOUT, latch.wait());
+        let (left, waited) = tokio::join!(count_down, wait);
+        assert_eq!(left, 0);
+        waited.expect("the waiter is released").unwrap();
+    }
+}
+
+/// The next caller finds no latch and releases all waiters.
+#[tokio::test]
+async fn deleted_latch_is_open() {
+    let server = Server::start().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    let latch = client.latch("a").unwrap();
+    assert!(latch.close(2).await.unwrap());
+    let mut waiters = JoinSet::new();
+    for _ in 0..5 {
+        let latch = latch.clone();
+        waiters.spawn(async move { latch.wait().await.unwrap() });
+    }
+    inspector.queue_is("a", 5).await;
+    let key = inspector.key("a");
+    inspector.admin.call(&["DEL", &key]).await;
+    assert_eq!(latch.count().await.unwrap(), 0);
+    latch.wait().await.unwrap();
+    tokio::time::timeout(TIMEOUT, waiters.join_all()).await.expect("all waiters are released");
+}
+
+/// Without any count-down the latch opens when it expires, and its waiters wake up at that time.
+#[tokio::test]
+async fn latch_opens_when_it_expires() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let latch = client.latch("a").unwrap().opens_after(Duration::from_millis(1_500)).unwrap();
+    let start = std::time::Instant::now();
+    assert!(latch.close(1).await.unwrap());
+    latch.wait().await.unwrap();
+    let waited = start.elapsed();
+    // A waiter that missed the expiry would recheck only after 30 s.
+    assert!(waited >= Duration::from_millis(1_500) && waited < Duration::from_secs(20), "{waited:?}");
+}
+
+/// There are more waiters than one script releases, and the latch is closed again before the second script
+/// runs.
+#[tokio::test]
+async fn closing_a_latch_again_still_releases_earlier_waiters() {
+    let server = Server::start().await;
+    let mut inspector = Inspector::on(&server).await;
+    let clients = [client(&server).await, client(&server).await];
+    let latch = clients[0].latch("a").unwrap();
+    assert!(latch.close(1).await.unwrap());
+    let mut waiters = JoinSet::new();
+    for n in 0..150 {
+        let latch = clients[n % 2].latch("a").unwrap();
+        waiters.spawn(async move { latch.wait().await.unwrap() });
+    }
+    inspector.queue_is("a", 150).await;
+    // The two requests are sent back to back on one connection.
+    let (left, closed) = tokio::join!(latch.count_down(), latch.close(1));
+    assert!(left.unwrap() == 0 && closed.unwrap());
+    tokio::time::timeout(Duration::from_secs(20), waiters.join_all())
+        .await
+        .expect("all waiters are released");
+    assert!(!latch.wait_within(Duration::from_secs(1)).await.unwrap(), "the latch is closed again");
+}
+
+#[tokio::test]
+async fn concurrent_count_downs_each_count_once() {
+    let server = Server::start().await;
+    let clients = [client(&server).await, client(&server).await];
+    let latch = clients[0].latch("a").unwrap();
+    assert!(latch.close(100).await.unwrap());
+    let (mut waiters, mut counts) = (JoinSet::new(), JoinSet::new());
+    for n in 0..100 {
+        let latch = clients[n % 2].latch("a").unwrap();
+        waiters.spawn({
+            let latch = latch.clone();
+            async move { latch.wait_within(TIMEOUT * 2).await.unwrap() }
+        });
+        counts.spawn(async move { latch.count_down().await.unwrap() });
+    }
+    let mut left = counts.join_all().await;
+    left.sort_unstable();
+    assert_eq!(left, (0..100).collect::<Vec<_>>(), "each call counts once");
+    assert!(waiters.join_all().await.iter().all(|open| *open));
+}
+
+/// The client sends one recheck for all its waiters, and the reply names only one of them. Rechecking the
+/// others one per second would take 100 s.
+#[tokio::test]
+async fn latch_waiters_recover_together_from_a_lost_message_or_queue() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let (proxy, other) = (Proxy::to(&server), client(&server).await);
+    let proxied = options_at(&proxy.url(), &server).connect().await.unwrap();
+    proxy.on_push(|_| Some(PushFault::Lost));
+    let mut inspector = Inspector::on(&server).await;
+    for lost in ["the message", "the queue"] {
+        let ready = other.latch("ready").unwrap();
+        assert!(ready.close(1).await.unwrap());
+        let mut waiting = JoinSet::new();
+        for _ in 0..100 {
+            let ready = proxied.latch("ready").unwrap();
+            waiting.spawn(async move { ready.wait().await.unwrap() });
+        }
+        inspector.queue_is("ready", 100).await;
+        if lost == "the message" {
+            assert_eq!(ready.count_down().await.unwrap(), 0);
+        } else {
+            admin.call(&["FLUSHDB"]).await;
+        }
+        assert!(waiting.try_join_next().is_none());
+        proxy.cut();
+        tokio::time::timeout(TIMEOUT, waiting.join_all()).await.expect(lost);
+    }
+}
+
+/// The waiters belong to the client that counts down, so only the reply to the count-down notifies them. That
+/// reply arrives after the command timeout.
+#[tokio::test]
+async fn latch_waiters_recover_from_a_late_count_down_reply() {
+    let server = Server::own().await;
+    let proxy = Proxy::to(&server);
+    let client = options_at(&proxy.url(), &server).connect().await.unwrap();
+    let ready = client.latch("ready").unwrap();
+    assert!(ready.close(1).await.unwrap());
+    let mut waiting = JoinSet::new();
+    for _ in 0..3 {
+        let ready = ready.clone();
+        waiting.spawn(async move { ready.wait().await.unwrap() });
+    }
+    Inspector::on(&server).await.queue_is("ready", 3).await;
+    let mut first = true;
+    proxy.on_request(move |request| {
+        let inject = request.script.is_some() && std::mem::take(&mut first);
+        inject.then_some(Fault::Late(Duration::from_millis(1_500)))
+    });
+    assert_eq!(ready.count_down().await.unwrap(), 0);
+    tokio::time::timeout(TIMEOUT / 3, waiting.join_all()).await.expect("the waiters recheck immediately");
+}
+
+/// A latch records no grant per waiter. The polling client finds one mailbox entry that names all its
+/// waiters.
+#[tokio::test]
+async fn one_poll_releases_all_latch_waiters() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let (one, polling) = (client(&server).await, options(&server).without_push().connect().await.unwrap());
+    let ready = one.latch("ready").unwrap();
+    assert!(ready.close(1).await.unwrap());
+    let mut waiting = JoinSet::new();
+    for _ in 0..100 {
+        let ready = polling.latch("ready").unwrap();
+        waiting.spawn(async move { ready.wait().await.unwrap() });
+    }
+    let queue = format!("{{{}}}:queue", ready.name());
+    eventually("all waiters are queued", TIMEOUT, async || admin.call(&["ZCARD", &queue]).await.int() == 100)
+        .await;
+    let before = stats(&mut admin).await;
+    assert_eq!(ready.count_down().await.unwrap(), 0);
+    // Closing the latch again before the next poll must not hide that it opened.
+    assert!(ready.close(1).await.unwrap());
+    tokio::time::timeout(TIMEOUT, waiting.join_all()).await.expect("all waiters are released");
+    let calls = (stats(&mut admin).await - before).scripts();
+    // The two calls above, the follow-up for the waiters after the first 64, and one or two polls.
+    assert!(calls <= 10, "{calls} scripts for a hundred waiters");
+}

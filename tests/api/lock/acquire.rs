@@ -1,0 +1,205 @@
+//! Acquiring and releasing. Most of these tests correspond to tests of Redisson's `RLock`.
+
+use std::time::Instant;
+
+use leasehold::{Attempt, ErrorKind, Outcome};
+use leasehold_testkit::{Relay, Server, eventually, stats};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, options, take};
+
+use crate::lock::support::{TIMEOUT, assert_busy, current_hold, until_free};
+use crate::support::{exists, key, ms, options_at, pttl, until_queued};
+
+#[tokio::test]
+async fn lock_can_be_acquired_again_after_release() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    for _ in 0..2 {
+        assert_eq!(lock.acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
+        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+    }
+}
+
+#[tokio::test]
+async fn acquire_within_returns_busy_at_its_timeout() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let start = Instant::now();
+    let Attempt::Busy(_) = two.lock("a").unwrap().acquire_within(ms(900)).await.unwrap() else {
+        panic!("two holders")
+    };
+    let waited = start.elapsed();
+    assert!(waited >= ms(900) && waited < TIMEOUT, "{waited:?}");
+    assert!(guard.confirm().await.is_ok());
+    until_queued(&one.lock("a").unwrap(), 0).await;
+}
+
+#[tokio::test]
+async fn aborted_acquire_is_not_renewed() {
+    let server = Server::start().await;
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    let key = key(&server, "a");
+    let lock = client.lock("a").unwrap().renewed(ms(1_000)).unwrap();
+    for polls in 0..20 {
+        let acquire = tokio::spawn({
+            let lock = lock.clone();
+            async move { lock.acquire_within(TIMEOUT).await.map(Attempt::acquired) }
+        });
+        for _ in 0..polls {
+            tokio::task::yield_now().await;
+        }
+        acquire.abort();
+        drop(acquire.await);
+    }
+    eventually("the lock is free", TIMEOUT, async || !exists(&mut admin, &key).await).await;
+    tokio::time::sleep(ms(1_500)).await; // one and a half leases
+    assert_eq!(pttl(&mut admin, &key).await, -2, "a renewal recreated the key");
+}
+
+#[tokio::test]
+async fn acquire_fails_when_the_server_is_down() {
+    let server = Server::own().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    server.kill().await;
+    let error = lock.acquire_within(ms(600)).await.unwrap_err();
+    assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
+    let error = lock.try_acquire().await.unwrap_err();
+    assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
+}
+
+#[tokio::test]
+async fn waiter_acquires_when_a_fixed_lease_expires() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let start = Instant::now();
+    let expired = take(&one.lock("a").unwrap().fixed(ms(2_000)).unwrap()).await;
+    let next = two.lock("a").unwrap().acquire().await.unwrap();
+    // The waiter acquires when the 2 s lease expires, not at its own recheck after 30 s. The holder's
+    // deadline is earlier by a safety margin.
+    let waited = start.elapsed();
+    assert!(waited > ms(1_000) && waited < TIMEOUT + ms(2_000), "{waited:?}");
+    assert!(!expired.is_held());
+    assert!(
+        matches!(expired.release().await.unwrap(), Outcome::Lost(_)),
+        "the late release reports the loss"
+    );
+    assert!(next.confirm().await.is_ok());
+}
+
+#[tokio::test]
+async fn hold_of_a_disconnected_client_expires() {
+    let server = Server::start().await;
+    let mut admin = server.admin().await;
+    // The relay will cut this client off permanently, as if its process had been killed.
+    let relay = Relay::to(&server);
+    let dead = options_at(&relay.url(), &server).lease(ms(1_000));
+    let dead = dead.connect().await.unwrap();
+    let guard = take(&dead.lock("a").unwrap()).await;
+    let other = client(&server).await.lock("a").unwrap();
+    eventually("the hold is renewed while its client is connected", TIMEOUT, async || {
+        let hold = current_hold(&other).await;
+        hold.holder().held_for().unwrap() > ms(1_500) && guard.is_held()
+    })
+    .await;
+    relay.refuse();
+    relay.cut();
+    let key = key(&server, "a");
+    eventually("the key expires within one lease", TIMEOUT, async || !exists(&mut admin, &key).await).await;
+    assert!(!guard.is_held(), "the holder saw the loss before the key expired");
+    assert!(!other.try_acquire().await.unwrap().is_busy());
+}
+
+#[tokio::test]
+async fn is_held_works_from_any_task() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    assert!(guard.is_held());
+    let view = guard.held();
+    assert!(tokio::spawn(async move { view.is_held() }).await.unwrap(), "another task sees the hold");
+    let lock = two.lock("a").unwrap();
+    let theirs = take(&two.lock("b").unwrap()).await;
+    assert_ne!(current_hold(&lock).await.holder().owner(), theirs.owner_id());
+    let view = guard.held();
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    assert!(!view.is_held());
+}
+
+#[tokio::test]
+async fn stale_release_reports_the_loss() {
+    let server = Server::start().await;
+    let mut admin = server.admin().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let stale = take(&one.lock("a").unwrap()).await;
+    admin.call(&["DEL", &key(&server, "a")]).await;
+    let guard = take(&two.lock("a").unwrap()).await;
+    assert!(matches!(stale.release().await.unwrap(), Outcome::Lost(_)), "the release reports the loss");
+    assert!(guard.confirm().await.is_ok(), "the new hold is untouched");
+}
+
+#[tokio::test]
+async fn waits_for_different_locks_share_one_channel() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let (one, two) = (client(&server).await, options(&server).connect().await.unwrap());
+    let held = [take(&one.lock("a").unwrap()).await, take(&one.lock("b").unwrap()).await];
+    let waiters = ["a", "b"].map(|name| {
+        let lock = two.lock(name).unwrap();
+        tokio::spawn(async move { lock.acquire_within(TIMEOUT).await.unwrap() })
+    });
+    for name in ["a", "b"] {
+        until_queued(&one.lock(name).unwrap(), 1).await;
+        inspector.none_polls(name).await;
+    }
+    assert_eq!(inspector.channels().await.len(), 1, "one channel for both names");
+    for guard in held {
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    }
+    for waiter in waiters {
+        assert!(!waiter.await.unwrap().is_busy());
+    }
+}
+
+#[tokio::test]
+async fn try_acquire_costs_one_command() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    // Load the scripts, which costs an extra call each.
+    assert_eq!(take(&one.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let before = stats(&mut admin).await;
+    for _ in 0..50 {
+        drop(assert_busy(&two.lock("a").unwrap()).await);
+    }
+    two.close_within(TIMEOUT).await; // waits for background work
+    let sent = stats(&mut admin).await - before;
+    assert_eq!(sent.scripts(), 50, "one call per failed attempt: {sent:?}");
+    let before = stats(&mut admin).await;
+    for n in 0..50 {
+        // Awaited, because the releases of dropped guards may be batched.
+        let guard = take(&one.lock(&format!("b{n}")).unwrap()).await;
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    }
+    drop(guard);
+    one.close_within(TIMEOUT).await;
+    let sent = stats(&mut admin).await - before;
+    assert_eq!(sent.scripts(), 101, "two calls per hold and one to release the first guard: {sent:?}");
+}
+
+#[tokio::test]
+async fn dropping_an_unread_attempt_releases_the_lock() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    drop(lock.try_acquire().await.unwrap());
+    until_free(&lock).await;
+    eventually("the lock can be acquired again", TIMEOUT, async || {
+        !lock.try_acquire().await.unwrap().is_busy()
+    })
+    .await;
+}

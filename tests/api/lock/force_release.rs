@@ -1,0 +1,121 @@
+//! A forced release ends exactly the hold that was inspected.
+
+use std::time::Duration;
+
+use leasehold::{Evicted, HoldState, LostReason, Outcome};
+use leasehold_testkit::Server;
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, take};
+
+use crate::lock::support::{TIMEOUT, record};
+use crate::support::{exists, key, ms, until_queued};
+
+#[tokio::test]
+async fn force_release_lets_another_client_acquire() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let held = take(&one.lock("a").unwrap()).await;
+    let lock = two.lock("a").unwrap();
+    assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
+    let next = take(&lock).await;
+    assert!(matches!(held.release().await.unwrap(), Outcome::Lost(_)));
+    assert_eq!(next.release().await.unwrap(), Outcome::Released);
+    assert!(!one.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+}
+
+#[tokio::test]
+async fn force_release_frees_only_the_inspected_hold() {
+    let server = Server::start().await;
+    let mut admin = server.admin().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let (lock, operator) = (one.lock("a").unwrap(), two.lock("a").unwrap());
+    let key = key(&server, "a");
+
+    let free = operator.inspect().await.unwrap();
+    let guard = take(&lock).await;
+    assert_eq!(
+        operator.force_release(&free).await.unwrap(),
+        Evicted::Changed,
+        "the snapshot showed a free lock"
+    );
+    let old = operator.inspect().await.unwrap();
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    assert_eq!(operator.force_release(&old).await.unwrap(), Evicted::Changed, "the lock is already free");
+
+    // A new hold by the same client is still a different hold.
+    let later = take(&lock).await;
+    let before = record(&mut admin, &key).await;
+    assert_eq!(operator.force_release(&old).await.unwrap(), Evicted::Changed);
+    assert_eq!(record(&mut admin, &key).await, before, "a later hold is untouched");
+    assert!(later.confirm().await.is_ok());
+
+    let seen = operator.inspect().await.unwrap();
+    assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
+    assert!(!exists(&mut admin, &key).await);
+    assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Changed, "the hold is already gone");
+    let next = take(&operator).await;
+    assert!(matches!(later.release().await.unwrap(), Outcome::Lost(_)));
+    assert!(next.confirm().await.is_ok());
+}
+
+#[tokio::test]
+async fn eviction_is_reported_by_push() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    // The first wait opens the client's push connection.
+    let first = take(&two.lock("warm").unwrap()).await;
+    let warm = one.lock("warm").unwrap();
+    let waiter = tokio::spawn(async move { warm.acquire().await.unwrap() });
+    let mut inspector = Inspector::on(&server).await;
+    inspector.queue_is("warm", 1).await;
+    inspector.none_polls("warm").await;
+    drop(first);
+    drop(waiter.await.unwrap());
+
+    // Renewals are 10 s apart.
+    let guard = take(&one.lock("a").unwrap()).await;
+    let cancelled = guard.cancellation_token();
+    let states = guard.states();
+    let operator = two.lock("a").unwrap();
+    let seen = operator.inspect().await.unwrap();
+    assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
+    let reason = tokio::time::timeout(Duration::from_secs(5), guard.lost())
+        .await
+        .expect("the loss is reported before the next renewal");
+    assert_eq!(reason, LostReason::Taken);
+    assert!(cancelled.is_cancelled());
+    assert_eq!(states.get(), HoldState::Lost(LostReason::Taken));
+    assert!(!guard.is_held());
+    assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Taken));
+}
+
+#[tokio::test]
+async fn eviction_without_push_is_reported_at_the_next_renewal() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap().renewed(ms(1_200)).unwrap()).await;
+    let operator = two.lock("a").unwrap();
+    assert_eq!(operator.force_release(&operator.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
+    let next = take(&operator).await;
+    assert_eq!(tokio::time::timeout(TIMEOUT, guard.lost()).await.unwrap(), LostReason::Taken);
+    assert!(next.confirm().await.is_ok());
+}
+
+#[tokio::test]
+async fn force_release_serves_the_next_waiter() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let stuck = take(&one.lock("a").unwrap()).await;
+    let lock = two.lock("a").unwrap();
+    let waiter = tokio::spawn({
+        let lock = lock.clone();
+        async move { lock.acquire().await.unwrap() }
+    });
+    until_queued(&lock, 1).await;
+    let operator = client(&server).await.lock("a").unwrap();
+    assert_eq!(operator.force_release(&operator.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
+    let next =
+        tokio::time::timeout(TIMEOUT, waiter).await.expect("the waiter acquires after the eviction").unwrap();
+    assert!(next.token() > stuck.token());
+    assert!(next.confirm().await.is_ok());
+}

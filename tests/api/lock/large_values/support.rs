@@ -1,0 +1,154 @@
+//! Large values, and a monitor that detects reads of them.
+//!
+//! The tests do not measure time. They record what the server executes with `MONITOR`, repeat each read
+//! against the same data, and check the size of its reply.
+
+use leasehold::Client;
+use leasehold_testkit::{Admin, Reply, Server};
+use leasehold_tests::client;
+
+use crate::support::ms;
+
+/// The ACL rule documented for version 0.1.0. It allows no command that measures a value.
+pub(crate) const OLD_RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
+    +evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
+    +client|tracking +client|caching \
+    +time +exists +type +pttl +pexpire +del +incr +set +get \
+    +hset +hget +hmget +hgetall +hexists +hlen +hdel \
+    +zadd +zrem +zrange +zrank +zscore +zcard +publish +pubsub|numsub";
+
+/// The size of a large string in bytes.
+pub(crate) const LARGE: usize = 1 << 20;
+
+/// A read that returns more bytes than this counts as a read of the large value.
+pub(crate) const READ_LIMIT: usize = LARGE / 8;
+
+/// A large foreign value.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Value {
+    String,
+    ManyFields,
+    LongFieldName,
+    /// A small hash with a large value in this field.
+    Field(&'static str),
+    /// The same, in a hash that otherwise looks like a lock record.
+    RecordField(&'static str),
+}
+
+pub(crate) const VALUES: [Value; 12] = [
+    Value::String,
+    Value::ManyFields,
+    Value::LongFieldName,
+    Value::Field("body"),
+    Value::Field("owner"),
+    Value::Field("f"),
+    Value::Field("who"),
+    Value::Field("kind"),
+    Value::Field("used"),
+    Value::Field("resting"),
+    Value::RecordField("f"),
+    Value::RecordField("who"),
+];
+
+impl Value {
+    /// Replaces whatever is at `key`.
+    pub(crate) async fn write(self, admin: &mut Admin, key: &str) {
+        let large = "x".repeat(LARGE);
+        let fill = "for i = 1, 20000 do redis.call('HSET', KEYS[1], 'field-' .. i, 'value') end";
+        let command = match self {
+            Self::String => vec!["SET", key, &large],
+            Self::ManyFields => vec!["EVAL", fill, "1", key],
+            Self::LongFieldName => vec!["HSET", key, &large, "1"],
+            Self::Field(field) => vec!["HSET", key, "id", "7", field, &large],
+            Self::RecordField(field) => vec!["HSET", key, "a", "1", "owner", "oa", "f", "t1", field, &large],
+        };
+        admin.call(&["DEL", key]).await;
+        assert_eq!(admin.call(&command).await.error(), None);
+    }
+}
+
+/// Records the commands that a server executes, including those of scripts.
+pub(crate) struct Monitor(Admin);
+
+impl Monitor {
+    pub(crate) async fn start(server: &Server) -> Self {
+        let mut connection = server.admin().await;
+        assert_eq!(connection.call(&["MONITOR"]).await.error(), None);
+        Self(connection)
+    }
+
+    /// Returns the recorded commands that name `key` as their first argument.
+    pub(crate) async fn commands(mut self, admin: &mut Admin, key: &str) -> Vec<Vec<String>> {
+        admin.call(&["ECHO", "end of recording"]).await;
+        let mut commands = Vec::new();
+        loop {
+            let line = self.0.next().await.text();
+            let (_, quoted) = line.split_once("] \"").unwrap();
+            let command: Vec<_> = quoted.strip_suffix('"').unwrap().split("\" \"").map(Into::into).collect();
+            if command[0] == "ECHO" {
+                return commands;
+            } else if command.get(1).is_some_and(|first| first == key) {
+                commands.push(command);
+            }
+        }
+    }
+
+    /// Returns the recorded commands that copied much of `value` out of `key`. Writes `value` again.
+    pub(crate) async fn large_reads(self, admin: &mut Admin, key: &str, value: Value) -> Vec<Vec<String>> {
+        let commands = self.commands(admin, key).await;
+        assert!(!commands.is_empty(), "{key} was never used");
+        value.write(admin, key).await;
+        let mut large = Vec::new();
+        for command in commands {
+            let reply = match command[0].as_str() {
+                "SET" if command.last().is_some_and(|last| last == "GET") => admin.call(&["GET", key]).await,
+                "GET" | "GETRANGE" | "HGET" | "HMGET" | "HGETALL" | "HKEYS" | "HVALS" | "HSCAN"
+                | "HRANDFIELD" => admin.call(&command).await,
+                _ => continue,
+            };
+            if size(&reply) > READ_LIMIT {
+                large.push(command);
+            }
+        }
+        large
+    }
+
+    pub(crate) async fn assert_bounded(self, admin: &mut Admin, key: &str, value: Value) {
+        let reads = self.large_reads(admin, key, value).await;
+        assert!(reads.is_empty(), "{value:?} was read by {reads:?}");
+    }
+}
+
+pub(crate) fn size(reply: &Reply) -> usize {
+    match reply {
+        Reply::Bulk(bytes) => bytes.len(),
+        Reply::Array(items) => items.iter().map(size).sum(),
+        _ => 0,
+    }
+}
+
+pub(crate) async fn setup() -> (Server, Admin, Client) {
+    connect(Server::own().await).await
+}
+
+pub(crate) async fn setup_with_old_acl() -> (Server, Admin, Client) {
+    connect(Server::builder().acl(OLD_RULE).own().start().await).await
+}
+
+pub(crate) async fn connect(server: Server) -> (Server, Admin, Client) {
+    let (admin, client) = (server.admin().await, client(&server).await);
+    (server, admin, client)
+}
+
+/// Tries to acquire `name` in every way that a single server offers. All of them must fail.
+pub(crate) async fn try_every_kind(client: &Client, name: &str) {
+    let lock = client.lock(name).unwrap();
+    assert!(!lock.try_acquire().await.is_ok_and(|attempt| attempt.acquired().is_some()));
+    assert!(!lock.acquire_within(ms(50)).await.is_ok_and(|attempt| attempt.acquired().is_some()));
+    let both = client.all([name, "other"]).unwrap();
+    assert!(!both.try_acquire().await.is_ok_and(|attempt| attempt.acquired().is_some()));
+    let semaphore = client.semaphore(name, 2).unwrap();
+    semaphore.try_acquire().await.unwrap_err();
+    semaphore.inspect().await.unwrap_err();
+    client.latch(name).unwrap().close(1).await.unwrap_err();
+}

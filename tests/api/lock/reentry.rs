@@ -1,0 +1,161 @@
+//! Re-entering a hold through its guard, its owner or its scope.
+
+use std::time::Duration;
+
+use leasehold::{ErrorKind, LostReason, Outcome};
+use leasehold_testkit::{Server, stats};
+use leasehold_tests::{client, take};
+
+use crate::lock::support::{TIMEOUT, assert_busy};
+use crate::support::{key, loss_reason, ms, pttl};
+
+#[tokio::test]
+async fn reentry_is_explicit_and_counted_locally() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let lock = one.lock("a").unwrap();
+    let outer = take(&lock).await;
+    assert!(assert_busy(&lock).await.holder().is_some(), "the same task does not re-enter implicitly");
+
+    let before = stats(&mut admin).await;
+    let inner = outer.reenter();
+    let by_owner = lock.acquire_as(&outer.owner()).unwrap();
+    assert_eq!((inner.token(), by_owner.token()), (outer.token(), outer.token()));
+    assert_eq!(inner.owner_id(), outer.owner_id());
+    assert_eq!(outer.release().await.unwrap(), Outcome::StillHeld);
+    drop(by_owner);
+    assert_eq!((stats(&mut admin).await - before).scripts(), 0, "re-entry sends no command");
+
+    assert!(inner.is_held() && inner.confirm().await.is_ok());
+    assert_busy(&two.lock("a").unwrap()).await;
+    assert_eq!(inner.release().await.unwrap(), Outcome::Released);
+    assert!(!two.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+}
+
+#[tokio::test]
+async fn acquire_as_reenters_the_hold() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let again = one.lock("a").unwrap().acquire_as(&guard.owner()).unwrap();
+    assert_eq!(guard.release().await.unwrap(), Outcome::StillHeld);
+    assert_busy(&two.lock("a").unwrap()).await;
+    assert_eq!(again.release().await.unwrap(), Outcome::Released);
+    drop(take(&two.lock("a").unwrap()).await);
+}
+
+#[tokio::test]
+async fn guards_can_be_released_in_any_order() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    assert!(lock.inspect().await.unwrap().is_free());
+    let one = take(&lock).await;
+    let two = one.reenter();
+    assert_eq!(two.release().await.unwrap(), Outcome::StillHeld, "the outer guard remains");
+    let two = one.reenter();
+    assert_eq!(one.release().await.unwrap(), Outcome::StillHeld, "the inner guard remains");
+    assert_eq!(two.release().await.unwrap(), Outcome::Released, "this was the last guard");
+    assert!(lock.inspect().await.unwrap().is_free());
+}
+
+#[tokio::test]
+async fn inner_release_does_not_shorten_the_lease() {
+    let server = Server::start().await;
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    let key = key(&server, "a");
+    let guard = take(&client.lock("a").unwrap().fixed(Duration::from_secs(10)).unwrap()).await;
+    let (second, third) = (guard.reenter(), guard.reenter());
+    assert_eq!(third.release().await.unwrap(), Outcome::StillHeld);
+    assert_eq!(second.release().await.unwrap(), Outcome::StillHeld);
+    assert!((5_000..=10_000).contains(&pttl(&mut admin, &key).await), "an inner release shortened the lease");
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+#[tokio::test]
+async fn acquire_inside_a_scope_reenters_the_hold() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let token = guard.token();
+    let before = stats(&mut admin).await;
+    let nested = async {
+        let lock = one.lock("a").unwrap().fixed(ms(300)).unwrap();
+        let inner = lock.acquire().await.unwrap();
+        assert_eq!(inner.token(), token);
+        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::StillHeld);
+        let again = lock.acquire_within(TIMEOUT).await.unwrap().acquired().unwrap();
+        drop((inner, again));
+        let done = lock.run(async |held| held.token()).await.unwrap();
+        assert_eq!((done.output, done.release.unwrap()), (token.clone(), Outcome::StillHeld));
+        assert_eq!(lock.wait_until_free().await.unwrap_err().kind(), ErrorKind::Invalid);
+        assert_eq!((stats(&mut admin).await - before).scripts(), 0, "re-entry sends no command");
+
+        // The scope does not cover another lock, another client or another task.
+        let other = take(&one.lock("b").unwrap()).await;
+        assert!(other.token().resource() != token.resource());
+        assert_busy(&two.lock("a").unwrap()).await;
+        let spawned = one.lock("a").unwrap();
+        tokio::spawn(async move { drop(assert_busy(&spawned).await) }).await.unwrap();
+        // A nested scope covers both holds.
+        other
+            .scope(async { drop((take(&one.lock("a").unwrap()).await, take(&one.lock("b").unwrap()).await)) })
+            .await;
+    };
+    guard.scope(nested).await;
+    assert_busy(&one.lock("a").unwrap()).await;
+    assert!(guard.is_held() && guard.confirm().await.is_ok(), "a nested handle's lease changes nothing");
+
+    let lost = take(&one.lock("c").unwrap().fixed(ms(300)).unwrap()).await;
+    let scoped = lost.scope(async {
+        lost.lost().await;
+        one.lock("c").unwrap().acquire().await
+    });
+    assert_eq!(scoped.await.unwrap_err().kind(), ErrorKind::Lost, "a lost scope does not start a new hold");
+}
+
+#[tokio::test]
+async fn reentered_guards_share_a_loss_and_leave_the_next_hold() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    let outer = take(&lock.clone().fixed(ms(300)).unwrap()).await;
+    let inner = outer.reenter();
+    let next = lock.acquire().await.unwrap();
+    assert!(!outer.is_held() && !inner.is_held());
+    assert_eq!(loss_reason(&outer).await, LostReason::Expired);
+    assert_eq!(loss_reason(&inner).await, LostReason::Expired);
+    drop(outer);
+    assert!(matches!(inner.release().await.unwrap(), Outcome::Lost(LostReason::Expired)));
+    client.lock("b").unwrap().inspect().await.unwrap();
+    assert!(next.confirm().await.is_ok());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reentry_racing_with_the_last_release_is_atomic() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    for _ in 0..200 {
+        let guard = tokio::time::timeout(TIMEOUT, lock.acquire()).await.unwrap().unwrap();
+        let owner = guard.owner();
+        let entering = tokio::spawn({
+            let lock = lock.clone();
+            async move { lock.acquire_as(&owner) }
+        });
+        let outcome = guard.release().await.unwrap();
+        match entering.await.unwrap() {
+            Ok(entered) => {
+                assert_eq!(outcome, Outcome::StillHeld);
+                assert!(entered.is_held());
+                assert_eq!(entered.release().await.unwrap(), Outcome::Released);
+            }
+            Err(error) => {
+                assert_eq!((outcome, error.kind()), (Outcome::Released, ErrorKind::Invalid));
+            }
+        }
+    }
+}

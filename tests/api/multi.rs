@@ -1,0 +1,224 @@
+//! Several locks acquired as one with `Client::all`.
+
+use std::time::Duration;
+
+use leasehold::{AllAttempt, ErrorKind, Held, Holder, Outcome};
+use leasehold_testkit::{Fault, Proxy, Server, eventually, stats};
+use leasehold_tests::child::{Child, Part};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, take};
+use tokio::task::JoinSet;
+
+use crate::support::{TIMEOUT, options_at};
+
+#[tokio::test]
+async fn multi_acquires_all_or_none_in_one_command() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    let both = client.all(["b", "a"]).unwrap();
+    // Load the script, so that the next acquire is a single call.
+    let _ = both.try_acquire().await.unwrap().acquired().unwrap().release().await.unwrap();
+    let before = stats(&mut admin).await.scripts();
+    let Some(guard) = both.try_acquire().await.unwrap().acquired() else { panic!("both are free") };
+    assert_eq!(stats(&mut admin).await.scripts() - before, 1);
+    let tokens: Vec<_> = guard.holds().map(Held::token).collect();
+    assert_eq!(tokens.len(), 2);
+    assert_ne!(tokens[0].resource(), tokens[1].resource());
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+
+    let one = take(&client.lock("b").unwrap()).await;
+    let AllAttempt::Busy(busy) = both.try_acquire().await.unwrap() else { panic!("b is held") };
+    assert!(busy.holder().unwrap().client().is_some());
+    assert!(client.lock("a").unwrap().inspect().await.unwrap().is_free(), "a was not acquired");
+    drop(one);
+    for names in [vec![], vec!["a", "a"]] {
+        assert_eq!(client.all(names).unwrap_err().kind(), ErrorKind::Invalid);
+    }
+}
+
+#[tokio::test]
+async fn opposite_name_orders_do_not_deadlock() {
+    let server = Server::start().await;
+    let mut workers = JoinSet::new();
+    for names in [["x", "y"], ["y", "x"]] {
+        let client = client(&server).await;
+        workers.spawn(async move {
+            for _ in 0..200 {
+                let guard = client.all(names).unwrap().acquire().await.unwrap();
+                assert!(guard.is_held());
+                assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+            }
+        });
+    }
+    tokio::time::timeout(4 * TIMEOUT, workers.join_all()).await.expect("all rounds end");
+}
+
+#[tokio::test]
+async fn multi_timeout_covers_all_locks_and_releases_them() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let blocker = take(&client.lock("c").unwrap()).await;
+    let all = client.all(["a", "b", "c"]).unwrap();
+    assert!(all.acquire_within(Duration::from_millis(300)).await.unwrap().is_busy());
+    for name in ["a", "b"] {
+        let lock = client.lock(name).unwrap();
+        let _free =
+            tokio::time::timeout(TIMEOUT, lock.acquire()).await.expect("the lock was released").unwrap();
+    }
+    drop(blocker);
+}
+
+#[tokio::test]
+async fn multi_reports_obstacles_like_a_single_lock() {
+    let server = Server::start().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    let all = client.all(["a", "b", "c"]).unwrap();
+    let resting = client.lock("b").unwrap().min_hold(TIMEOUT).unwrap();
+    assert_eq!(take(&resting).await.release().await.unwrap(), Outcome::Released);
+    let AllAttempt::Busy(busy) = all.try_acquire().await.unwrap() else { panic!("b is resting") };
+    assert!(matches!(busy.holder(), Some(Holder::Resting(_))), "{busy}");
+
+    let (b, c) = (inspector.key("b"), inspector.key("c"));
+    inspector.admin.call(&["DEL", &b]).await;
+    inspector.admin.call(&["SET", &c, "x"]).await;
+    let error = all.try_acquire().await.unwrap_err();
+    assert_eq!((error.kind(), error.lock()), (ErrorKind::Foreign, Some(&*c)));
+    inspector.admin.call(&["DEL", &c]).await;
+    let _permit = client.semaphore("b", 1).unwrap().acquire().await.unwrap();
+    let error = all.try_acquire().await.unwrap_err();
+    assert_eq!((error.kind(), error.lock()), (ErrorKind::WrongKind, Some(&*b)));
+}
+
+/// Returns whether the request renews a single hold: `EVALSHA`, the hash, a key count of 1, the key and three
+/// arguments.
+fn is_single_renewal(args: &[Vec<u8>]) -> bool {
+    args.len() == 7 && args[2] == b"1"
+}
+
+/// As with a single lock, `acquire` continues after all three attempts of a command have failed.
+#[tokio::test]
+async fn multi_acquire_survives_lost_requests() {
+    let server = Server::start().await;
+    let proxy = Proxy::to(&server);
+    let proxied = options_at(&proxy.url(), &server).connect().await.unwrap();
+    let both = proxied.all(["a", "b"]).unwrap();
+    let mut to_drop = 4;
+    proxy.on_request(move |request| {
+        let inject = request.script.is_some() && to_drop > 0;
+        to_drop -= i32::from(inject);
+        inject.then_some(Fault::Lost)
+    });
+    let guard =
+        tokio::time::timeout(TIMEOUT, both.acquire()).await.expect("the acquire keeps retrying").unwrap();
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+
+    // Drop every renewal. A check that gets no reply must not fail the acquire.
+    let blocker = take(&client(&server).await.lock("b").unwrap()).await;
+    let waiting = tokio::spawn(async move { both.acquire().await });
+    Inspector::on(&server).await.queue_is("b", 1).await;
+    proxy.on_request(|request| is_single_renewal(request.words).then_some(Fault::Lost));
+    drop(blocker);
+    let guard =
+        tokio::time::timeout(TIMEOUT, waiting).await.expect("the lock is handed over").unwrap().unwrap();
+    assert!(guard.is_held());
+}
+
+/// Without the limit, one attempt would take three command timeouts.
+#[tokio::test]
+async fn multi_timeout_holds_on_a_silent_server() {
+    let server = Server::start().await;
+    let proxy = Proxy::to(&server);
+    let builder = options_at(&proxy.url(), &server).command_timeout(TIMEOUT);
+    let both = builder.connect().await.unwrap().all(["a", "b"]).unwrap();
+    proxy.on_request(|request| request.script.map(|_| Fault::Late(4 * TIMEOUT)));
+    let result = tokio::time::timeout(TIMEOUT, both.acquire_within(Duration::from_millis(300))).await;
+    assert_eq!(result.expect("the acquire times out").unwrap_err().kind(), ErrorKind::TimedOut);
+}
+
+#[tokio::test]
+async fn one_of_ten_concurrent_multi_attempts_wins() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let all = client.all(["a", "b", "c"]).unwrap().fixed(Duration::from_secs(60)).unwrap();
+    let mut tries = JoinSet::new();
+    for _ in 0..10 {
+        let all = all.clone();
+        tries.spawn(async move { all.try_acquire().await.unwrap().acquired() });
+    }
+    let won: Vec<_> = tries.join_all().await.into_iter().flatten().collect();
+    assert_eq!(won.len(), 1);
+    for _ in 0..2 {
+        assert!(all.try_acquire().await.unwrap().is_busy());
+    }
+}
+
+/// A failed first attempt and the wait that follows do not lengthen the lease.
+#[tokio::test]
+async fn multi_gets_the_requested_lease() {
+    let server = Server::start().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    let lease = Duration::from_secs(40);
+    let all = client.all(["a", "b", "c"]).unwrap().fixed(lease).unwrap();
+    for contended in [None, Some("a"), Some("c")] {
+        let other = match contended {
+            Some(name) => Some(take(&client.lock(name).unwrap()).await),
+            None => None,
+        };
+        let waiter = tokio::spawn({
+            let all = all.clone();
+            async move { all.acquire().await.unwrap() }
+        });
+        if let Some(name) = contended {
+            inspector.queue_is(name, 1).await;
+        }
+        drop(other);
+        let guard = tokio::time::timeout(TIMEOUT, waiter).await.expect("all locks are acquired").unwrap();
+        for name in ["a", "b", "c"] {
+            let left = inspector.pttl(&inspector.key(name)).await;
+            assert!((1_000..=40_000).contains(&left), "{name}: {left}");
+        }
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    }
+}
+
+#[tokio::test]
+async fn losing_one_lock_while_waiting_fails_the_multi_acquire() {
+    let server = Server::start().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    let other = take(&client.lock("c").unwrap()).await;
+    let all = client.all(["a", "b", "c"]).unwrap();
+    let waiter = tokio::spawn(async move { all.acquire().await });
+    inspector.queue_is("c", 1).await;
+    let key = inspector.key("a");
+    assert_eq!(inspector.admin.call(&["DEL", &key]).await.int(), 1);
+    assert_eq!(other.release().await.unwrap(), Outcome::Released);
+    let error =
+        tokio::time::timeout(TIMEOUT, waiter).await.expect("the loss is reported").unwrap().unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Lost, "{error}");
+    for name in ["a", "b", "c"] {
+        eventually("every lock is released", TIMEOUT, async || inspector.holder(name).await.is_none()).await;
+    }
+}
+
+#[tokio::test]
+async fn multi_try_skips_dead_waiters() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    let guard = take(&client.lock("a").unwrap()).await;
+    let mut dead = Child::start(Part::Waiters(3), &server, "a", Duration::from_secs(10));
+    inspector.queue_is("a", 3).await;
+    inspector.none_polls("a").await;
+    dead.kill();
+    eventually("the dead waiters' connections are closed", TIMEOUT, async || {
+        inspector.channels().await.is_empty()
+    })
+    .await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    let both = client.all(["a", "b"]).unwrap().try_acquire().await.unwrap().acquired();
+    assert!(both.expect("both locks are available").is_held());
+}

@@ -1,0 +1,184 @@
+//! A guard releases its hold when dropped, with or without a running runtime.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::thread;
+use std::time::Duration;
+
+use leasehold::{Client, Guard, Outcome};
+use leasehold_testkit::{Admin, Server, eventually};
+use leasehold_tests::{client, take};
+use tokio::runtime::{Builder, Runtime};
+
+use crate::renewal::support::{LEASE, TIMEOUT};
+use crate::support::exists;
+
+const LONG_LEASE: Duration = Duration::from_secs(30);
+
+fn current_thread() -> Runtime {
+    Builder::new_current_thread().enable_all().build().unwrap()
+}
+
+fn multi_thread() -> Runtime {
+    Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
+}
+
+/// A server, and a runtime for the test itself that outlives the client's runtime.
+struct Fixture {
+    runtime: Runtime,
+    server: Server,
+    admin: Admin,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let runtime = current_thread();
+        let server = runtime.block_on(Server::own());
+        let admin = runtime.block_on(server.admin());
+        Self { runtime, server, admin }
+    }
+
+    /// Creates a client on `runtime` and acquires `a`.
+    fn guard(&self, runtime: &Runtime, lease: Duration) -> (Client, Guard) {
+        runtime.block_on(async {
+            let client = client(&self.server).await;
+            let guard = take(&client.lock("a").unwrap().renewed(lease).unwrap()).await;
+            (client, guard)
+        })
+    }
+
+    /// Waits until `a` is free. With `LONG_LEASE` this proves a release; with a short lease it may be an
+    /// expiry.
+    fn assert_freed(&mut self) {
+        let Self { runtime, admin, .. } = self;
+        runtime.block_on(eventually("the key is deleted", TIMEOUT, async || !exists(admin, "t:a").await));
+    }
+}
+
+#[test]
+fn drop_releases_on_a_thread_without_a_runtime() {
+    let mut fixture = Fixture::new();
+    let runtime = multi_thread();
+    let (_client, guard) = fixture.guard(&runtime, LONG_LEASE);
+    thread::spawn(move || drop(guard)).join().unwrap();
+    fixture.assert_freed();
+}
+
+#[test]
+fn drop_releases_on_a_current_thread_runtime() {
+    let mut fixture = Fixture::new();
+    let runtime = current_thread();
+    let (client, guard) = fixture.guard(&runtime, LONG_LEASE);
+    runtime.block_on(async {
+        drop(guard);
+        client.lock("a").unwrap().acquire().await.map(drop).unwrap();
+        client.close_within(TIMEOUT).await;
+    });
+    fixture.assert_freed();
+}
+
+/// The client's runtime is not being driven when the guard is dropped, and is driven again later.
+#[test]
+fn drop_releases_once_an_idle_runtime_resumes() {
+    let mut fixture = Fixture::new();
+    let runtime = current_thread();
+    let (_client, guard) = fixture.guard(&runtime, LONG_LEASE);
+    drop(guard);
+    assert!(
+        fixture.runtime.block_on(exists(&mut fixture.admin, "t:a")),
+        "the release cannot have been sent yet"
+    );
+    runtime.block_on(async {
+        let mut admin = fixture.server.admin().await;
+        eventually("the key is deleted", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
+    });
+}
+
+#[test]
+fn drop_releases_on_another_runtime() {
+    let mut fixture = Fixture::new();
+    let (runtime, other) = (multi_thread(), current_thread());
+    let (client, guard) = fixture.guard(&runtime, LONG_LEASE);
+    other.block_on(async move { drop(guard) });
+    fixture.assert_freed();
+    // An explicit release also works on the other runtime, as does dropping the last handles.
+    let guard = runtime.block_on(acquire_a(&client));
+    assert_eq!(other.block_on(guard.release()).unwrap(), Outcome::Released);
+    let guard = runtime.block_on(acquire_a(&client));
+    other.block_on(async move { drop((client, guard)) });
+    fixture.assert_freed();
+}
+
+async fn acquire_a(client: &Client) -> Guard {
+    client.lock("a").unwrap().acquire().await.unwrap()
+}
+
+/// Shutting down the client's runtime drops the task that owns the guard.
+#[test]
+fn drop_during_runtime_shutdown_frees_the_lock() {
+    for runtime in [multi_thread(), current_thread()] {
+        let mut fixture = Fixture::new();
+        let (client, guard) = fixture.guard(&runtime, LEASE);
+        let waiting = client.lock("a").unwrap();
+        runtime.spawn(async move {
+            let _guard = guard;
+            std::future::pending::<()>().await;
+        });
+        runtime.spawn(async move { waiting.acquire().await.map(drop) });
+        let run = client.lock("b").unwrap();
+        runtime.spawn(async move { run.run(async |_| std::future::pending::<()>().await).await.is_ok() });
+        runtime.block_on(async { tokio::task::yield_now().await });
+        runtime.shutdown_timeout(TIMEOUT);
+        drop(client);
+        fixture.assert_freed();
+    }
+}
+
+#[test]
+fn guards_are_released_after_their_runtime_has_ended() {
+    let mut fixture = Fixture::new();
+    let runtime = multi_thread();
+    let (client, guard) = fixture.guard(&runtime, LEASE);
+    let other = runtime.block_on(async { take(&client.lock("b").unwrap()).await });
+    let third = runtime.block_on(async { client.lock("c").unwrap().try_acquire().await.unwrap() });
+    runtime.shutdown_timeout(TIMEOUT);
+    drop(guard);
+    fixture.runtime.block_on(async {
+        let outcome = tokio::time::timeout(TIMEOUT, other.release()).await.expect("the release returns");
+        assert_eq!(outcome.unwrap(), Outcome::Released);
+        let closed = tokio::time::timeout(TIMEOUT * 2, client.close_within(Duration::from_secs(1))).await;
+        closed.expect("closing returns");
+    });
+    drop(third);
+    drop(client);
+    fixture.assert_freed();
+}
+
+#[test]
+fn drop_releases_on_panic() {
+    let mut fixture = Fixture::new();
+    let runtime = multi_thread();
+    let (client, guard) = fixture.guard(&runtime, LONG_LEASE);
+    // A panic in a task.
+    let task = runtime.spawn(async move {
+        let _guard = guard;
+        panic!("a task's panic");
+    });
+    assert!(runtime.block_on(task).unwrap_err().is_panic());
+    fixture.assert_freed();
+    // A panic on a thread without a runtime.
+    let guard = runtime.block_on(acquire_a(&client));
+    let panicked = catch_unwind(AssertUnwindSafe(move || {
+        let _guard = guard;
+        panic!("a thread's panic");
+    }));
+    assert!(panicked.is_err());
+    fixture.assert_freed();
+    // A panic that also drops the client.
+    let guard = runtime.block_on(acquire_a(&client));
+    let panicked = catch_unwind(AssertUnwindSafe(move || {
+        let _all = (client, guard);
+        panic!("a thread's panic");
+    }));
+    assert!(panicked.is_err());
+    fixture.assert_freed();
+}

@@ -1,0 +1,189 @@
+//! Losses that the server reports through key tracking. With tracking on, the leases are so long that no
+//! renewal could have detected the loss.
+
+use std::time::{Duration, Instant};
+
+use leasehold::{Client, Guard, LostReason, Outcome};
+use leasehold_fencing::{Mark, Reissue};
+use leasehold_testkit::{Admin, Server, eventually, stats};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::log::Log;
+use leasehold_tests::{client, options, take};
+use tokio::task::JoinSet;
+
+use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts};
+use crate::support::loss_reason;
+
+/// A lease that is renewed every 20 minutes.
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// Returns the number of keys that the server tracks for all clients.
+async fn tracked_keys(admin: &mut Admin) -> usize {
+    let info = admin.call(&["INFO", "stats"]).await.text();
+    let keys = info.lines().find_map(|line| line.strip_prefix("tracking_total_keys:"));
+    keys.and_then(|keys| keys.trim().parse().ok()).unwrap()
+}
+
+/// Acquires `name` and waits until it is the only key that the server tracks.
+async fn acquire_tracked(client: &Client, admin: &mut Admin, name: &str) -> Guard {
+    let guard = take(&client.lock(name).unwrap().renewed(HOUR).unwrap()).await;
+    eventually("the key is tracked", TIMEOUT, async || tracked_keys(admin).await == 1).await;
+    guard
+}
+
+#[tokio::test]
+async fn external_changes_are_reported_immediately() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let log = Log::keep();
+    let client = client(&server).await;
+    let key = inspector.key("a");
+    let cases: [(&[&str], LostReason); 7] = [
+        (&["DEL", &key], LostReason::Gone),
+        (&["SET", &key, "mine"], LostReason::Taken),
+        (&["HDEL", &key, "<owner>"], LostReason::Taken),
+        (&["RENAME", &key, "elsewhere"], LostReason::Gone),
+        (&["PEXPIRE", &key, "0"], LostReason::Gone),
+        (&["FLUSHDB"], LostReason::Gone),
+        (&["FLUSHALL"], LostReason::Gone),
+    ];
+    for (nth, (command, reason)) in cases.into_iter().enumerate() {
+        let guard = acquire_tracked(&client, &mut inspector.admin, "a").await;
+        let owner = inspector.holder("a").await.unwrap();
+        let args: Vec<&str> =
+            command.iter().map(|arg| if *arg == "<owner>" { &owner } else { *arg }).collect();
+        let start = Instant::now();
+        assert_eq!(inspector.admin.call(&args).await.error(), None, "{command:?}");
+        assert_eq!(loss_reason(&guard).await, reason, "{command:?}");
+        println!("{}: reported after {:?}", command[0], start.elapsed());
+        assert_eq!(guard.release().await.unwrap(), Outcome::Lost(reason));
+        log.until("lock lost", nth + 1).await;
+        inspector.admin.call(&["DEL", &key]).await;
+        eventually("no key is tracked", TIMEOUT, async || tracked_keys(&mut inspector.admin).await == 0)
+            .await;
+    }
+}
+
+/// The server stops tracking a key when the holder's own client changes the record.
+#[tokio::test]
+async fn key_is_tracked_again_after_a_token_reissue() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let guard = acquire_tracked(&client(&server).await, &mut admin, "a").await;
+    let old = guard.token();
+    let ahead = Mark::new(old.sequence() + 1, old.holder());
+    assert!(guard.reissue(&old, ahead).await.unwrap() > old);
+    eventually("the key is tracked again", TIMEOUT, async || tracked_keys(&mut admin).await == 1).await;
+    assert_eq!(admin.call(&["DEL", "t:a"]).await.int(), 1);
+    assert_eq!(loss_reason(&guard).await, LostReason::Gone);
+}
+
+#[tokio::test]
+async fn fault_f12_eviction_is_reported_immediately() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let guard = acquire_tracked(&client(&server).await, &mut admin, "a").await;
+    for (name, value) in [("maxmemory-policy", "allkeys-random"), ("maxmemory", "1")] {
+        assert_eq!(admin.call(&["CONFIG", "SET", name, value]).await.error(), None);
+    }
+    // The server evicts keys before each command for as long as it is over the limit.
+    eventually("the key is evicted", TIMEOUT, async || admin.call(&["DBSIZE"]).await.int() == 0).await;
+    admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
+    assert_eq!(loss_reason(&guard).await, LostReason::Gone);
+}
+
+/// The push or command connections are killed, immediately or some time before the key is deleted.
+#[tokio::test]
+async fn fault_f19_fault_f20_loss_is_reported_after_a_reconnect() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    for client_type in ["pubsub", "normal"] {
+        for immediately in [true, false] {
+            let guard = acquire_tracked(&client, &mut admin, "a").await;
+            let before = stats(&mut admin).await.scripts();
+            let killed = admin.call(&["CLIENT", "KILL", "TYPE", client_type, "SKIPME", "yes"]).await;
+            assert!(killed.int() >= 1, "{client_type}: {killed:?}");
+            if !immediately {
+                eventually("the client rechecks the hold", TIMEOUT, async || {
+                    stats(&mut admin).await.scripts() > before
+                })
+                .await;
+                eventually("the key is tracked again", TIMEOUT, async || tracked_keys(&mut admin).await == 1)
+                    .await;
+            }
+            admin.call(&["DEL", "t:a"]).await;
+            assert_eq!(loss_reason(&guard).await, LostReason::Gone, "{client_type}, {immediately}");
+        }
+    }
+}
+
+/// After a flush, the client rechecks its thousand holds in batches.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn flush_causes_batched_rechecks() {
+    const HOLDS: usize = 1_000;
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let client = options(&server).command_timeout(TIMEOUT).connect().await.unwrap();
+    let mut acquires = JoinSet::new();
+    for n in 0..HOLDS {
+        let lock = client.lock(&format!("a{n}")).unwrap().renewed(HOUR).unwrap();
+        acquires.spawn(async move { take(&lock).await });
+    }
+    let guards = acquires.join_all().await;
+    eventually("all keys are tracked", TIMEOUT, async || tracked_keys(&mut admin).await == HOLDS).await;
+    let before = stats(&mut admin).await;
+    admin.call(&["FLUSHALL"]).await;
+    for guard in &guards {
+        assert_eq!(loss_reason(guard).await, LostReason::Gone);
+    }
+    client.close_within(TIMEOUT).await;
+    let calls = (stats(&mut admin).await - before).scripts();
+    // Each lost hold also gets one cleanup release.
+    let rechecks = calls.saturating_sub(HOLDS as u64);
+    assert!((1..=HOLDS as u64 / 10).contains(&rechecks), "{rechecks} rechecks");
+}
+
+#[tokio::test]
+async fn own_renewals_and_releases_cause_no_recheck() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    // Load the scripts.
+    let _ = take(&client.lock("b").unwrap()).await.release().await.unwrap();
+    let guard = acquire_tracked(&client, &mut admin, "a").await;
+    let other = take(&client.lock("b").unwrap().renewed(HOUR).unwrap()).await;
+    eventually("both keys are tracked", TIMEOUT, async || tracked_keys(&mut admin).await == 2).await;
+    let before = stats(&mut admin).await;
+    for _ in 0..3 {
+        let _ = guard.extend_to(HOUR).await.unwrap();
+        eventually("both keys are tracked", TIMEOUT, async || tracked_keys(&mut admin).await == 2).await;
+    }
+    assert_eq!(other.release().await.unwrap(), Outcome::Released);
+    assert_no_scripts(&mut admin, Duration::from_millis(500)).await;
+    let calls = stats(&mut admin).await - before;
+    assert_eq!(calls.scripts(), 4, "{calls:?}");
+    assert!(guard.is_held());
+}
+
+/// If the ACL denies tracking, the hold works as usual and the next renewal reports a loss.
+#[tokio::test]
+async fn loss_without_tracking_is_reported_at_the_next_renewal() {
+    let server = Server::own().await;
+    let mut admin = server.admin().await;
+    let log = Log::keep();
+    for denied in ["-client|tracking", "-client|caching", "-subscribe"] {
+        assert_eq!(
+            admin.call(&["ACL", "SETUSER", server.user(), "+client|tracking", denied]).await.error(),
+            None
+        );
+        let client = client(&server).await;
+        let guard = take(&client.lock("a").unwrap().renewed(LEASE).unwrap()).await;
+        tokio::time::sleep(LEASE).await;
+        assert!(guard.is_held(), "{denied}");
+        assert_eq!(tracked_keys(&mut admin).await, 0);
+        admin.call(&["DEL", "t:a"]).await;
+        assert_eq!(loss_reason(&guard).await, LostReason::Gone, "{denied}");
+    }
+    assert_eq!(log.with("a renewal failed").len(), 0);
+}

@@ -1,0 +1,6 @@
+//! The read-write lock.
+
+mod leases;
+mod modes;
+mod support;
+mod waiting;

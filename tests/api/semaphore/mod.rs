@@ -1,0 +1,5 @@
+//! The semaphore.
+
+mod leases;
+mod permits;
+mod resize;

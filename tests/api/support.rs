@@ -1,0 +1,147 @@
+//! Helpers shared by all modules.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use leasehold::{
+    Attempt, Busy, Client, ClientBuilder, Guard, Held, Lock, LostReason, Outcome, RwLock, SeenHold, Semaphore,
+};
+use leasehold_testkit::{Admin, Relay, Server, eventually, patience};
+use leasehold_tests::kinds::{Hold, Kind};
+use leasehold_tests::{options, take};
+
+/// The default time limit, far longer than any operation takes. Modules that must tell a release from the
+/// expiry of the default 30 s lease define a shorter one.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(crate) const fn ms(ms: u64) -> Duration {
+    Duration::from_millis(ms)
+}
+
+/// Awaits `future`, and panics with `what` if it takes longer than `limit`.
+pub(crate) async fn within<T>(what: &str, limit: Duration, future: impl Future<Output = T>) -> T {
+    let result = tokio::time::timeout(patience(limit), future).await;
+    result.unwrap_or_else(|_| panic!("not within {limit:?}: {what}"))
+}
+
+/// Returns the options of a client that reaches `server` through the relay or proxy at `url`.
+pub(crate) fn options_at(url: &str, server: &Server) -> ClientBuilder {
+    Client::builder(url).prefix(server.prefix())
+}
+
+/// Connects a client with a long command timeout, for tests that put the machine under load.
+pub(crate) async fn patient_client(server: &Server) -> Client {
+    options(server).command_timeout(Duration::from_secs(20)).connect().await.unwrap()
+}
+
+/// Loads the acquire and release scripts, so that later requests run without a NOSCRIPT round trip.
+pub(crate) async fn load_scripts(client: &Client) {
+    let guard = take(&client.lock("warm").unwrap()).await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+/// Returns the key of the lock `name`.
+pub(crate) fn key(server: &Server, name: &str) -> String {
+    format!("{}{name}", server.prefix())
+}
+
+/// Returns a side key of the lock `name`, such as its `queue`.
+pub(crate) fn side_key(server: &Server, name: &str, suffix: &str) -> String {
+    format!("{{{}}}:{suffix}", key(server, name))
+}
+
+pub(crate) async fn exists(admin: &mut Admin, key: &str) -> bool {
+    admin.call(&["EXISTS", key]).await.int() == 1
+}
+
+/// Returns the TTL of `key` in milliseconds, -1 if it has no expiry, or -2 if it does not exist.
+pub(crate) async fn pttl(admin: &mut Admin, key: &str) -> i64 {
+    admin.call(&["PTTL", key]).await.int()
+}
+
+/// Returns the number of live tasks on the current runtime.
+pub(crate) fn task_count() -> usize {
+    tokio::runtime::Handle::current().metrics().num_alive_tasks()
+}
+
+#[track_caller]
+pub(crate) fn acquired(attempt: Attempt) -> Guard {
+    match attempt {
+        Attempt::Acquired(guard) => guard,
+        Attempt::Busy(busy) => panic!("busy: {busy}"),
+    }
+}
+
+#[track_caller]
+pub(crate) fn expect_busy(attempt: Attempt) -> Busy {
+    match attempt {
+        Attempt::Acquired(guard) => panic!("not busy: {guard:?}"),
+        Attempt::Busy(busy) => busy,
+    }
+}
+
+/// Waits until the hold is reported lost and returns the reason.
+pub(crate) async fn loss_reason(hold: &Held) -> LostReason {
+    within("the loss is reported", Duration::from_secs(8), hold.lost()).await
+}
+
+/// A primitive whose `inspect` reports the length of its queue.
+pub(crate) trait Queue {
+    /// Returns the number of waiters, or `None` for a lock that no client holds.
+    async fn waiters(&self) -> Option<u64>;
+}
+
+impl Queue for Lock {
+    async fn waiters(&self) -> Option<u64> {
+        self.inspect().await.unwrap().held().map(SeenHold::waiters)
+    }
+}
+
+impl Queue for RwLock {
+    async fn waiters(&self) -> Option<u64> {
+        Some(self.inspect().await.unwrap().waiters())
+    }
+}
+
+impl Queue for Semaphore {
+    async fn waiters(&self) -> Option<u64> {
+        Some(self.inspect().await.unwrap().waiters())
+    }
+}
+
+/// Waits until `inspect` reports exactly `count` waiters.
+pub(crate) async fn until_queued(queue: &impl Queue, count: u64) {
+    let what = format!("{count} waiters are queued");
+    eventually(&what, Duration::from_secs(20), async || queue.waiters().await == Some(count)).await;
+}
+
+/// A holder that can no longer reach the server, as if its process had crashed.
+pub(crate) struct CrashedHolder {
+    _hold: Hold,
+    _client: Client,
+}
+
+/// Acquires the name `a` with a fixed lease, then cuts the holder off permanently.
+pub(crate) async fn crashed_holder(server: &Server, kind: Kind, lease: Duration) -> CrashedHolder {
+    let relay = Relay::to(server);
+    let client = options_at(&relay.url(), server).connect().await.unwrap();
+    let hold = kind.of(&client, "a").fixed(lease).take().await;
+    relay.refuse();
+    relay.cut();
+    CrashedHolder { _hold: hold, _client: client }
+}
+
+/// Connects a client whose renewals and rechecks are too far apart to affect a count of commands.
+pub(crate) async fn idle_client(server: &Server) -> Client {
+    options(server).lease(Duration::from_secs(600)).command_timeout(TIMEOUT).connect().await.unwrap()
+}
+
+/// Sets its flag when dropped.
+pub(crate) struct DropFlag(pub(crate) Arc<AtomicBool>);
+
+impl Drop for DropFlag {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::SeqCst);
+    }
+}

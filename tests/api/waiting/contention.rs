@@ -1,0 +1,109 @@
+//! Many waiters, some of which time out. These tests correspond to tests of Redisson's fair lock.
+
+use std::time::Duration;
+
+use leasehold::Outcome;
+use leasehold_testkit::Server;
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, options, take};
+use tokio::task::JoinSet;
+
+use crate::support::within;
+use crate::waiting::support::{TIMEOUT, spawn_waiter};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn five_hundred_waiters_are_all_served() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let mut clients = Vec::new();
+    for _ in 0..10 {
+        clients.push(options(&server).command_timeout(TIMEOUT).connect().await.unwrap());
+    }
+    let mut waiters = JoinSet::new();
+    for n in 0..500 {
+        let lock = clients[n % 10].lock("a").unwrap();
+        waiters.spawn(async move {
+            let guard = lock.acquire().await.unwrap();
+            tokio::time::sleep(Duration::from_millis(5)).await;
+            guard.release().await.unwrap()
+        });
+    }
+    let served = within("all waiters are served", TIMEOUT * 3, waiters.join_all()).await;
+    assert!(served.len() == 500 && served.iter().all(|outcome| *outcome == Outcome::Released));
+    inspector.nothing_left(TIMEOUT).await;
+}
+
+/// A ticket is the server time of arrival. No number of short waits pushes tickets into the future.
+#[tokio::test]
+async fn short_waits_do_not_move_tickets_into_the_future() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let long_waiter = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 1).await;
+    let mut short = JoinSet::new();
+    for _ in 0..3 {
+        let lock = two.lock("a").unwrap();
+        short.spawn(async move {
+            for _ in 0..20 {
+                // On a slow machine the wait may time out before the first reply.
+                let result = lock.acquire_within(Duration::from_millis(20)).await;
+                assert!(result.map_or(true, |attempt| attempt.is_busy()));
+            }
+        });
+    }
+    let queue = inspector.side("a", "queue");
+    while !short.is_empty() {
+        let last = inspector.admin.call(&["ZRANGE", &queue, "-1", "-1", "WITHSCORES"]).await.texts();
+        let score: f64 = last[1].parse().unwrap();
+        let time = inspector.admin.call(&["TIME"]).await.texts();
+        let now = time[0].parse::<f64>().unwrap() * 1e6 + time[1].parse::<f64>().unwrap();
+        assert!(score <= now, "{score} is after {now}");
+        while let Some(done) = short.try_join_next() {
+            done.unwrap();
+        }
+    }
+    inspector.queue_is("a", 1).await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    assert_eq!(
+        within("the long waiter acquires", TIMEOUT, long_waiter).await.unwrap().release().await.unwrap(),
+        Outcome::Released
+    );
+}
+
+#[tokio::test]
+async fn timed_out_waiter_does_not_block_a_try() {
+    let server = Server::own().await;
+    let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let attempt = two.lock("a").unwrap().acquire_within(Duration::from_millis(200)).await.unwrap();
+    assert!(attempt.is_busy());
+    Inspector::on(&server).await.queue_is("a", 0).await;
+    assert!(three.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    assert_eq!(take(&three.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);
+}
+
+/// The server blocks writes for longer than the waiter's timeout.
+#[tokio::test]
+async fn waiter_timing_out_during_a_pause_leaves_no_entry() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let one = client(&server).await;
+    let two = options(&server).command_timeout(Duration::from_millis(300)).connect().await.unwrap();
+    let guard = take(&one.lock("a").unwrap()).await;
+    let lock = two.lock("a").unwrap();
+    assert!(
+        lock.acquire_within(Duration::from_millis(100)).await.unwrap().is_busy(),
+        "this wait opens the push connection"
+    );
+    assert_eq!(inspector.admin.call(&["CLIENT", "PAUSE", "2000", "WRITE"]).await.error(), None);
+    let result = lock.acquire_within(Duration::from_millis(700)).await;
+    println!("{result:?}");
+    assert!(result.map_or(true, |attempt| attempt.is_busy()), "two holders");
+    assert_eq!(
+        within("the release completes after the pause", TIMEOUT, guard.release()).await.unwrap(),
+        Outcome::Released
+    );
+    inspector.nothing_left(TIMEOUT).await;
+}

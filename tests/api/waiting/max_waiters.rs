@@ -1,0 +1,76 @@
+//! Limiting the length of the queue.
+
+use std::time::Duration;
+
+use leasehold::{Attempt, ErrorKind};
+use leasehold_testkit::{Server, eventually, keys};
+use leasehold_tests::child::{Child, Part};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, holder, take};
+
+use crate::support::within;
+use crate::waiting::support::{TIMEOUT, spawn_waiter};
+
+#[tokio::test]
+async fn full_queue_fails_immediately_and_writes_nothing() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let lock = two.lock("a").unwrap().max_waiters(2).unwrap();
+    let first = spawn_waiter(&mut inspector, "a", &lock, 1).await;
+    let second = spawn_waiter(&mut inspector, "a", &lock, 2).await;
+    let waiters = inspector.side("a", "waiters");
+    let before = inspector.admin.call(&["HGETALL", &waiters]).await.pairs();
+
+    let error =
+        within("the acquire returns immediately", Duration::from_secs(10), lock.acquire()).await.unwrap_err();
+    assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::QueueFull, false), "{error}");
+    assert!(error.to_string().contains("held by") && error.to_string().contains("full"), "{error}");
+    let attempt = within(
+        "the acquire returns immediately",
+        Duration::from_secs(10),
+        lock.acquire_within(Duration::from_secs(60)),
+    );
+    let Attempt::Busy(busy) = attempt.await.unwrap() else { panic!("two holders") };
+    assert!(busy.is_queue_full() && busy.place().is_none(), "{busy}");
+    assert_eq!(busy.holder().unwrap().client().unwrap().owner(), guard.owner_id());
+    let Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
+    assert!(!busy.is_queue_full(), "a try does not queue");
+    assert_eq!(inspector.queued("a").await, 2);
+    assert_eq!(inspector.admin.call(&["HGETALL", &waiters]).await.pairs(), before);
+    assert_eq!(keys(&mut inspector.admin).await.len(), 4, "no key was created");
+
+    // A handle without a limit can still queue, and queued waiters keep their positions even if the server
+    // loses the queue.
+    let third = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 3).await;
+    let queue = inspector.side("a", "queue");
+    inspector.admin.call(&["DEL", &queue, &waiters]).await;
+    inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
+    inspector.queue_is("a", 3).await;
+    drop(guard);
+    for waiter in [first, second, third] {
+        drop(within("the waiter acquires", Duration::from_secs(20), waiter).await.unwrap());
+    }
+    // There is room again.
+    drop(within("the free lock is acquired", Duration::from_secs(10), lock.acquire()).await.unwrap());
+}
+
+#[tokio::test]
+async fn dead_waiters_do_not_count_towards_the_limit() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let (one, two) = (holder(&server).await, client(&server).await);
+    let guard = take(&one.lock("a").unwrap()).await;
+    let mut dead = Child::start(Part::Waiters(2), &server, "a", Duration::from_secs(30));
+    inspector.queue_is("a", 2).await;
+    inspector.none_polls("a").await;
+    dead.kill();
+    eventually("the dead waiters' connections are closed", TIMEOUT, async || {
+        inspector.channels().await.is_empty()
+    })
+    .await;
+    let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap().max_waiters(2).unwrap(), 3).await;
+    drop(guard);
+    drop(within("the waiter acquires", TIMEOUT, waiter).await.unwrap());
+}

@@ -1,0 +1,141 @@
+//! Push messages that are early, late or invalid, or that are published on another server.
+
+use std::time::Duration;
+
+use leasehold::{Client, Outcome};
+use leasehold_testkit::{Direction, Proxy, PushFault, Relay, Server, eventually};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{client, command_connections, holder, push_connection, take};
+use tokio::task::JoinSet;
+
+use crate::support::{options_at, within};
+use crate::waiting::support::{TIMEOUT, spawn_waiter};
+
+/// Shorter than the waiter's 30 s recheck interval.
+const BEFORE_RECHECK: Duration = Duration::from_secs(15);
+
+/// Connects a client through a relay and opens its push connection.
+async fn subscribed_client(server: &Server, inspector: &mut Inspector) -> (Relay, Client) {
+    let relay = Relay::to(server);
+    let options = options_at(&relay.url(), server);
+    let waiting = options.command_timeout(TIMEOUT).connect().await.unwrap();
+    let guard = take(&client(server).await.lock("warm").unwrap()).await;
+    let waiter = spawn_waiter(inspector, "warm", &waiting.lock("warm").unwrap(), 1).await;
+    let _ = guard.release().await.unwrap();
+    drop(within("the first wait completes", TIMEOUT, waiter).await.unwrap());
+    inspector.nothing_left(TIMEOUT).await;
+    (relay, waiting)
+}
+
+/// The grant message arrives before the reply to the enqueue.
+#[tokio::test]
+async fn grant_that_overtakes_the_enqueue_reply_is_used() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let (relay, waiting) = subscribed_client(&server, &mut inspector).await;
+    let guard = take(&client(&server).await.lock("a").unwrap()).await;
+    for connection in command_connections(&relay) {
+        connection.hold(Direction::ToClient);
+    }
+    let waiter = spawn_waiter(&mut inspector, "a", &waiting.lock("a").unwrap(), 1).await;
+    let pushed = push_connection(&relay).to_client();
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    eventually("the relay forwards the grant", TIMEOUT, async || {
+        push_connection(&relay).to_client() > pushed
+    })
+    .await;
+    relay.let_go();
+    let guard = within("the waiter acquires", BEFORE_RECHECK, waiter).await.unwrap();
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    inspector.nothing_left(TIMEOUT).await;
+}
+
+/// The push connection reconnects while the address points to a replica, and looks healthy there. The reply
+/// to the next enqueue shows that the primary sees no subscriber.
+#[tokio::test]
+async fn push_connection_to_the_wrong_server_is_replaced() {
+    let server = Server::own().await;
+    if server.shut_in() {
+        return;
+    }
+    let mut inspector = Inspector::on(&server).await;
+    let (relay, waiting) = subscribed_client(&server, &mut inspector).await;
+    let replica = server.replica().await;
+    let mut on_replica = Inspector::on(&replica).await;
+    relay.lead_to(&replica);
+    push_connection(&relay).cut();
+    eventually("the client subscribes on the replica", TIMEOUT, async || {
+        on_replica.channels().await.len() == 1
+    })
+    .await;
+    relay.lead_to(&server);
+    let guard = take(&holder(&server).await.lock("a").unwrap()).await;
+    let lock = waiting.lock("a").unwrap();
+    let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
+    eventually("the client subscribes on the primary", TIMEOUT, async || {
+        inspector.channels().await.len() == 1
+    })
+    .await;
+    inspector.queue_is("a", 1).await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    let guard = within("the waiter acquires", BEFORE_RECHECK, waiter).await.unwrap();
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+}
+
+/// Every grant message arrives after its claim time. The lock must not circulate among the waiters forever.
+#[tokio::test]
+async fn always_late_grant_messages_starve_no_waiter() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let proxy = Proxy::to(&server);
+    proxy.on_push(|_| Some(PushFault::Late(Duration::from_millis(1_500))));
+    // The claim time of this lease is 1 s.
+    let lease = Duration::from_secs(2);
+    let guard = take(&client(&server).await.lock("a").unwrap().renewed(lease).unwrap()).await;
+    let (mut clients, mut waiters) = (Vec::new(), Vec::new());
+    for place in 1..=3 {
+        let waiting = options_at(&proxy.url(), &server).connect().await.unwrap();
+        let lock = waiting.lock("a").unwrap().renewed(lease).unwrap();
+        clients.push(waiting);
+        waiters.push(spawn_waiter(&mut inspector, "a", &lock, place).await);
+    }
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    let mut served = JoinSet::new();
+    for waiter in waiters {
+        served.spawn(async move { waiter.await.unwrap().release().await });
+    }
+    assert_eq!(within("all waiters are served", TIMEOUT * 2, served.join_all()).await.len(), 3);
+    inspector.nothing_left(TIMEOUT).await;
+}
+
+/// The waiter gets a thousand invalid messages, then the server is flushed and all connections are killed. It
+/// sends few commands and still acquires, and a waiter that is cancelled afterwards leaves the queue.
+#[tokio::test]
+async fn waiter_tolerates_invalid_messages_and_data_loss() {
+    let server = Server::own().await;
+    let mut inspector = Inspector::on(&server).await;
+    let (one, two) = (holder(&server).await, client(&server).await);
+    let lease = Duration::from_secs(2);
+    let guard = take(&one.lock("a").unwrap().renewed(lease).unwrap()).await;
+    let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
+    inspector.none_polls("a").await;
+    let channel = inspector.channels().await.remove(0);
+    let before = inspector.stats().await.scripts();
+    for n in 0..1_000 {
+        let noise = ["", "g", "g x", "\0\u{1f512}", "e 1 2 3 4 5 6 7 8 9"][n % 5];
+        assert_eq!(inspector.admin.call(&["PUBLISH", &channel, noise]).await.int(), 1);
+    }
+    let calls = inspector.stats().await.scripts() - before;
+    assert!(calls < 100, "{calls} script calls for noise");
+    assert!(guard.is_held() && !waiter.is_finished());
+
+    inspector.admin.call(&["FLUSHALL"]).await;
+    let user = server.user();
+    assert!(inspector.admin.call(&["CLIENT", "KILL", "USER", user]).await.int() >= 3);
+    let next = within("the waiter acquires by its recheck", TIMEOUT, waiter).await.unwrap();
+    assert!(!guard.is_held() || guard.confirm().await.is_err(), "two holders");
+    let cancelled = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 1).await;
+    cancelled.abort();
+    inspector.queue_is("a", 0).await;
+    assert_eq!(next.release().await.unwrap(), Outcome::Released);
+}
