@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::gather::Done;
 use super::links::Link;
 use super::push::{self, Standing};
-use super::script::SCRIPTS;
+use super::scripts::SCRIPTS;
 use super::{RedisServer, Shared, reply, request};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change,
@@ -35,7 +35,7 @@ impl Backend for RedisServer {
                 }
                 // What follows is a way to the server of its own, with as much time.
             }
-            let script = &SCRIPTS.of(take.keys.kind()).take;
+            let script = &SCRIPTS.of(take.keys.kind()).acquire;
             let value = shared
                 .call_over(link, script, within.into(), || shared.sender.take(&take, shared.polls()))
                 .await?;
@@ -91,7 +91,7 @@ impl Backend for RedisServer {
             {
                 return Ok(reply::released());
             }
-            let script = &SCRIPTS.of(pass.keys.kind()).pass;
+            let script = &SCRIPTS.of(pass.keys.kind()).release;
             let value = shared
                 .call_over(link, script, within.into(), || shared.sender.pass(&pass, shared.links.process()))
                 .await?;
@@ -116,7 +116,7 @@ impl Backend for RedisServer {
 
     fn inspect<'a>(&'a self, keys: &'a Keys, within: Duration) -> Call<'a, LockSnapshot> {
         Box::pin(async move {
-            let value = self.shared.call(&SCRIPTS.look, within, || request::look(keys)).await;
+            let value = self.shared.call(&SCRIPTS.inspect, within, || request::look(keys)).await;
             value.and_then(reply::looked).map_err(unchanged)
         })
     }
@@ -184,7 +184,7 @@ impl ExtendedOps for RedisServer {
             let Some((first, _)) = all.locks.first().copied() else {
                 return Err(BackendError::protocol("no locks to take"));
             };
-            let value = shared.call(&SCRIPTS.take_all, within, || shared.sender.take_all(&all)).await?;
+            let value = shared.call(&SCRIPTS.acquire_all, within, || shared.sender.take_all(&all)).await?;
             let reply = reply::all_taken(value, first)?;
             match &reply.body {
                 AcquireAllReply::Held(held) if held.len() != all.locks.len() => {
@@ -221,7 +221,7 @@ impl ExtendedOps for RedisServer {
     fn inspect_shared<'a>(&'a self, keys: &'a Keys, within: Duration) -> Call<'a, SharedSnapshot> {
         Box::pin(async move {
             let words = || request::look_at_shares(keys);
-            let value = self.shared.call(&SCRIPTS.look_at_shares, within, words).await;
+            let value = self.shared.call(&SCRIPTS.inspect_shared, within, words).await;
             value.and_then(|value| reply::shares(value, keys)).map_err(unchanged)
         })
     }

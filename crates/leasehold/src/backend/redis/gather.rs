@@ -22,7 +22,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::Shared;
 use super::links::Link;
-use super::script::SCRIPTS;
+use super::scripts::SCRIPTS;
 use crate::backend::api::{Acquire, BackendError, BackendErrorKind, Mode, Release, ServerTime, Target};
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
@@ -242,7 +242,7 @@ async fn send(shared: &Shared, link: Link, mut parts: Vec<Part>) {
             parts.retain(|part| !part.answer.is_closed());
             shared.sender.gather(&parts)
         };
-        let mut call = Box::pin(shared.call_over(link, &SCRIPTS.gather, within.into(), words));
+        let mut call = Box::pin(shared.call_over(link, &SCRIPTS.batch, within.into(), words));
         std::future::poll_fn(|context| -> Poll<Result<Value, BackendError>> {
             let _order = shared.batcher(link).sending();
             call.as_mut().poll(context)

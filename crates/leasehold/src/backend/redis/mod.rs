@@ -20,7 +20,7 @@ mod message;
 mod push;
 mod reply;
 mod request;
-mod script;
+mod scripts;
 mod session;
 mod shared;
 mod subscription;

@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::Identity;
-use super::script::Script;
+use super::scripts::Script;
 use crate::base::clock::{self, Moment};
 use crate::lease::RunId;
 

@@ -18,7 +18,7 @@ use super::gather::Gather;
 use super::links::{Link, Links};
 use super::push::{Signals, Standing};
 use super::request::Sender;
-use super::script::Script;
+use super::scripts::Script;
 use super::session::Session;
 use super::tracking::TrackingTarget;
 use super::tuning::NodeConfig;

@@ -5,7 +5,6 @@ use std::sync::LazyLock;
 use fred::bytes::Bytes;
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-use super::words::word;
 use crate::base::key::Kind;
 
 pub(super) struct Script {
@@ -15,83 +14,83 @@ pub(super) struct Script {
 }
 
 /// What happens to every hold: a lock has short texts of its own.
-pub(super) struct Texts {
-    pub(super) take: Script,
+pub(super) struct HoldScripts {
+    pub(super) acquire: Script,
     pub(super) claim: Script,
     pub(super) renew: Script,
-    pub(super) pass: Script,
+    pub(super) release: Script,
     pub(super) raise: Script,
 }
 
 pub(super) struct Scripts {
-    lock: Texts,
-    shares: Texts,
-    pub(super) gather: Script,
-    pub(super) take_all: Script,
+    lock: HoldScripts,
+    shares: HoldScripts,
+    pub(super) batch: Script,
+    pub(super) acquire_all: Script,
     pub(super) vote: Script,
     pub(super) unvote: Script,
     pub(super) adopt: Script,
     pub(super) change: Script,
-    pub(super) look: Script,
-    pub(super) look_at_shares: Script,
+    pub(super) inspect: Script,
+    pub(super) inspect_shared: Script,
 }
 
 impl Scripts {
-    pub(super) fn of(&self, kind: Kind) -> &Texts {
+    pub(super) fn of(&self, kind: Kind) -> &HoldScripts {
         if kind == Kind::Lock { &self.lock } else { &self.shares }
     }
 }
 
 pub(super) static SCRIPTS: LazyLock<Scripts> = LazyLock::new(|| Scripts {
-    lock: Texts {
-        take: Script::new("take", include_str!("lua/take.lua")),
-        claim: Script::new("claim", include_str!("lua/claim.lua")),
-        renew: Script::new("renew", include_str!("lua/renew.lua")),
-        pass: Script::new("pass", include_str!("lua/pass.lua")),
-        raise: Script::new("raise", include_str!("lua/raise.lua")),
+    lock: HoldScripts {
+        acquire: Script::new("take", include_str!("../lua/take.lua")),
+        claim: Script::new("claim", include_str!("../lua/claim.lua")),
+        renew: Script::new("renew", include_str!("../lua/renew.lua")),
+        release: Script::new("pass", include_str!("../lua/pass.lua")),
+        raise: Script::new("raise", include_str!("../lua/raise.lua")),
     },
-    shares: Texts {
-        take: Script::new("take", include_str!("lua/shares/take.lua")),
-        claim: Script::new("claim", include_str!("lua/shares/claim.lua")),
-        renew: Script::new("renew", include_str!("lua/shares/renew.lua")),
-        pass: Script::new("pass", include_str!("lua/shares/pass.lua")),
-        raise: Script::new("raise", include_str!("lua/shares/raise.lua")),
+    shares: HoldScripts {
+        acquire: Script::new("take", include_str!("../lua/shares/take.lua")),
+        claim: Script::new("claim", include_str!("../lua/shares/claim.lua")),
+        renew: Script::new("renew", include_str!("../lua/shares/renew.lua")),
+        release: Script::new("pass", include_str!("../lua/shares/pass.lua")),
+        raise: Script::new("raise", include_str!("../lua/shares/raise.lua")),
     },
-    gather: Script::new("gather", include_str!("lua/gather.lua")),
-    take_all: Script::new("take_all", include_str!("lua/take_all.lua")),
-    vote: Script::new("vote", include_str!("lua/vote.lua")),
-    unvote: Script::new("unvote", include_str!("lua/unvote.lua")),
-    adopt: Script::new("adopt", include_str!("lua/adopt.lua")),
-    change: Script::new("change", include_str!("lua/shares/change.lua")),
-    look: Script::new("look", include_str!("lua/look.lua")),
-    look_at_shares: Script::new("look", include_str!("lua/shares/look.lua")),
+    batch: Script::new("gather", include_str!("../lua/gather.lua")),
+    acquire_all: Script::new("take_all", include_str!("../lua/take_all.lua")),
+    vote: Script::new("vote", include_str!("../lua/vote.lua")),
+    unvote: Script::new("unvote", include_str!("../lua/unvote.lua")),
+    adopt: Script::new("adopt", include_str!("../lua/adopt.lua")),
+    change: Script::new("change", include_str!("../lua/shares/change.lua")),
+    inspect: Script::new("look", include_str!("../lua/look.lua")),
+    inspect_shared: Script::new("look", include_str!("../lua/shares/look.lua")),
 });
 
 /// What a line `--@splice <name>` stands for.
 const FRAGMENTS: [(&str, &str); 17] = [
     ("issue", ISSUE),
     ("raise_counter", RAISE),
-    ("bounded", include_str!("lua/bounded.lua")),
-    ("clocked", include_str!("lua/clocked.lua")),
-    ("occupy", include_str!("lua/occupy.lua")),
-    ("mine", include_str!("lua/mine.lua")),
-    ("common", include_str!("lua/common.lua")),
-    ("enter", include_str!("lua/enter.lua")),
-    ("promise", include_str!("lua/promise.lua")),
-    ("judge", include_str!("lua/judge.lua")),
-    ("crowd", include_str!("lua/crowd.lua")),
-    ("state", include_str!("lua/shares/state.lua")),
-    ("serve", include_str!("lua/shares/serve.lua")),
-    ("lengthen", include_str!("lua/shares/lengthen.lua")),
-    ("give", include_str!("lua/give.lua")),
-    ("hand_over", include_str!("lua/hand_over.lua")),
-    ("fingerprint", include_str!("lua/fingerprint.lua")),
+    ("bounded", include_str!("../lua/bounded.lua")),
+    ("clocked", include_str!("../lua/clocked.lua")),
+    ("occupy", include_str!("../lua/occupy.lua")),
+    ("mine", include_str!("../lua/mine.lua")),
+    ("common", include_str!("../lua/common.lua")),
+    ("enter", include_str!("../lua/enter.lua")),
+    ("promise", include_str!("../lua/promise.lua")),
+    ("judge", include_str!("../lua/judge.lua")),
+    ("crowd", include_str!("../lua/crowd.lua")),
+    ("state", include_str!("../lua/shares/state.lua")),
+    ("serve", include_str!("../lua/shares/serve.lua")),
+    ("lengthen", include_str!("../lua/shares/lengthen.lua")),
+    ("give", include_str!("../lua/give.lua")),
+    ("hand_over", include_str!("../lua/hand_over.lua")),
+    ("fingerprint", include_str!("../lua/fingerprint.lua")),
 ];
 
 impl Script {
     fn new(name: &'static str, source: &str) -> Self {
         let text = splice(source);
-        let sha = word(&sha1_smol::Sha1::from(&text).digest().to_string());
+        let sha = Bytes::from(sha1_smol::Sha1::from(&text).digest().to_string());
         Self { name, text, sha }
     }
 }
@@ -119,24 +118,24 @@ mod tests {
 
     fn sources() -> Vec<(&'static str, &'static str)> {
         let mut all = FRAGMENTS.to_vec();
-        all.push(("take", include_str!("lua/take.lua")));
-        all.push(("vote", include_str!("lua/vote.lua")));
-        all.push(("gather", include_str!("lua/gather.lua")));
-        all.push(("unvote", include_str!("lua/unvote.lua")));
-        all.push(("take_all", include_str!("lua/take_all.lua")));
-        all.push(("claim", include_str!("lua/claim.lua")));
-        all.push(("renew", include_str!("lua/renew.lua")));
-        all.push(("pass", include_str!("lua/pass.lua")));
-        all.push(("adopt", include_str!("lua/adopt.lua")));
-        all.push(("raise", include_str!("lua/raise.lua")));
-        all.push(("look", include_str!("lua/look.lua")));
-        all.push(("shares/take", include_str!("lua/shares/take.lua")));
-        all.push(("shares/claim", include_str!("lua/shares/claim.lua")));
-        all.push(("shares/renew", include_str!("lua/shares/renew.lua")));
-        all.push(("shares/pass", include_str!("lua/shares/pass.lua")));
-        all.push(("shares/raise", include_str!("lua/shares/raise.lua")));
-        all.push(("shares/change", include_str!("lua/shares/change.lua")));
-        all.push(("shares/look", include_str!("lua/shares/look.lua")));
+        all.push(("take", include_str!("../lua/take.lua")));
+        all.push(("vote", include_str!("../lua/vote.lua")));
+        all.push(("gather", include_str!("../lua/gather.lua")));
+        all.push(("unvote", include_str!("../lua/unvote.lua")));
+        all.push(("take_all", include_str!("../lua/take_all.lua")));
+        all.push(("claim", include_str!("../lua/claim.lua")));
+        all.push(("renew", include_str!("../lua/renew.lua")));
+        all.push(("pass", include_str!("../lua/pass.lua")));
+        all.push(("adopt", include_str!("../lua/adopt.lua")));
+        all.push(("raise", include_str!("../lua/raise.lua")));
+        all.push(("look", include_str!("../lua/look.lua")));
+        all.push(("shares/take", include_str!("../lua/shares/take.lua")));
+        all.push(("shares/claim", include_str!("../lua/shares/claim.lua")));
+        all.push(("shares/renew", include_str!("../lua/shares/renew.lua")));
+        all.push(("shares/pass", include_str!("../lua/shares/pass.lua")));
+        all.push(("shares/raise", include_str!("../lua/shares/raise.lua")));
+        all.push(("shares/change", include_str!("../lua/shares/change.lua")));
+        all.push(("shares/look", include_str!("../lua/shares/look.lua")));
         all
     }
 
@@ -149,9 +148,9 @@ mod tests {
                 }
             }
         }
-        assert!(SCRIPTS.lock.take.text.contains("'INCR', fence"));
-        assert!(SCRIPTS.look.text.starts_with("#!lua flags=no-writes\n"));
-        assert!(!SCRIPTS.lock.pass.text.contains("--"));
+        assert!(SCRIPTS.lock.acquire.text.contains("'INCR', fence"));
+        assert!(SCRIPTS.inspect.text.starts_with("#!lua flags=no-writes\n"));
+        assert!(!SCRIPTS.lock.release.text.contains("--"));
     }
 
     /// Beyond 10^14 Lua's own formatting drops digits: a token written so would be another token.
