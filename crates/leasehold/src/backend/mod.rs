@@ -5,5 +5,4 @@ mod quorum;
 mod redis;
 
 pub(crate) use quorum::Quorum;
-pub(crate) use redis::endpoint::{BadEndpoint, Endpoint};
-pub(crate) use redis::{Connector, tuning::NodeConfig};
+pub(crate) use redis::{BadEndpoint, Connector, Endpoint, NodeConfig};

@@ -23,9 +23,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use uuid::Uuid;
 
 use super::Connector;
-use super::channel::Channel;
-use super::endpoint::Endpoint;
-use super::tuning::NodeConfig;
+use super::codec::channel::Channel;
+use super::conn::config::NodeConfig;
+use super::conn::endpoint::Endpoint;
 use crate::backend::api::{
     Acquire, AcquireReply, Adopt, Backend, BackendError, Call, Claim, Delivery, ExtendedOps, Found, Grant,
     Mode, Ownership, Push, PushHandler, RaiseToken, Release, ReleaseReply, Renew, Reply, ShardStatus, Share,

@@ -175,7 +175,7 @@ async fn fault_f14_scripts_survive_a_flush_of_the_cache() {
 async fn fault_f34_the_documented_acl_rule_is_enough() {
     let server = TestServer::builder().own().acl("-@all").start().await;
     let mut admin = server.admin().await;
-    let url = grant(&server, &mut admin, &crate::backend::redis::acl::rule(server.prefix())).await;
+    let url = grant(&server, &mut admin, &crate::backend::redis::codec::acl::rule(server.prefix())).await;
     let keys = keys(&server, "acl");
     let mut a = Client::connect(url.clone(), server.prefix(), NodeConfig::default()).await.unwrap();
     let mut b = Client::connect(url.clone(), server.prefix(), NodeConfig::default()).await.unwrap();
@@ -272,7 +272,7 @@ async fn a_grant_of_who_may_not_count_subscribers_has_no_stamp() {
 async fn limited(but: &str) -> (TestServer, String) {
     let server = TestServer::builder().own().acl("-@all").start().await;
     let mut admin = server.admin().await;
-    let rule = crate::backend::redis::acl::rule(server.prefix());
+    let rule = crate::backend::redis::codec::acl::rule(server.prefix());
     let url = grant(&server, &mut admin, &format!("{rule} {but}")).await;
     (server, url)
 }

@@ -7,7 +7,7 @@ use leasehold_testkit::{Direction, Relay};
 use super::connections::{PATIENT, SHORT, connections, missed, quick, served};
 use super::*;
 use crate::backend::api::BackendErrorKind;
-use crate::backend::redis::connection::{Connection, Purpose, kill};
+use crate::backend::redis::conn::connection::{Connection, Purpose, kill};
 
 #[tokio::test]
 async fn trap_f29_case_p5_the_push_connection_is_closed_when_nobody_waits_and_opened_by_the_next_who_does() {

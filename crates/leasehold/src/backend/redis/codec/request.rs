@@ -10,23 +10,23 @@ use fred::types::Value;
 use uuid::Uuid;
 
 use self::daily::Last;
-use super::channel::Channel;
-use super::gather::Part;
-use super::words::{NUMBER, OWNER, Words, word};
 use crate::backend::api::{
     AcquireAll, Adopt, Change, ChangeOp, Claim, RaiseToken, Release, Renew, Target, Vote,
 };
+use crate::backend::redis::codec::args::{NUMBER, OWNER, Words, word};
+use crate::backend::redis::codec::channel::Channel;
+use crate::backend::redis::node::batch::Part;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 use crate::lease::RunId;
 
 /// What every request says about this client.
-pub(super) struct Sender {
-    pub(super) client: Uuid,
+pub(crate) struct Sender {
+    pub(crate) client: Uuid,
     /// Where it can be told.
-    pub(super) channel: Channel,
+    pub(crate) channel: Channel,
     /// Milliseconds.
-    pub(super) fence_ttl: u64,
+    pub(crate) fence_ttl: u64,
     /// What its owners begin with.
     stem: String,
     last: Mutex<Last>,
@@ -35,7 +35,7 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    pub(super) fn new(client: Uuid, prefix: &str, fence_ttl: u64) -> Self {
+    pub(crate) fn new(client: Uuid, prefix: &str, fence_ttl: u64) -> Self {
         let (channel, stem) = (Channel::new(prefix, client), format!("{client}:"));
         let life = word(&fence_ttl.to_string());
         Self { client, channel, fence_ttl, stem, last: Mutex::default(), life }
@@ -50,7 +50,7 @@ impl Sender {
     }
 
     /// Takes come first among the parts.
-    pub(super) fn gather(&self, parts: &[Part]) -> Vec<Bytes> {
+    pub(crate) fn gather(&self, parts: &[Part]) -> Vec<Bytes> {
         let takes = parts.partition_point(|part| part.take.is_some());
         let (taken, released) = parts.split_at(takes);
         let names: usize = parts.iter().map(|part| part.keys.name().len()).sum();
@@ -89,7 +89,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn take_all(&self, all: &AcquireAll<'_>) -> Vec<Bytes> {
+    pub(crate) fn take_all(&self, all: &AcquireAll<'_>) -> Vec<Bytes> {
         let names: usize = all.locks.iter().map(|(keys, _)| keys.name().len()).sum();
         let locks = all.locks.len();
         let mut words = Words::with_capacity(4 + 5 * locks, 4 * names + (64 + OWNER) * locks + 96);
@@ -106,7 +106,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn vote(&self, vote: &Vote) -> Vec<Bytes> {
+    pub(crate) fn vote(&self, vote: &Vote) -> Vec<Bytes> {
         let mut words = Words::with_capacity(10, 3 * vote.keys.name().len() + vote.born.len() + 192);
         words.number(4);
         words.text(vote.keys.name());
@@ -159,7 +159,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn adopt(&self, adopt: &Adopt<'_>) -> Vec<Bytes> {
+    pub(crate) fn adopt(&self, adopt: &Adopt<'_>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(12, 4 * adopt.keys.name().len() + 256);
         words.keys(adopt.keys);
         words.owner(adopt.giver);
@@ -172,7 +172,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn raise(&self, raise: &RaiseToken<'_>) -> Vec<Bytes> {
+    pub(crate) fn raise(&self, raise: &RaiseToken<'_>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(6, 2 * raise.keys.name().len() + 96);
         words.number(2);
         words.text(raise.keys.name());
@@ -183,7 +183,7 @@ impl Sender {
         words.all
     }
 
-    pub(super) fn change(&self, change: &Change<'_>) -> Vec<Bytes> {
+    pub(crate) fn change(&self, change: &Change<'_>) -> Vec<Bytes> {
         let mut words = Words::with_capacity(15, 5 * change.keys.name().len() + 192);
         words.keys(change.keys);
         words.client(self.client);
@@ -216,7 +216,7 @@ impl Sender {
     }
 }
 
-pub(super) fn unvote(keys: &Keys, owner: OwnerId) -> Vec<Bytes> {
+pub(crate) fn unvote(keys: &Keys, owner: OwnerId) -> Vec<Bytes> {
     let mut words = Words::with_capacity(4, 2 * keys.name().len() + OWNER + 16);
     words.number(2);
     words.text(keys.name());
@@ -225,7 +225,7 @@ pub(super) fn unvote(keys: &Keys, owner: OwnerId) -> Vec<Bytes> {
     words.all
 }
 
-pub(super) fn claim(claim: &Claim<'_>) -> Vec<Bytes> {
+pub(crate) fn claim(claim: &Claim<'_>) -> Vec<Bytes> {
     let mut words = Words::with_capacity(7, 2 * claim.keys.name().len() + 160);
     if claim.keys.kind() == Kind::Lock {
         words.number(2);
@@ -243,7 +243,7 @@ pub(super) fn claim(claim: &Claim<'_>) -> Vec<Bytes> {
 }
 
 /// What all have in common is said once: the client, and nearly always the lease.
-pub(super) fn renew(batch: &[Renew]) -> Vec<Bytes> {
+pub(crate) fn renew(batch: &[Renew]) -> Vec<Bytes> {
     let Some(first) = batch.first() else { return Vec::new() };
     let names: usize = batch.iter().map(|one| one.keys.name().len()).sum();
     let mut words = Words::with_capacity(4 + batch.len(), names + 64 + NUMBER * batch.len());
@@ -264,7 +264,7 @@ pub(super) fn renew(batch: &[Renew]) -> Vec<Bytes> {
 }
 
 /// The bare keys, and nothing else.
-pub(super) fn names(all: &[&Keys]) -> Vec<Value> {
+pub(crate) fn names(all: &[&Keys]) -> Vec<Value> {
     let bytes = all.iter().map(|keys| keys.name().len()).sum();
     let mut words = Words::with_capacity(all.len(), bytes);
     for keys in all {
@@ -273,7 +273,7 @@ pub(super) fn names(all: &[&Keys]) -> Vec<Value> {
     words.all.into_iter().map(Value::Bytes).collect()
 }
 
-pub(super) fn look(keys: &Keys) -> Vec<Bytes> {
+pub(crate) fn look(keys: &Keys) -> Vec<Bytes> {
     let mut words = Words::with_capacity(3, 2 * keys.name().len() + 16);
     words.number(2);
     words.text(keys.name());
@@ -281,7 +281,7 @@ pub(super) fn look(keys: &Keys) -> Vec<Bytes> {
     words.all
 }
 
-pub(super) fn look_at_shares(keys: &Keys) -> Vec<Bytes> {
+pub(crate) fn look_at_shares(keys: &Keys) -> Vec<Bytes> {
     let mut words = Words::with_capacity(5, 3 * keys.name().len() + 48);
     words.number(3);
     words.text(keys.name());

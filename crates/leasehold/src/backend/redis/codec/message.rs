@@ -14,7 +14,7 @@ use crate::base::owner::OwnerId;
 use crate::lease::{RunId, Stamp};
 
 /// `None` if it is not understood, or about an owner of another client. `from`: the server process that it came from.
-pub(super) fn push(text: &str, client: Uuid, from: Option<RunId>) -> Option<Push> {
+pub(crate) fn push(text: &str, client: Uuid, from: Option<RunId>) -> Option<Push> {
     let mut words = text.splitn(7, ' ');
     let kind = words.next()?;
     let owner: OwnerId = words.next()?.parse().ok()?;
@@ -48,7 +48,7 @@ pub(super) fn push(text: &str, client: Uuid, from: Option<RunId>) -> Option<Push
 }
 
 /// `<owner> <token> <ttl ms>`, as often as there are grants. What is not understood ends them.
-pub(super) fn grants(text: &str, lock: &str, kind: Kind) -> Vec<Grant> {
+pub(crate) fn grants(text: &str, lock: &str, kind: Kind) -> Vec<Grant> {
     let mut words = text.split_ascii_whitespace();
     let mut one = || {
         let owner: OwnerId = words.next()?.parse().ok()?;

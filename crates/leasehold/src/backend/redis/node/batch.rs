@@ -20,15 +20,15 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::{Notify, oneshot};
 
-use super::Shared;
-use super::links::Link;
-use super::scripts::SCRIPTS;
+use super::state::Shared;
 use crate::backend::api::{Acquire, BackendError, BackendErrorKind, Mode, Release, ServerTime, Target};
+use crate::backend::redis::conn::links::Link;
+use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 
 /// So many operations under way are sent each by itself.
-pub(super) const FEW: usize = 8;
+pub(crate) const FEW: usize = 8;
 
 /// How many go into one call at the most. A part of those under way, so that the server works on one call while the client
 /// writes the next; and never many, because it serves nobody else meanwhile.
@@ -37,7 +37,7 @@ fn most(under_way: usize) -> usize {
 }
 
 #[derive(Default)]
-pub(super) struct Gather {
+pub(crate) struct Gather {
     under_way: AtomicUsize,
     parts: Mutex<Vec<Part>>,
     came: Notify,
@@ -47,18 +47,18 @@ pub(super) struct Gather {
 }
 
 /// One operation of a gathered call.
-pub(super) struct Part {
-    pub(super) keys: Keys,
-    pub(super) owner: OwnerId,
+pub(crate) struct Part {
+    pub(crate) keys: Keys,
+    pub(crate) owner: OwnerId,
     /// Of a take: its lease, and who asks. `None`: a release.
-    pub(super) take: Option<(Duration, String)>,
+    pub(crate) take: Option<(Duration, String)>,
     within: Duration,
     answer: oneshot::Sender<Result<Done, BackendError>>,
 }
 
 /// What the script did for a part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Done {
+pub(crate) enum Done {
     /// What was asked for, at this time of the server's, which is also the token of a take.
     At(ServerTime),
     /// Nothing: it is no take of a free lock, or no plain release.
@@ -66,7 +66,7 @@ pub(super) enum Done {
 }
 
 /// An operation under way, for as long as this lives.
-pub(super) struct UnderWay<'a> {
+pub(crate) struct UnderWay<'a> {
     gather: &'a Gather,
     before: usize,
 }
@@ -78,7 +78,7 @@ impl Drop for UnderWay<'_> {
 }
 
 impl Gather {
-    pub(super) fn begin(&self) -> UnderWay<'_> {
+    pub(crate) fn begin(&self) -> UnderWay<'_> {
         UnderWay { gather: self, before: self.under_way.fetch_add(1, Ordering::Relaxed) }
     }
 
@@ -93,14 +93,14 @@ impl Gather {
 
 impl UnderWay<'_> {
     /// Whether a take may be gathered: it is a first one.
-    pub(super) fn gathers_take(&self, take: &Acquire<'_>) -> bool {
+    pub(crate) fn gathers_take(&self, take: &Acquire<'_>) -> bool {
         take.keys.kind() == Kind::Lock
             && matches!(take.mode, Mode::Try | Mode::Wait(None))
             && self.gathers(take.keys)
     }
 
     /// The owner whose release may be gathered: it leaves nothing behind.
-    pub(super) fn gathers_pass(&self, pass: &Release<'_>) -> Option<OwnerId> {
+    pub(crate) fn gathers_pass(&self, pass: &Release<'_>) -> Option<OwnerId> {
         match pass.target {
             Target::Own(owner) if pass.is_plain() && self.gathers(pass.keys) => Some(owner),
             _ => None,
@@ -112,7 +112,7 @@ impl UnderWay<'_> {
     }
 
     /// Brings one operation, and waits for what became of it.
-    pub(super) async fn join(
+    pub(crate) async fn join(
         &self,
         shared: &Shared,
         keys: &Keys,
@@ -147,7 +147,7 @@ impl UnderWay<'_> {
     }
 
     /// What an answer to a single call says of the lock.
-    pub(super) fn note(&self, keys: &Keys, crowded: bool) {
+    pub(crate) fn note(&self, keys: &Keys, crowded: bool) {
         if self.before >= FEW {
             self.gather.crowded.note(keys, crowded);
         }
@@ -204,7 +204,7 @@ impl Crowded {
 }
 
 /// The task that sends what was gathered. Spawned by `connect`, ends when the server value is closed or dropped.
-pub(super) async fn run(shared: Arc<Shared>, link: Link) {
+pub(crate) async fn run(shared: Arc<Shared>, link: Link) {
     let batcher = shared.batcher(link);
     let mut calls = FuturesUnordered::new();
     loop {

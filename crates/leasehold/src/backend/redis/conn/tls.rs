@@ -11,11 +11,11 @@ use fred::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use fred::rustls::{self, ClientConfig, RootCertStore};
 use fred::types::config::{TlsConfig, TlsConnector};
 
-use super::endpoint::BadEndpoint;
+use crate::backend::redis::conn::endpoint::BadEndpoint;
 
 /// Whom to trust, and which certificate to present.
 #[derive(Clone, Default)]
-pub(super) struct Settings {
+pub(crate) struct Settings {
     /// `None` stands for the system's authorities. They are loaded when connecting, so that a system without any
     /// can still be given its own.
     roots: Option<Arc<RootCertStore>>,
@@ -29,7 +29,7 @@ struct Identity {
 
 impl Settings {
     /// Trusts exactly the authorities in `pem`.
-    pub(super) fn set_authorities(&mut self, pem: &[u8]) -> Result<(), BadEndpoint> {
+    pub(crate) fn set_authorities(&mut self, pem: &[u8]) -> Result<(), BadEndpoint> {
         const WHAT: &str = "the CA certificates";
         let mut roots = RootCertStore::empty();
         for certificate in certificates(pem).map_err(|cause| unusable(WHAT, cause))? {
@@ -40,7 +40,7 @@ impl Settings {
     }
 
     /// Presents the certificate chain in `chain` to the server.
-    pub(super) fn set_identity(&mut self, chain: &[u8], key: &[u8]) -> Result<(), BadEndpoint> {
+    pub(crate) fn set_identity(&mut self, chain: &[u8], key: &[u8]) -> Result<(), BadEndpoint> {
         let identity = Identity {
             chain: certificates(chain).map_err(|cause| unusable("the client certificate", cause))?,
             key: private_key(key).map_err(|cause| unusable("the private key", cause))?,
@@ -51,7 +51,7 @@ impl Settings {
         Ok(())
     }
 
-    pub(super) fn config(&self) -> Result<TlsConfig, BadEndpoint> {
+    pub(crate) fn config(&self) -> Result<TlsConfig, BadEndpoint> {
         let roots = self.roots.clone().map_or_else(system_roots, Ok)?;
         Ok(TlsConnector::from(client_config(roots, self.identity.as_deref())?).into())
     }

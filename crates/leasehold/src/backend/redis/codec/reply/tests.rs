@@ -36,7 +36,7 @@ fn who_asks_for_several_locks_or_for_a_change_may_come_too_late() {
 
 #[test]
 fn a_look_changes_nothing_whatever_becomes_of_it() {
-    assert!(!super::super::calls::unchanged(BackendError::protocol("x")).may_have_run);
+    assert!(!crate::backend::redis::node::backend::unchanged(BackendError::protocol("x")).may_have_run);
 }
 
 #[test]

@@ -5,52 +5,52 @@ use std::time::Duration;
 use fred::bytes::{Bytes, BytesMut};
 use uuid::Uuid;
 
-use super::tuning::millis;
+use crate::backend::redis::conn::config::millis;
 use crate::base::key::{Keys, Kind, Side};
 use crate::base::owner::OwnerId;
 
 /// The bytes of most owners: a uuid, a colon and a number.
-pub(super) const OWNER: usize = 36 + NUMBER;
+pub(crate) const OWNER: usize = 36 + NUMBER;
 
 /// Those of their number, and what stands beside it.
-pub(super) const NUMBER: usize = 1 + 11;
+pub(crate) const NUMBER: usize = 1 + 11;
 
 /// One that is kept, made as all others are: fred copies and drops them in a loop, by a function that each kind of `Bytes` has
 /// of its own.
-pub(super) fn word(text: &str) -> Bytes {
+pub(crate) fn word(text: &str) -> Bytes {
     BytesMut::from(text).split().freeze()
 }
 
 /// Their texts lie in one allocation: with one for each, a batch of renewals would spend most of its time on them.
-pub(super) struct Words {
-    pub(super) all: Vec<Bytes>,
+pub(crate) struct Words {
+    pub(crate) all: Vec<Bytes>,
     room: BytesMut,
 }
 
 impl Words {
     /// Room for so many words, and the script in front of them, with so many bytes of text.
     #[inline]
-    pub(super) fn with_capacity(words: usize, bytes: usize) -> Self {
+    pub(crate) fn with_capacity(words: usize, bytes: usize) -> Self {
         Self { all: Vec::with_capacity(1 + words), room: BytesMut::with_capacity(bytes) }
     }
 
     /// More words behind these, with so many bytes of text.
     #[inline]
-    pub(super) fn behind(all: Vec<Bytes>, bytes: usize) -> Self {
+    pub(crate) fn behind(all: Vec<Bytes>, bytes: usize) -> Self {
         Self { all, room: BytesMut::with_capacity(bytes) }
     }
 
     /// What was added since the last word is one.
-    pub(super) fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         self.all.push(self.room.split().freeze());
     }
 
-    pub(super) fn add(&mut self, text: &str) -> &mut Self {
+    pub(crate) fn add(&mut self, text: &str) -> &mut Self {
         self.room.extend_from_slice(text.as_bytes());
         self
     }
 
-    pub(super) fn add_number(&mut self, mut number: u64) -> &mut Self {
+    pub(crate) fn add_number(&mut self, mut number: u64) -> &mut Self {
         let mut digits = [0; 20];
         let mut first = digits.len();
         loop {
@@ -65,39 +65,39 @@ impl Words {
         self
     }
 
-    pub(super) fn add_uuid(&mut self, uuid: Uuid) -> &mut Self {
+    pub(crate) fn add_uuid(&mut self, uuid: Uuid) -> &mut Self {
         self.add(uuid.hyphenated().encode_lower(&mut Uuid::encode_buffer()))
     }
 
-    pub(super) fn text(&mut self, text: &str) {
+    pub(crate) fn text(&mut self, text: &str) {
         self.add(text).end();
     }
 
-    pub(super) fn number(&mut self, number: u64) {
+    pub(crate) fn number(&mut self, number: u64) {
         self.add_number(number).end();
     }
 
-    pub(super) fn span(&mut self, span: Duration) {
+    pub(crate) fn span(&mut self, span: Duration) {
         self.number(millis(span));
     }
 
     /// Several as one word.
-    pub(super) fn numbers(&mut self, numbers: impl Iterator<Item = u64>) {
+    pub(crate) fn numbers(&mut self, numbers: impl Iterator<Item = u64>) {
         for number in numbers {
             self.add_number(number).add(" ");
         }
         self.end();
     }
 
-    pub(super) fn client(&mut self, client: Uuid) {
+    pub(crate) fn client(&mut self, client: Uuid) {
         self.add_uuid(client).end();
     }
 
-    pub(super) fn owner(&mut self, owner: OwnerId) {
+    pub(crate) fn owner(&mut self, owner: OwnerId) {
         self.add_uuid(owner.client).add(":").add_number(owner.count).end();
     }
 
-    pub(super) fn side(&mut self, side: Side<'_>) {
+    pub(crate) fn side(&mut self, side: Side<'_>) {
         for part in side {
             self.add(part);
         }
@@ -105,7 +105,7 @@ impl Words {
     }
 
     /// All keys of a lock, with their number in front.
-    pub(super) fn keys(&mut self, keys: &Keys) {
+    pub(crate) fn keys(&mut self, keys: &Keys) {
         let sized = keys.kind() != Kind::Lock;
         self.text(if sized { "5" } else { "4" });
         self.four(keys);
@@ -114,7 +114,7 @@ impl Words {
         }
     }
 
-    pub(super) fn four(&mut self, keys: &Keys) {
+    pub(crate) fn four(&mut self, keys: &Keys) {
         self.text(keys.name());
         self.side(keys.fence());
         self.side(keys.queue());

@@ -15,12 +15,12 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::DropGuard;
 use tracing::{debug, warn};
 
-use super::Shared;
-use super::connection::{self, Connection, DRAIN, Purpose};
-use super::fault::is_reply;
-use super::links::Link;
-use super::session::Session;
+use super::state::Shared;
 use crate::backend::api::BackendError;
+use crate::backend::redis::codec::error::is_reply;
+use crate::backend::redis::conn::connection::{self, Connection, DRAIN, Purpose};
+use crate::backend::redis::conn::links::Link;
+use crate::backend::redis::conn::session::Session;
 use crate::base::{clock, metrics};
 
 /// The least time that a ping gets before a replacement is opened.
@@ -41,7 +41,7 @@ struct Established {
 }
 
 /// Runs until the client is closed, or the link's runtime shuts down.
-pub(super) async fn run(shared: Arc<Shared>, link: Link) {
+pub(crate) async fn run(shared: Arc<Shared>, link: Link) {
     let mut current = None;
     shared.closed.run_until_cancelled(Supervisor { shared: &shared, link }.maintain(&mut current)).await;
     if let Some(Established { connection, _end, .. }) = current {

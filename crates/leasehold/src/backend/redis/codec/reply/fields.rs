@@ -8,7 +8,7 @@ use fred::types::Value;
 use crate::backend::api::{
     BackendError, BackendErrorKind, Found, Grant, Holder, Ownership, Remaining, ServerTime,
 };
-use crate::backend::redis::message::grants;
+use crate::backend::redis::codec::message::grants;
 use crate::base::key::{Keys, Kind};
 
 /// The name is in use by what the script found there: the letter of another kind, or a type of the server's.

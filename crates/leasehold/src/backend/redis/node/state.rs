@@ -12,17 +12,17 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::{self, Connection, Greeting, Purpose};
-use super::fault;
-use super::gather::Gather;
-use super::links::{Link, Links};
-use super::push::{Signals, Standing};
-use super::request::Sender;
-use super::scripts::Script;
-use super::session::Session;
-use super::tracking::TrackingTarget;
-use super::tuning::NodeConfig;
 use crate::backend::api::{BackendError, BackendErrorKind, Timeout};
+use crate::backend::redis::codec::error as fault;
+use crate::backend::redis::codec::request::Sender;
+use crate::backend::redis::conn::config::NodeConfig;
+use crate::backend::redis::conn::connection::{self, Connection, Greeting, Purpose};
+use crate::backend::redis::conn::links::{Link, Links};
+use crate::backend::redis::conn::session::Session;
+use crate::backend::redis::node::batch::Gather;
+use crate::backend::redis::node::subscriber::{Signals, Standing};
+use crate::backend::redis::node::tracking::TrackingTarget;
+use crate::backend::redis::scripts::Script;
 use crate::base::backoff::{Backoff, Rng};
 use crate::base::{clock, metrics};
 
@@ -33,81 +33,81 @@ const SLOW_LINK: Duration = Duration::from_millis(50);
 /// The most round trips that opening a connection takes, TLS included.
 const HANDSHAKE_ROUND_TRIPS: u32 = 8;
 
-pub(super) struct Shared {
-    pub(super) links: Links,
-    pub(super) sender: Sender,
-    pub(super) prefix: String,
+pub(crate) struct Shared {
+    pub(crate) links: Links,
+    pub(crate) sender: Sender,
+    pub(crate) prefix: String,
     /// In `CLIENT LIST`.
-    pub(super) name: String,
-    pub(super) address: String,
-    pub(super) config: Config,
-    pub(super) tuning: NodeConfig,
-    pub(super) chance: Rng,
+    pub(crate) name: String,
+    pub(crate) address: String,
+    pub(crate) config: Config,
+    pub(crate) tuning: NodeConfig,
+    pub(crate) chance: Rng,
     /// Ends every task; calls answer [`BackendErrorKind::Closed`] from then on.
-    pub(super) closed: CancellationToken,
+    pub(crate) closed: CancellationToken,
     /// The user may not run `CLIENT KILL`.
-    pub(super) kill_denied: AtomicBool,
-    pub(super) signals: Signals,
-    pub(super) standing: watch::Receiver<Standing>,
+    pub(crate) kill_denied: AtomicBool,
+    pub(crate) signals: Signals,
+    pub(crate) standing: watch::Receiver<Standing>,
     /// One batcher for each link, running on that link's runtime.
-    pub(super) batchers: [Gather; 2],
-    pub(super) ear: TrackingTarget,
+    pub(crate) batchers: [Gather; 2],
+    pub(crate) ear: TrackingTarget,
     /// Names of holds that were renewed, for the task that has them watched.
-    pub(super) renewed: mpsc::Sender<Vec<Value>>,
+    pub(crate) renewed: mpsc::Sender<Vec<Value>>,
 }
 
 impl Shared {
-    pub(super) fn address(&self) -> &str {
+    pub(crate) fn address(&self) -> &str {
         &self.address
     }
 
-    pub(super) fn batcher(&self, link: Link) -> &Gather {
+    pub(crate) fn batcher(&self, link: Link) -> &Gather {
         &self.batchers[link as usize]
     }
 
     /// Whether waiters have to poll, because there is no push connection.
     #[inline]
-    pub(super) fn polls(&self) -> bool {
+    pub(crate) fn polls(&self) -> bool {
         self.standing.borrow().polls()
     }
 
     // Timeouts.
 
     /// Adds two round trips to `within`, unless the user has set the command timeout.
-    pub(super) fn adapt(&self, within: Duration) -> Duration {
+    pub(crate) fn adapt(&self, within: Duration) -> Duration {
         if self.tuning.adaptive { within.saturating_add(self.links.round_trip() * 2) } else { within }
     }
 
-    pub(super) fn command_timeout(&self) -> Duration {
+    pub(crate) fn command_timeout(&self) -> Duration {
         self.adapt(self.tuning.command_timeout)
     }
 
     /// The limit for one connection attempt.
-    pub(super) fn connect_timeout(&self) -> Duration {
+    pub(crate) fn connect_timeout(&self) -> Duration {
         let slow = self.tuning.slow_connect_timeout;
         slow.map_or(self.tuning.connect_timeout, |limit| limit.max(self.hung_attempt_after()))
     }
 
     /// How long a connection attempt runs before another one starts beside it.
-    pub(super) fn hung_attempt_after(&self) -> Duration {
+    pub(crate) fn hung_attempt_after(&self) -> Duration {
         self.tuning.connect_timeout + self.links.round_trip() * HANDSHAKE_ROUND_TRIPS
     }
 
     /// The pause before a connection attempt that follows `failures` failed ones.
-    pub(super) fn retry_delay(&self, failures: u32) -> Duration {
+    pub(crate) fn retry_delay(&self, failures: u32) -> Duration {
         let NodeConfig { retry_delay: first, retry_cap: cap, retry_jitter: jitter, .. } = self.tuning;
         Backoff { first, cap, jitter }.delay(failures, &self.chance).max(Duration::from_millis(1))
     }
 
     // Connections.
 
-    pub(super) async fn open(&self, purpose: Purpose) -> Result<(Connection, Greeting), BackendError> {
+    pub(crate) async fn open(&self, purpose: Purpose) -> Result<(Connection, Greeting), BackendError> {
         Box::pin(Connection::open(&self.config, purpose, &self.name, &self.prefix, self.connect_timeout()))
             .await
     }
 
     /// Waits for the first connection attempts. Succeeds if at least one link is connected.
-    pub(super) async fn connected(&self) -> Result<(), BackendError> {
+    pub(crate) async fn connected(&self) -> Result<(), BackendError> {
         let links = &self.links;
         links.wait_for(|| (links.was_connected() || links.all_attempted()).then_some(())).await;
         // The other link normally follows at once, but the client works without it.
@@ -116,7 +116,7 @@ impl Shared {
     }
 
     /// Waits for a usable session. Nothing has been sent if this fails.
-    pub(super) async fn session(&self, link: Link, within: Duration) -> Result<Arc<Session>, BackendError> {
+    pub(crate) async fn session(&self, link: Link, within: Duration) -> Result<Arc<Session>, BackendError> {
         let links = &self.links;
         let usable = links.wait_for(|| match (links.pick(link), links.failure()) {
             (Some(session), _) => Some(Ok(session)),

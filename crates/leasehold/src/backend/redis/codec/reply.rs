@@ -10,17 +10,17 @@ use std::time::Duration;
 use fred::types::Value;
 
 use self::fields::{Facts, Fields, other_kind, text, unknown};
-pub(super) use self::look::{looked, shares};
-use super::fault::from_server;
+pub(crate) use self::look::{looked, shares};
 use crate::backend::api::{
     Acquire, AcquireAllReply, AcquireReply, BackendError, ChangeReply, Contention, Grant, Holder, Ownership,
     ReleaseReply, Remaining, Renew, Reply, ServerTime, Subscribers, Ticket, Vote, VoteReply,
 };
+use crate::backend::redis::codec::error::from_server;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 
 #[inline]
-pub(super) fn taken(value: Value, take: &Acquire<'_>) -> Result<Reply<AcquireReply>, BackendError> {
+pub(crate) fn taken(value: Value, take: &Acquire<'_>) -> Result<Reply<AcquireReply>, BackendError> {
     if matches!(value, Value::Array(_)) {
         return taken_in_fields(value, take.keys, take.owner);
     }
@@ -68,18 +68,18 @@ fn taken_in_fields(value: Value, keys: &Keys, owner: OwnerId) -> Result<Reply<Ac
 }
 
 /// A lock that was free.
-pub(super) fn held(token: u64, at: ServerTime, lease: Duration) -> Reply<AcquireReply> {
+pub(crate) fn held(token: u64, at: ServerTime, lease: Duration) -> Reply<AcquireReply> {
     let body = AcquireReply::Held { token, remaining: lease, unclaimed: false };
     Reply { at, grants: Vec::new(), more: false, body }
 }
 
 /// A lock that nobody waited for.
-pub(super) fn released() -> Reply<ReleaseReply> {
+pub(crate) fn released() -> Reply<ReleaseReply> {
     let body = ReleaseReply::Released { broken: None, rest: Duration::ZERO };
     Reply { at: ServerTime(0), grants: Vec::new(), more: false, body }
 }
 
-pub(super) fn all_taken(value: Value, first: &Keys) -> Result<Reply<AcquireAllReply>, BackendError> {
+pub(crate) fn all_taken(value: Value, first: &Keys) -> Result<Reply<AcquireAllReply>, BackendError> {
     let mut fields = Fields::of(value)?;
     let tag = fields.text()?;
     let at = ServerTime(fields.number()?);
@@ -105,7 +105,7 @@ pub(super) fn all_taken(value: Value, first: &Keys) -> Result<Reply<AcquireAllRe
     Ok(Reply { at, grants: Vec::new(), more: false, body })
 }
 
-pub(super) fn voted(value: Value, vote: &Vote) -> Result<Reply<VoteReply>, BackendError> {
+pub(crate) fn voted(value: Value, vote: &Vote) -> Result<Reply<VoteReply>, BackendError> {
     let yes = |at: ServerTime, token, remaining, born| VoteReply::Yes {
         token,
         remaining,
@@ -133,7 +133,7 @@ pub(super) fn voted(value: Value, vote: &Vote) -> Result<Reply<VoteReply>, Backe
 }
 
 /// To a claim or an adoption.
-pub(super) fn mine(value: Value) -> Result<Reply<Ownership>, BackendError> {
+pub(crate) fn mine(value: Value) -> Result<Reply<Ownership>, BackendError> {
     let mut fields = Fields::of(value)?;
     let tag = fields.text()?;
     let at = ServerTime(fields.number()?);
@@ -141,7 +141,7 @@ pub(super) fn mine(value: Value) -> Result<Reply<Ownership>, BackendError> {
     Ok(Reply { at, grants: Vec::new(), more: false, body })
 }
 
-pub(super) fn renewed(
+pub(crate) fn renewed(
     value: Value,
     batch: &[Renew],
     prefix: &str,
@@ -178,7 +178,7 @@ pub(super) fn renewed(
 }
 
 #[inline]
-pub(super) fn passed(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>, BackendError> {
+pub(crate) fn passed(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>, BackendError> {
     match value {
         Value::String(told) if &*told == "released" => Ok(released()),
         value => passed_among_others(value, keys),
@@ -231,7 +231,7 @@ fn passed_among_others(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>,
     Ok(Reply { at, grants, more, body })
 }
 
-pub(super) fn changed(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>, BackendError> {
+pub(crate) fn changed(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>, BackendError> {
     let mut fields = Fields::of(value)?;
     let tag = fields.text()?;
     let at = ServerTime(fields.number()?);

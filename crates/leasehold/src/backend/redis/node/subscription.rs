@@ -6,29 +6,29 @@ use fred::types::Message;
 use fred::types::client::Invalidation;
 use tokio::sync::broadcast::Receiver;
 
-use super::Shared;
-use super::connection::{self, Connection, Identity, Purpose};
-use super::fault::fault;
+use super::state::Shared;
 use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::backend::redis::codec::error::fault;
+use crate::backend::redis::conn::connection::{self, Connection, Identity, Purpose};
 use crate::lease::RunId;
 
 /// Why there is no push connection.
-pub(super) enum Shut {
+pub(crate) enum Shut {
     /// For now, or for a reason that commands meet as well.
     Failed(BackendError),
     /// There is no pub/sub for this client: the user may not, or the server, maybe a proxy, does not know it.
     Refused(BackendError),
 }
 
-pub(super) struct Live {
-    pub(super) connection: Connection,
+pub(crate) struct Live {
+    pub(crate) connection: Connection,
     /// Where it leads, and so who wrote what arrives. `None`: the server does not say.
-    pub(super) process: Option<RunId>,
-    pub(super) messages: Receiver<Message>,
-    pub(super) changes: Receiver<Invalidation>,
+    pub(crate) process: Option<RunId>,
+    pub(crate) messages: Receiver<Message>,
+    pub(crate) changes: Receiver<Invalidation>,
 }
 
-pub(super) async fn open(shared: &Shared) -> Result<Live, Shut> {
+pub(crate) async fn open(shared: &Shared) -> Result<Live, Shut> {
     // A login that is denied says nothing about pub/sub.
     let (connection, greeting) = shared.open(Purpose::Push).await.map_err(Shut::Failed)?;
     let (messages, changes) = (connection.client.message_rx(), connection.client.invalidation_rx());
@@ -55,7 +55,7 @@ fn is_unknown(fault: &BackendError) -> bool {
 /// Subscribes, and returns when the server has done it. fred answers as soon as the command is
 /// written, so a PING behind it is the barrier. A denial of SUBSCRIBE comes as the PING's reply, and
 /// leaves one reply too many on the connection: an error here ends the connection.
-pub(super) async fn confirm(shared: &Shared, client: &Client) -> Result<(), BackendError> {
+pub(crate) async fn confirm(shared: &Shared, client: &Client) -> Result<(), BackendError> {
     let within = shared.command_timeout();
     let channel = shared.sender.channel.name(shared.sender.channel.process());
     let subscribed = tokio::time::timeout(within, client.subscribe(channel)).await;

@@ -10,7 +10,7 @@ use crate::backend::api::{
 };
 use crate::base::key::Keys;
 
-pub(in crate::backend::redis) fn shares(value: Value, keys: &Keys) -> Result<SharedSnapshot, BackendError> {
+pub(crate) fn shares(value: Value, keys: &Keys) -> Result<SharedSnapshot, BackendError> {
     let mut fields = Fields::of(value)?;
     let tag = fields.text()?;
     let at = ServerTime(fields.number()?);
@@ -29,7 +29,7 @@ pub(in crate::backend::redis) fn shares(value: Value, keys: &Keys) -> Result<Sha
     Ok(SharedSnapshot { at, used, set, waiters, holds })
 }
 
-pub(in crate::backend::redis) fn looked(value: Value) -> Result<LockSnapshot, BackendError> {
+pub(crate) fn looked(value: Value) -> Result<LockSnapshot, BackendError> {
     let mut fields = Fields::of(value)?;
     let at = ServerTime(fields.number()?);
     let remaining = fields.remaining()?;

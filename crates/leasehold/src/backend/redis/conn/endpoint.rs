@@ -12,10 +12,10 @@ use fred::types::config::{Config, ServerConfig};
 #[derive(Clone)]
 pub(crate) struct Endpoint {
     config: Config,
-    pub(super) address: String,
+    pub(crate) address: String,
     /// Set for a TLS URL. Takes precedence over `config.tls`, which only a user's fred client sets.
     #[cfg(feature = "tls")]
-    tls: Option<super::tls::Settings>,
+    tls: Option<crate::backend::redis::conn::tls::Settings>,
 }
 
 /// Why an address was refused. Never repeats it: it may hold a password.
@@ -96,7 +96,7 @@ impl Endpoint {
     }
 
     #[cfg(feature = "tls")]
-    fn tls_settings(&mut self) -> Result<&mut super::tls::Settings, BadEndpoint> {
+    fn tls_settings(&mut self) -> Result<&mut crate::backend::redis::conn::tls::Settings, BadEndpoint> {
         if self.tls.is_none() && self.config.tls.is_none() {
             let message = "certificates are given, but no TLS: the URL must begin with rediss://";
             return Err(BadEndpoint::Tls(message.to_owned()));

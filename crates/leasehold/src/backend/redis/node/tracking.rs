@@ -12,19 +12,21 @@ use fred::types::client::Invalidation;
 use fred::types::{Key, Value};
 use tokio::sync::mpsc;
 
-use super::connection::{self, Identity};
-use super::fault::fault;
-use super::links::Link;
-use super::push::Standing;
-use super::{Shared, push, request};
+use super::state::Shared;
+use super::subscriber as push;
 use crate::backend::api::{BackendError, Ownership, Push, Renew};
+use crate::backend::redis::codec::error::fault;
+use crate::backend::redis::codec::request;
+use crate::backend::redis::conn::connection::{self, Identity};
+use crate::backend::redis::conn::links::Link;
+use crate::backend::redis::node::subscriber::Standing;
 
 /// Batches of names that wait for their read. What is more is watched from its next renewal on.
-pub(super) const BATCHES: usize = 1024;
+pub(crate) const BATCHES: usize = 1024;
 
 /// Where the server can tell of changes.
 #[derive(Default)]
-pub(super) struct TrackingTarget {
+pub(crate) struct TrackingTarget {
     /// The push connection that stands, if it may ask who it is.
     push: Mutex<Option<Identity>>,
     /// This user, server or proxy has no tracking, or none to that connection: either one that is new tries again.
@@ -32,12 +34,12 @@ pub(super) struct TrackingTarget {
 }
 
 impl TrackingTarget {
-    pub(super) fn set(&self, push: Option<Identity>) {
+    pub(crate) fn set(&self, push: Option<Identity>) {
         self.refused.fetch_and(push.is_none(), Ordering::Relaxed);
         *self.push.lock().unwrap_or_else(PoisonError::into_inner) = push;
     }
 
-    pub(super) fn get(&self) -> Option<Identity> {
+    pub(crate) fn get(&self) -> Option<Identity> {
         self.push.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -49,7 +51,7 @@ impl TrackingTarget {
 
     /// There is a new command connection. False if it leads to another server than the
     /// push connection, where that one's number is somebody else's.
-    pub(super) fn fits(&self, commands: &Identity) -> bool {
+    pub(crate) fn fits(&self, commands: &Identity) -> bool {
         self.refused.store(false, Ordering::Relaxed);
         self.get().is_none_or(|push| push.process == commands.process)
     }
@@ -58,14 +60,14 @@ impl TrackingTarget {
 impl Shared {
     /// As far as is known: nobody has refused it.
     #[inline]
-    pub(super) fn can_watch(&self) -> bool {
+    pub(crate) fn can_watch(&self) -> bool {
         self.tuning.watch
             && *self.standing.borrow() != Standing::Refused
             && !self.ear.refused.load(Ordering::Relaxed)
     }
 
     /// These were renewed: has the server tell of their next change.
-    pub(super) fn watch(&self, batch: &[Renew], answers: &[Result<Ownership, BackendError>]) {
+    pub(crate) fn watch(&self, batch: &[Renew], answers: &[Result<Ownership, BackendError>]) {
         if !self.can_watch() {
             return;
         }
@@ -82,7 +84,7 @@ impl Shared {
 }
 
 /// The task that has names watched, apart from the renewals, which do not wait for it. Ends with the server value.
-pub(super) async fn run(shared: Arc<Shared>, mut renewed: mpsc::Receiver<Vec<Value>>) {
+pub(crate) async fn run(shared: Arc<Shared>, mut renewed: mpsc::Receiver<Vec<Value>>) {
     let each = async {
         while let Some(names) = renewed.recv().await {
             let attempted = |standing: &Standing| !matches!(standing, Standing::Down | Standing::Opening);
@@ -120,7 +122,7 @@ async fn read(shared: &Shared, ear: &Identity, names: Vec<Value>) -> Result<(), 
 }
 
 /// What the server tells. A flush names no keys.
-pub(super) fn changed(told: Invalidation) -> Push {
+pub(crate) fn changed(told: Invalidation) -> Push {
     Push::Changed(told.keys.into_iter().filter_map(Key::into_string).collect())
 }
 

@@ -9,8 +9,8 @@ use fred::bytes::Bytes;
 
 use super::Sender;
 use crate::backend::api::{Acquire, Mode, Release, Target};
-use crate::backend::redis::tuning::millis;
-use crate::backend::redis::words::{OWNER, Words};
+use crate::backend::redis::codec::args::{OWNER, Words};
+use crate::backend::redis::conn::config::millis;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 use crate::lease::RunId;

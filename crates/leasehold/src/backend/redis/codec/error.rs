@@ -6,7 +6,7 @@ use super::acl;
 use crate::backend::api::{BackendError, BackendErrorKind};
 
 impl BackendError {
-    pub(super) fn new(why: BackendErrorKind, text: impl Into<String>, may_have_run: bool) -> Self {
+    pub(crate) fn new(why: BackendErrorKind, text: impl Into<String>, may_have_run: bool) -> Self {
         Self { kind: why, text: text.into(), may_have_run }
     }
 
@@ -15,29 +15,29 @@ impl BackendError {
     }
 
     /// The server was a primary once, or will never be one: another may have its address by now.
-    pub(super) fn is_demotion(&self) -> bool {
+    pub(crate) fn is_demotion(&self) -> bool {
         self.kind == BackendErrorKind::Refusing
             && ["READONLY", "MASTERDOWN"].iter().any(|word| self.text.starts_with(word))
     }
 
-    pub(super) fn protocol(text: impl Into<String>) -> Self {
+    pub(crate) fn protocol(text: impl Into<String>) -> Self {
         Self::new(BackendErrorKind::Protocol, text, true)
     }
 }
 
 /// Is it the server that speaks, and it does not know the script?
-pub(super) fn is_noscript(error: &Error) -> bool {
+pub(crate) fn is_noscript(error: &Error) -> bool {
     error.details().starts_with("NOSCRIPT")
 }
 
 /// Whether the server replied, possibly with an error.
-pub(super) fn is_reply<T>(outcome: &Result<T, Error>) -> bool {
+pub(crate) fn is_reply<T>(outcome: &Result<T, Error>) -> bool {
     let Err(error) = outcome else { return true };
     !matches!(error.kind(), ErrorKind::Timeout | ErrorKind::IO | ErrorKind::Canceled)
 }
 
 /// Any error of a call. `prefix` goes into the rule that would allow what was denied.
-pub(super) fn fault(error: &Error, prefix: &str) -> BackendError {
+pub(crate) fn fault(error: &Error, prefix: &str) -> BackendError {
     from_server(error.details(), prefix).unwrap_or_else(|| from_client(error))
 }
 
@@ -78,7 +78,7 @@ const TABLE: [(&str, BackendErrorKind, bool); 25] = [
 ];
 
 /// An error reply; `None` if these are not a server's words.
-pub(super) fn from_server(text: &str, prefix: &str) -> Option<BackendError> {
+pub(crate) fn from_server(text: &str, prefix: &str) -> Option<BackendError> {
     let text = text.strip_prefix('-').unwrap_or(text);
     // An "unknown command" error repeats the arguments, and those of `AUTH` are the credentials.
     let text = text.split_once(", with args beginning with").map_or(text, |(error, _)| error);
@@ -171,7 +171,7 @@ mod tests {
     /// Every row has its own in the docs, in the same order, and the docs have no other.
     #[test]
     fn trap_f33_the_table_is_that_of_the_docs() {
-        let docs = include_str!("../../../../../docs/failures.md");
+        let docs = include_str!("../../../../../../docs/failures.md");
         let (_, docs) = docs.split_once("## What the server says\n").unwrap();
         let rows = docs.lines().filter(|line| line.starts_with("| `")).collect::<Vec<_>>();
         assert_eq!(rows.len(), TABLE.len());

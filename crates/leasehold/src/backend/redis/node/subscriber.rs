@@ -14,12 +14,13 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
-use super::Shared;
-use super::connection::{self, DRAIN};
-use super::links::Link;
-use super::subscription::{Live, Shut, confirm, open};
-use super::{message, tracking};
+use super::state::Shared;
+use super::tracking;
 use crate::backend::api::{BackendError, Push, PushHandler};
+use crate::backend::redis::codec::message;
+use crate::backend::redis::conn::connection::{self, DRAIN};
+use crate::backend::redis::conn::links::Link;
+use crate::backend::redis::node::subscription::{Live, Shut, confirm, open};
 use crate::base::metrics;
 use crate::lease::RunId;
 
@@ -34,29 +35,29 @@ const OPEN_ROUND_TRIPS: u32 = 6;
 
 /// What the push task is asked for. Each holds one wish at most: many calls make one repair.
 #[derive(Default)]
-pub(super) struct Signals {
+pub(crate) struct Signals {
     /// When somebody last waited, or was about to; or until when a renewed hold needs it.
     needed: Mutex<Option<Instant>>,
     /// It was needed since the task last looked, and that counts as now: an acquisition reads no clock for it. The price is
     /// one more probe before an idle connection is closed, or one more try where it is refused.
     used: AtomicBool,
     /// A waiter has requested the subscription at least once.
-    pub(super) subscribed: AtomicBool,
+    pub(crate) subscribed: AtomicBool,
     /// Somebody wants to listen.
-    pub(super) want: Notify,
+    pub(crate) want: Notify,
     /// The server sees no subscriber of ours: build anew, beside the command connection of today.
-    pub(super) repair: Notify,
+    pub(crate) repair: Notify,
     /// The command connection is new: confirm, then tell that messages may be lost.
-    pub(super) recheck: Notify,
+    pub(crate) recheck: Notify,
 }
 
 impl Signals {
     #[inline]
-    pub(super) fn need(&self) {
+    pub(crate) fn need(&self) {
         self.used.store(true, Ordering::Release);
     }
 
-    pub(super) fn need_for(&self, span: Duration) {
+    pub(crate) fn need_for(&self, span: Duration) {
         let mut needed = self.needed.lock().unwrap_or_else(PoisonError::into_inner);
         *needed = (*needed).max(Some(Instant::now() + span));
     }
@@ -72,7 +73,7 @@ impl Signals {
 
 /// The state of the push connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(crate) enum Standing {
     /// It is closed, or an attempt to open it has just begun.
     Down,
     /// An attempt to open it is taking long. Waiters poll meanwhile.
@@ -85,13 +86,13 @@ pub(super) enum Standing {
 }
 
 impl Standing {
-    pub(super) fn polls(self) -> bool {
+    pub(crate) fn polls(self) -> bool {
         matches!(self, Self::Opening | Self::Unavailable | Self::Refused)
     }
 }
 
 /// Requests the push connection and waits until its state satisfies `ready`. Concurrent callers share one attempt.
-pub(super) async fn listen(shared: &Shared, ready: impl Fn(&Standing) -> bool) -> Result<(), BackendError> {
+pub(crate) async fn listen(shared: &Shared, ready: impl Fn(&Standing) -> bool) -> Result<(), BackendError> {
     shared.signals.need();
     let mut standing = shared.standing.clone();
     let requested = |standing: &Standing| {
@@ -106,14 +107,14 @@ pub(super) async fn listen(shared: &Shared, ready: impl Fn(&Standing) -> bool) -
 
 /// The push task: spawned by `connect`, ends when the server value is closed or dropped, and with it
 /// the connection. Does nothing until somebody listens.
-pub(super) struct Keeper {
-    pub(super) shared: Arc<Shared>,
-    pub(super) standing: watch::Sender<Standing>,
-    pub(super) pushes: PushHandler,
+pub(crate) struct Keeper {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) standing: watch::Sender<Standing>,
+    pub(crate) pushes: PushHandler,
 }
 
 impl Keeper {
-    pub(super) async fn run(self) {
+    pub(crate) async fn run(self) {
         tokio::select! {
             () = self.shared.closed.cancelled() => {}
             () = self.keep() => {}

@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::runtime::{self, Handle};
 use tokio::sync::Notify;
 
-use super::session::Session;
 use crate::backend::api::BackendError;
+use crate::backend::redis::conn::session::Session;
 use crate::base::clock::{self, Moment, micros};
 use crate::lease::RunId;
 
@@ -20,13 +20,13 @@ use crate::lease::RunId;
 const MAX_ROUND_TRIP: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Link {
+pub(crate) enum Link {
     Background,
     Foreground,
 }
 
 impl Link {
-    pub(super) fn other(self) -> Self {
+    pub(crate) fn other(self) -> Self {
         match self {
             Self::Background => Self::Foreground,
             Self::Foreground => Self::Background,
@@ -34,7 +34,7 @@ impl Link {
     }
 }
 
-pub(super) struct Links {
+pub(crate) struct Links {
     /// The runtime that drives the foreground link, if there is one.
     foreground: Option<runtime::Id>,
     state: Mutex<State>,
@@ -65,7 +65,7 @@ impl State {
 }
 
 impl Links {
-    pub(super) fn new(foreground: Option<runtime::Id>) -> Self {
+    pub(crate) fn new(foreground: Option<runtime::Id>) -> Self {
         Self {
             foreground,
             state: Mutex::default(),
@@ -82,13 +82,13 @@ impl Links {
 
     /// The link for the current task. Only tasks of the foreground runtime use the foreground link: to other
     /// tasks that runtime may be blocked, idle or shut down.
-    pub(super) fn nearest(&self) -> Link {
+    pub(crate) fn nearest(&self) -> Link {
         let is_current = |id| Handle::try_current().is_ok_and(|current| current.id() == id);
         if self.foreground.is_some_and(is_current) { Link::Foreground } else { Link::Background }
     }
 
     /// The session to send a request on now, if there is a usable one.
-    pub(super) fn pick(&self, preferred: Link) -> Option<Arc<Session>> {
+    pub(crate) fn pick(&self, preferred: Link) -> Option<Arc<Session>> {
         let state = self.state();
         let current = |link| state.session(link).filter(|session| session.process() == self.process());
         let stalled_since = match current(preferred).map(|session| (session, session.stalled_since())) {
@@ -103,7 +103,7 @@ impl Links {
     }
 
     /// Waits until `check` returns a value. It is called again after every change to the links.
-    pub(super) async fn wait_for<T>(&self, check: impl Fn() -> Option<T>) -> T {
+    pub(crate) async fn wait_for<T>(&self, check: impl Fn() -> Option<T>) -> T {
         loop {
             let changed = self.changed.notified();
             if let Some(value) = check() {
@@ -114,35 +114,35 @@ impl Links {
     }
 
     /// Whether `link` has an open connection, stalled or not.
-    pub(super) fn is_open(&self, link: Link) -> bool {
+    pub(crate) fn is_open(&self, link: Link) -> bool {
         self.state().session(link).is_some()
     }
 
-    pub(super) fn was_connected(&self) -> bool {
+    pub(crate) fn was_connected(&self) -> bool {
         self.state().was_connected
     }
 
     /// Whether every link has finished its first connection attempt.
-    pub(super) fn all_attempted(&self) -> bool {
+    pub(crate) fn all_attempted(&self) -> bool {
         let [background, foreground] = self.state().attempted;
         background && (foreground || self.foreground.is_none())
     }
 
     /// Why the last connection attempt failed, unless one has succeeded since.
-    pub(super) fn failure(&self) -> Option<BackendError> {
+    pub(crate) fn failure(&self) -> Option<BackendError> {
         self.state().failure.clone()
     }
 
-    pub(super) fn process(&self) -> Option<RunId> {
+    pub(crate) fn process(&self) -> Option<RunId> {
         Some(self.process.load(Ordering::Acquire)).filter(|id| *id != 0).map(RunId)
     }
 
     /// Whether the server has identified itself as one standalone process.
-    pub(super) fn is_single_process(&self) -> bool {
+    pub(crate) fn is_single_process(&self) -> bool {
         self.single_process.load(Ordering::Acquire)
     }
 
-    pub(super) fn round_trip(&self) -> Duration {
+    pub(crate) fn round_trip(&self) -> Duration {
         Duration::from_micros(self.round_trip.load(Ordering::Relaxed))
     }
 
@@ -151,7 +151,7 @@ impl Links {
     /// All requests must go to one server process. If the links disagree, the newer connection wins and the
     /// other link reconnects with `was_superseded` set. If they then still disagree, the address leads to several
     /// processes, and only the background link is used.
-    pub(super) fn install(&self, link: Link, session: &Arc<Session>, was_superseded: bool) {
+    pub(crate) fn install(&self, link: Link, session: &Arc<Session>, was_superseded: bool) {
         let mut state = self.state();
         let rival = state.session(link.other()).filter(|other| other.process() != session.process());
         if !(was_superseded && link == Link::Foreground && rival.is_some()) {
@@ -175,7 +175,7 @@ impl Links {
         self.changed.notify_waiters();
     }
 
-    pub(super) fn note_failed_attempt(&self, link: Link, fault: BackendError) {
+    pub(crate) fn note_failed_attempt(&self, link: Link, fault: BackendError) {
         let mut state = self.state();
         state.attempted[link as usize] = true;
         state.failure = Some(fault);
@@ -184,19 +184,19 @@ impl Links {
     }
 
     /// Records that a request sent at `sent` is overdue. If that stalls the session, both links are probed.
-    pub(super) fn note_overdue(&self, session: &Session, sent: Moment) {
+    pub(crate) fn note_overdue(&self, session: &Session, sent: Moment) {
         if session.note_overdue(sent) {
             self.state().sessions.iter().flatten().for_each(|session| session.probe.notify_one());
         }
     }
 
     /// Asks both links to reconnect, because the server refuses writes.
-    pub(super) fn note_demotion(&self) {
+    pub(crate) fn note_demotion(&self) {
         self.state().sessions.iter().flatten().for_each(|session| session.demoted.notify_one());
     }
 
     /// Records the reply to a request sent at `sent`.
-    pub(super) fn note_reply(&self, session: &Session, sent: Moment) {
+    pub(crate) fn note_reply(&self, session: &Session, sent: Moment) {
         let now = clock::now();
         self.round_trip.fetch_min(micros(now.since(sent)), Ordering::Relaxed);
         if session.note_reply(now) {
@@ -208,7 +208,7 @@ impl Links {
     ///
     /// A sample of the foreground link includes any time for which its runtime was blocked or idle, so it raises
     /// the estimate only while there is no background connection.
-    pub(super) fn note_probe(&self, link: Link, session: &Session, elapsed: Duration) {
+    pub(crate) fn note_probe(&self, link: Link, session: &Session, elapsed: Duration) {
         let sample = micros(elapsed.min(MAX_ROUND_TRIP));
         if link == Link::Background || !self.is_open(Link::Background) {
             self.round_trip.store(sample, Ordering::Relaxed);
@@ -227,7 +227,7 @@ mod tests {
     use futures_util::FutureExt as _;
 
     use super::*;
-    use crate::backend::redis::connection::Identity;
+    use crate::backend::redis::conn::connection::Identity;
 
     fn session(process: u64) -> Arc<Session> {
         let identity = Identity { process: format!("{process:016x}"), number: 1, standalone: true };

@@ -4,17 +4,19 @@ use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::gather::Done;
-use super::links::Link;
-use super::push::{self, Standing};
-use super::scripts::SCRIPTS;
-use super::{RedisServer, Shared, reply, request};
+use super::connector::RedisServer;
+use super::state::Shared;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change,
     ChangeReply, Claim, Delivery, ExtendedOps, LockSnapshot, Mode, Ownership, RaiseToken, Release,
     ReleaseReply, Renew, Reply, ServerTime, ShardStatus, SharedSnapshot, Subscribers, Timeout, Vote,
     VoteReply, Voter,
 };
+use crate::backend::redis::codec::{reply, request};
+use crate::backend::redis::conn::links::Link;
+use crate::backend::redis::node::batch::Done;
+use crate::backend::redis::node::subscriber::{self as push, Standing};
+use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::key::Keys;
 use crate::base::owner::OwnerId;
 
@@ -250,6 +252,6 @@ fn can_batch(shared: &Shared, link: Link) -> bool {
 }
 
 /// A look reads: whatever became of it, nothing has changed.
-pub(super) fn unchanged(fault: BackendError) -> BackendError {
+pub(crate) fn unchanged(fault: BackendError) -> BackendError {
     BackendError { may_have_run: false, ..fault }
 }

@@ -7,25 +7,25 @@ use fred::clients::Client;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::Identity;
-use super::scripts::Script;
+use crate::backend::redis::conn::connection::Identity;
+use crate::backend::redis::scripts::Script;
 use crate::base::clock::{self, Moment};
 use crate::lease::RunId;
 
 /// An established command connection. Each reconnect creates a new session, so a request is never carried
 /// over to another connection.
-pub(super) struct Session {
-    pub(super) client: Client,
+pub(crate) struct Session {
+    pub(crate) client: Client,
     /// `None` if the server does not identify itself, which is typical of a proxy.
-    pub(super) identity: Option<Identity>,
+    pub(crate) identity: Option<Identity>,
     /// Cancelled when the connection has ended.
-    pub(super) ended: CancellationToken,
+    pub(crate) ended: CancellationToken,
     /// Asks the supervisor to ping the server now.
-    pub(super) probe: Notify,
+    pub(crate) probe: Notify,
     /// The server refuses writes. Its address may lead to a new primary by now.
-    pub(super) demoted: Notify,
+    pub(crate) demoted: Notify,
     /// A newer connection reached a different server process.
-    pub(super) superseded: Notify,
+    pub(crate) superseded: Notify,
     last_reply: AtomicU64,
     /// Zero while the connection is responsive.
     stalled_since: AtomicU64,
@@ -34,7 +34,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn new(client: Client, identity: Option<Identity>) -> Self {
+    pub(crate) fn new(client: Client, identity: Option<Identity>) -> Self {
         Self {
             client,
             identity,
@@ -48,36 +48,36 @@ impl Session {
         }
     }
 
-    pub(super) fn process(&self) -> Option<RunId> {
+    pub(crate) fn process(&self) -> Option<RunId> {
         self.identity.as_ref().and_then(Identity::process)
     }
 
-    pub(super) fn last_reply(&self) -> Moment {
+    pub(crate) fn last_reply(&self) -> Moment {
         Moment::from_micros(self.last_reply.load(Ordering::Relaxed))
     }
 
     /// When the connection stalled, if it is stalled. A stalled connection takes no new requests, but stays
     /// open for the replies that are outstanding.
-    pub(super) fn stalled_since(&self) -> Option<Moment> {
+    pub(crate) fn stalled_since(&self) -> Option<Moment> {
         Some(self.stalled_since.load(Ordering::Acquire)).filter(|at| *at != 0).map(Moment::from_micros)
     }
 
     /// Records that a request sent at `sent` is overdue. Returns `true` if this stalls the connection, which
     /// it does unless some reply has arrived since then.
-    pub(super) fn note_overdue(&self, sent: Moment) -> bool {
+    pub(crate) fn note_overdue(&self, sent: Moment) -> bool {
         let now = clock::now().as_micros().max(1);
         self.last_reply() <= sent
             && self.stalled_since.compare_exchange(0, now, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
 
     /// Records a reply. Returns `true` if the connection was stalled.
-    pub(super) fn note_reply(&self, now: Moment) -> bool {
+    pub(crate) fn note_reply(&self, now: Moment) -> bool {
         self.last_reply.store(now.as_micros(), Ordering::Relaxed);
         self.stalled_since.swap(0, Ordering::AcqRel) != 0
     }
 
     /// Returns `true` the first time it is called for `script`.
-    pub(super) fn is_first_use(&self, script: &'static Script) -> bool {
+    pub(in crate::backend::redis) fn is_first_use(&self, script: &'static Script) -> bool {
         let mut sent = self.sent_scripts.lock().unwrap_or_else(PoisonError::into_inner);
         let first = !sent.iter().any(|known| std::ptr::eq(*known, script));
         if first {

@@ -12,8 +12,8 @@ use fred::types::config::{Config, ConnectionConfig, Options, PerformanceConfig, 
 use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, Resp3Frame, RespVersion, Value};
 use futures_util::future::{OptionFuture, join4};
 
-use super::fault::{fault, is_reply};
 use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::backend::redis::codec::error::{fault, is_reply};
 use crate::base::clock;
 use crate::lease::RunId;
 
@@ -22,32 +22,32 @@ use crate::lease::RunId;
 const PUSH_BUFFER: usize = 4096;
 
 /// How long a closing connection may drain before it is cut.
-pub(super) const DRAIN: Duration = Duration::from_millis(500);
+pub(crate) const DRAIN: Duration = Duration::from_millis(500);
 
 /// A connected client and the task that drives it. The task ends with this value: fred itself
 /// leaves task and socket behind when its handles are dropped.
-pub(super) struct Connection {
-    pub(super) client: Client,
+pub(crate) struct Connection {
+    pub(crate) client: Client,
     /// Ends when fred gives up, and must not be polled after that.
-    pub(super) task: ConnectHandle,
+    pub(crate) task: ConnectHandle,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(crate) enum Purpose {
     Commands,
     Push,
 }
 
 /// What the handshake found out.
-pub(super) struct Greeting {
-    pub(super) identity: Option<Identity>,
-    pub(super) round_trip: Duration,
+pub(crate) struct Greeting {
+    pub(crate) identity: Option<Identity>,
+    pub(crate) round_trip: Duration,
 }
 
 impl Connection {
     /// Makes one attempt to connect, log in and identify the server. It takes five round trips, plus those of
     /// TLS: TCP, fred's `AUTH` or `PING`, its `CLIENT ID` and `INFO`, and one pipeline of ours.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         config: &Config,
         purpose: Purpose,
         name: &str,
@@ -116,7 +116,7 @@ impl Connection {
     }
 
     /// Lets what is on its way finish, for a while.
-    pub(super) async fn close(self, within: Duration) {
+    pub(crate) async fn close(self, within: Duration) {
         if self.task.is_finished() {
             return;
         }
@@ -207,11 +207,11 @@ fn fact<'a>(facts: &'a str, name: &str) -> Option<&'a str> {
 
 /// One connection of one server process, as that process numbers them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Identity {
-    pub(super) process: String,
-    pub(super) number: i64,
+pub(crate) struct Identity {
+    pub(crate) process: String,
+    pub(crate) number: i64,
     /// The server reports standalone mode.
-    pub(super) standalone: bool,
+    pub(crate) standalone: bool,
 }
 
 impl Identity {
@@ -221,7 +221,7 @@ impl Identity {
     }
 
     /// By the server's run id: 160 random bits, of which 64 are enough.
-    pub(super) fn process(&self) -> Option<RunId> {
+    pub(crate) fn process(&self) -> Option<RunId> {
         let id = u64::from_str_radix(self.process.get(..16)?, 16).ok()?;
         (id != 0).then_some(RunId(id))
     }
@@ -229,7 +229,7 @@ impl Identity {
 
 /// Ends `old` on the server, if that is still the same process (another one would have given the number
 /// to somebody else): what the network still carries of it then never runs. False if that is denied.
-pub(super) async fn kill(client: &Client, old: &Identity, now: &Identity, within: Duration) -> bool {
+pub(crate) async fn kill(client: &Client, old: &Identity, now: &Identity, within: Duration) -> bool {
     if old.process != now.process || old.number == now.number {
         return true;
     }
@@ -244,7 +244,7 @@ pub(super) async fn kill(client: &Client, old: &Identity, now: &Identity, within
 }
 
 /// One command, sent once, through `custom`: fred drops the options of its own script calls.
-pub(super) async fn send(
+pub(crate) async fn send(
     client: &Client,
     command: &'static str,
     words: Vec<Value>,
@@ -257,7 +257,7 @@ pub(super) async fn send(
 /// Like [`send`], with arguments that need no conversion. Without `within` it waits for as long as it takes.
 ///
 /// The timeout is fred's own, because fred then also discards the command if it has not been written yet.
-pub(super) async fn send_raw(
+pub(crate) async fn send_raw(
     client: &Client,
     command: &'static str,
     arguments: Vec<Bytes>,
@@ -282,7 +282,7 @@ fn value(reply: Resp3Frame) -> Result<Value, Error> {
 }
 
 /// Several, with nothing of anybody else's in between. The first error, or all answers.
-pub(super) async fn send_all<const N: usize>(
+pub(crate) async fn send_all<const N: usize>(
     client: &Client,
     commands: [(&'static str, Vec<Value>); N],
     within: Duration,

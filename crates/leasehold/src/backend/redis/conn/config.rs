@@ -61,7 +61,7 @@ impl Default for NodeConfig {
 }
 
 /// Whole milliseconds, rounded up: a time that is rounded down is shorter than what was asked.
-pub(super) fn millis(duration: Duration) -> u64 {
+pub(crate) fn millis(duration: Duration) -> u64 {
     let part = duration.subsec_nanos().div_ceil(1_000_000);
     duration.as_secs().saturating_mul(1_000).saturating_add(part.into())
 }

@@ -11,7 +11,7 @@ use crate::lease::RunId;
 /// A script counts the subscribers of its own server only, and passes over whoever has none there (`judge.lua`). So what
 /// arrives was written by the process in the name, and a grant need not say by whose clock. Where the script may not
 /// count, the message says so.
-pub(super) struct Channel {
+pub(crate) struct Channel {
     /// What comes before the client.
     prefix: String,
     /// All but the process.
@@ -21,26 +21,26 @@ pub(super) struct Channel {
 }
 
 impl Channel {
-    pub(super) fn new(prefix: &str, client: Uuid) -> Self {
+    pub(crate) fn new(prefix: &str, client: Uuid) -> Self {
         let stem = format!("{prefix}push:{client}");
         Self { prefix: prefix.to_owned(), stem, process: AtomicU64::new(0) }
     }
 
-    pub(super) fn lead_to(&self, process: Option<RunId>) {
+    pub(crate) fn lead_to(&self, process: Option<RunId>) {
         self.process.store(process.map_or(0, |process| process.0), Ordering::Release);
     }
 
-    pub(super) fn process(&self) -> Option<RunId> {
+    pub(crate) fn process(&self) -> Option<RunId> {
         Some(self.process.load(Ordering::Acquire)).filter(|id| *id != 0).map(RunId)
     }
 
     /// That of another client.
-    pub(super) fn of(&self, client: Uuid) -> Self {
+    pub(crate) fn of(&self, client: Uuid) -> Self {
         Self::new(&self.prefix, client)
     }
 
     /// What it is called at this process.
-    pub(super) fn name(&self, process: Option<RunId>) -> String {
+    pub(crate) fn name(&self, process: Option<RunId>) -> String {
         process.map_or_else(|| self.stem.clone(), |RunId(id)| format!("{}:{id:016x}", self.stem))
     }
 }
