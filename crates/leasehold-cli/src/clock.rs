@@ -1,5 +1,5 @@
-//! The one clock that decides: monotonic, and counting the time that the machine was suspended. It is the
-//! library's clock, and the first number of `/proc/uptime`.
+//! The clock for all deadlines: `CLOCK_BOOTTIME`, which is monotonic and keeps counting during suspend. The
+//! library and the first field of `/proc/uptime` use the same clock.
 
 use std::ops::{Add, Sub};
 use std::time::Duration;
@@ -7,12 +7,12 @@ use std::time::Duration;
 use nix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
-/// Microseconds since the machine started.
+/// Microseconds since boot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Moment(pub(crate) u64);
+pub(crate) struct BootTime(pub(crate) u64);
 
-impl Moment {
-    /// Later than every reading.
+impl BootTime {
+    /// A deadline that is never reached.
     pub(crate) const NEVER: Self = Self(u64::MAX);
 
     pub(crate) fn since(self, earlier: Self) -> Duration {
@@ -20,30 +20,29 @@ impl Moment {
     }
 }
 
-impl Add<Duration> for Moment {
+impl Add<Duration> for BootTime {
     type Output = Self;
 
-    fn add(self, span: Duration) -> Self {
-        Self(self.0.saturating_add(micros(span)))
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(micros(duration)))
     }
 }
 
-impl Sub<Duration> for Moment {
+impl Sub<Duration> for BootTime {
     type Output = Self;
 
-    fn sub(self, span: Duration) -> Self {
-        // Never stays never.
-        if self == Self::NEVER { self } else { Self(self.0.saturating_sub(micros(span))) }
+    fn sub(self, duration: Duration) -> Self {
+        if self == Self::NEVER { self } else { Self(self.0.saturating_sub(micros(duration))) }
     }
 }
 
-fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
+fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Reads the clock.
-pub(crate) fn now() -> Moment {
-    // Every Linux that this can be built for has it.
-    let at = clock_gettime(ClockId::CLOCK_BOOTTIME).map_or(Duration::MAX, Duration::from);
-    Moment(micros(at))
+/// Returns the current time.
+pub(crate) fn now() -> BootTime {
+    // Every supported Linux version has this clock.
+    let elapsed = clock_gettime(ClockId::CLOCK_BOOTTIME).map_or(Duration::MAX, Duration::from);
+    BootTime(micros(elapsed))
 }

@@ -1,5 +1,5 @@
-//! How the command ends: the exit codes, and errors that carry one. `docs/command.md` has the same
-//! table for users; `tests/command/exit.rs` has a test for each of its rows.
+//! Exit codes, and the error type that carries one. `docs/command.md` lists the codes for users, and
+//! `tests/command/exit.rs` tests each of them.
 
 use std::fmt;
 
@@ -9,41 +9,41 @@ use leasehold_fencing::IssueError;
 
 use crate::redact;
 
-/// What a sub-command ends with.
-pub(crate) type Ended = Result<u8, Failure>;
+/// The result of a subcommand: an exit code, or an error to print.
+pub(crate) type ExitResult = Result<u8, Failure>;
 
 pub(crate) const OK: u8 = 0;
-/// `show`: nobody holds it. `doctor`: something must be mended.
+/// A negative answer, such as a free lock for `show` or a failed check for `doctor`.
 pub(crate) const NO: u8 = 1;
-/// The command line cannot be understood (`EX_USAGE`).
+/// The command line is invalid (`EX_USAGE`).
 pub(crate) const USAGE: u8 = 64;
-/// The server cannot be reached, or refuses for now (`EX_UNAVAILABLE`).
+/// The server is unreachable or temporarily rejects commands (`EX_UNAVAILABLE`).
 pub(crate) const UNAVAILABLE: u8 = 69;
-/// The name holds something that is no lock (`EX_CANTCREAT`, as `flock` has it for its file).
+/// The key holds a value that is not a lock (`EX_CANTCREAT`, which `flock` uses for an unusable file).
 pub(crate) const FOREIGN: u8 = 73;
-/// The lock was lost, or is not the caller's (`EX_IOERR`).
+/// The lock was lost, or the caller does not hold it (`EX_IOERR`).
 pub(crate) const LOST: u8 = 74;
-/// Somebody else has the lock (`EX_TEMPFAIL`).
+/// Another client holds the lock (`EX_TEMPFAIL`).
 pub(crate) const BUSY: u8 = 75;
-/// The login or a permission is missing (`EX_NOPERM`).
+/// Authentication failed or a permission is missing (`EX_NOPERM`).
 pub(crate) const DENIED: u8 = 77;
-/// The address or the configuration file is wrong (`EX_CONFIG`).
+/// The URL or the configuration file is invalid (`EX_CONFIG`).
 pub(crate) const CONFIG: u8 = 78;
-/// `--max-hold` was reached, as `timeout` says it.
+/// `--max-hold` was reached. `timeout` uses the same code.
 pub(crate) const TIMED_OUT: u8 = 124;
 /// This program itself failed.
-pub(crate) const BROKEN: u8 = 125;
-/// The job's program is there and cannot be run, as `env` says it.
+pub(crate) const INTERNAL: u8 = 125;
+/// The job's program exists but cannot be executed. `env` uses the same code.
 pub(crate) const NOT_RUNNABLE: u8 = 126;
-/// The job's program is not there.
+/// The job's program was not found.
 pub(crate) const NOT_FOUND: u8 = 127;
 
-/// What a shell says of a process that a signal ended.
+/// Returns the exit code that a shell reports for a process killed by `signal`.
 pub(crate) fn signalled(signal: i32) -> u8 {
     u8::try_from(128 + signal).unwrap_or(u8::MAX)
 }
 
-/// An error that ends the command: its words, and its code.
+/// An error that ends the command, with its exit code and message.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) code: u8,
@@ -59,16 +59,16 @@ impl Failure {
         Self::new(USAGE, text)
     }
 
-    /// For what the system refuses and no user can help: `what` was being done.
-    pub(crate) fn system(what: &str, error: impl fmt::Display) -> Self {
-        Self::new(BROKEN, format!("{what}: {error}"))
+    /// Creates an internal error, such as a failed system call. `context` says what could not be done.
+    pub(crate) fn system(context: &str, error: impl fmt::Display) -> Self {
+        Self::new(INTERNAL, format!("{context}: {error}"))
     }
 }
 
 impl From<leasehold::Error> for Failure {
     fn from(error: leasehold::Error) -> Self {
         let code = match error.kind() {
-            // Found before anything was sent: the command line. Else the server cannot be used.
+            // An error without a phase was found before anything was sent, so the arguments caused it.
             ErrorKind::Invalid if error.phase().is_none() => USAGE,
             ErrorKind::Invalid => CONFIG,
             ErrorKind::Denied => DENIED,
@@ -76,7 +76,7 @@ impl From<leasehold::Error> for Failure {
             ErrorKind::Lost => LOST,
             _ => UNAVAILABLE,
         };
-        Self::new(code, error.to_string())
+        Self::new(code, with_command_advice(error.to_string()))
     }
 }
 
@@ -86,18 +86,41 @@ impl From<IssueError> for Failure {
             IssueError::Server(error) => return error.into(),
             IssueError::BadResource(_) | IssueError::AbsurdMark(_) => USAGE,
             IssueError::BrokenCounter(_) => FOREIGN,
-            _ => BROKEN,
+            _ => INTERNAL,
         };
         Self::new(code, error.to_string())
     }
 }
 
-/// Of the commands that this program sends by itself, to list and to examine.
+/// Converts an error from a raw connection.
 impl From<fred::error::Error> for Failure {
     fn from(error: fred::error::Error) -> Self {
-        let text = redact::server_error(error.details().trim_start_matches('-'));
+        let details = redact::server_error(error.details().trim_start_matches('-'));
         let denied = *error.kind() == ServerErrorKind::Auth
-            || ["NOPERM", "NOAUTH", "WRONGPASS"].iter().any(|word| text.starts_with(word));
-        Self::new(if denied { DENIED } else { UNAVAILABLE }, format!("the server says: {text}"))
+            || ["NOPERM", "NOAUTH", "WRONGPASS"].iter().any(|prefix| details.starts_with(prefix));
+        let text = match error.kind() {
+            _ if details.starts_with("NOAUTH") => {
+                format!("the server requires a password; {PASSWORD_ADVICE}")
+            }
+            ServerErrorKind::IO | ServerErrorKind::Canceled => {
+                "the connection to the server was lost".to_owned()
+            }
+            ServerErrorKind::Timeout => "the server did not reply in time".to_owned(),
+            _ => format!("server error: {details}"),
+        };
+        Self::new(if denied { DENIED } else { UNAVAILABLE }, text)
     }
+}
+
+const PASSWORD_ADVICE: &str = "give it with --password-file or LEASEHOLD_PASSWORD";
+const CA_ADVICE: &str = "give the certificate of its CA with --ca or LEASEHOLD_CA";
+
+/// Replaces the advice in a library error, which refers to the Rust API, with this command's options.
+fn with_command_advice(message: String) -> String {
+    for (cause, advice) in [("requires a password", PASSWORD_ADVICE), ("is not trusted", CA_ADVICE)] {
+        if let Some(part) = message.split("; ").next().filter(|part| part.contains(cause)) {
+            return format!("{part}; {advice}");
+        }
+    }
+    message
 }

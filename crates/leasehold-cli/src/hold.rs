@@ -1,34 +1,38 @@
-//! Holds without a job: for scripts of several commands, and an end to somebody else's.
+//! `acquire`, `renew`, `release` and `force-release`: operations on a hold without a job.
 //!
-//! Between two commands nobody has the hold: it is handed off as a text, which the next one adopts. Each
-//! adoption gives a larger fencing token, so that two scripts with the same text cannot both go on.
+//! Between two commands, no process owns the hold. Each command prints a hand-off string, which the next
+//! command adopts. Adoption issues a larger fencing token, so only one of two scripts with the same string
+//! can continue.
 
 use leasehold::{Client, Evicted, Guard, HandOff, Outcome, Seen};
 use tracing::{error, warn};
 
+use crate::acquire::{self, AcquireOutcome};
 use crate::args::{Acquire, ForceRelease, Release, Renew};
-use crate::exit::{self, Ended, Failure};
-use crate::look::Row;
-use crate::obtain::{self, Got};
+use crate::connect;
+use crate::exit::{self, ExitResult, Failure};
+use crate::inspect::Row;
 use crate::settings::Settings;
-use crate::signals::Heard;
-use crate::text::say;
+use crate::signals::BlockedSignals;
+use crate::text::print_line;
 
-pub(crate) async fn acquire(settings: &Settings, acquire: &Acquire, heard: Heard) -> Ended {
-    let signals = heard.listen().map_err(|error| Failure::system("signals cannot be heard", error))?;
-    match obtain::get(settings, &acquire.name, &acquire.want, std::time::Duration::ZERO, &signals).await? {
-        Got::Guard(_, guard) => give(&guard),
-        Got::Signal(code) => Ok(code),
-        Got::Busy(busy) => {
-            error!(lock = acquire.name, "{} is busy: {busy}", acquire.name);
+pub(crate) async fn acquire(settings: &Settings, args: &Acquire, blocked: BlockedSignals) -> ExitResult {
+    let signals = blocked.listen()?;
+    match acquire::acquire(settings, &args.name, &args.lock_options, std::time::Duration::ZERO, &signals)
+        .await?
+    {
+        AcquireOutcome::Guard(_, guard) => print_hand_off(&guard),
+        AcquireOutcome::Signal(code) => Ok(code),
+        AcquireOutcome::Busy(busy) => {
+            error!(lock = args.name, "{} is busy: {busy}", args.name);
             Ok(exit::BUSY)
         }
     }
 }
 
-pub(crate) async fn renew(settings: &Settings, renew: &Renew) -> Ended {
-    let (client, given) = adopter(settings, &renew.hold).await?;
-    let lock = client.lock(given.lock())?;
+pub(crate) async fn renew(settings: &Settings, renew: &Renew) -> ExitResult {
+    let (client, hand_off) = connect_for_hand_off(settings, &renew.hold).await?;
+    let lock = client.lock(hand_off.lock())?;
     let lease = match renew.ttl {
         Some(lease) => Some(lease),
         None => lock.inspect().await?.held().and_then(|hold| hold.holder().lease()),
@@ -37,66 +41,84 @@ pub(crate) async fn renew(settings: &Settings, renew: &Renew) -> Ended {
         Some(lease) => lock.renewed(lease)?,
         None => lock,
     };
-    give(&lock.adopt(&given).await?)
+    print_hand_off(&lock.adopt(&hand_off).await?)
 }
 
-pub(crate) async fn release(settings: &Settings, release: &Release) -> Ended {
-    let (client, given) = adopter(settings, &release.hold).await?;
-    match client.adopt(&given).await?.release().await? {
+pub(crate) async fn release(settings: &Settings, release: &Release) -> ExitResult {
+    let (client, hand_off) = connect_for_hand_off(settings, &release.hold).await?;
+    match client.adopt(&hand_off).await?.release().await? {
         Outcome::Released | Outcome::StillHeld => Ok(exit::OK),
-        Outcome::Lost(reason) => Err(Failure::new(exit::LOST, format!("{} is lost: {reason}", given.lock()))),
-        _ => Err(Failure::new(exit::UNAVAILABLE, "the server has not confirmed it; the lease ends the hold")),
+        Outcome::Lost(reason) => {
+            Err(Failure::new(exit::LOST, format!("{} was lost: {reason}", hand_off.lock())))
+        }
+        _ => Err(Failure::new(
+            exit::UNAVAILABLE,
+            "the server has not confirmed the release; the lock is freed when its lease expires",
+        )),
     }
 }
 
-/// A client for the hold: its text has the whole key, with whatever prefix.
-async fn adopter(settings: &Settings, hold: &str) -> Result<(Client, HandOff), Failure> {
-    let given = hold.trim().parse::<HandOff>()?;
-    Ok((settings.locks()?.prefix("").connect().await?, given))
+/// Parses a hand-off string and connects. The client has no prefix, because the string has the full key.
+async fn connect_for_hand_off(settings: &Settings, hold: &str) -> Result<(Client, HandOff), Failure> {
+    let hand_off = hold.trim().parse::<HandOff>()?;
+    Ok((connect::builder(settings)?.prefix("").connect().await?, hand_off))
 }
 
-/// Prints the hold for the next command.
-fn give(guard: &Guard) -> Ended {
-    let given = guard.hand_off()?;
-    let said = say(&given.to_string());
-    if said.is_err() {
-        warn!("the hold of {} could not be printed; its lease ends it", given.lock());
+/// Hands off the hold and prints the string for the next command.
+fn print_hand_off(guard: &Guard) -> ExitResult {
+    let hand_off = guard.hand_off()?;
+    let printed = print_line(&hand_off.to_string());
+    if printed.is_err() {
+        warn!("cannot print the hand-off string; {} stays held until its lease expires", hand_off.lock());
     }
-    said.map(|()| exit::OK)
+    printed.map(|()| exit::OK)
 }
 
-pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> Ended {
-    let client = settings.connect().await?;
+pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> ExitResult {
+    let client = connect::client(settings).await?;
     let lock = client.lock(&force.name)?;
     let seen = lock.inspect().await?;
-    let row = Row::of(&client, &force.name, lock.name(), &seen).await?;
-    let meant = force.seen
-        || force.if_holder.as_deref().is_some_and(|owner| row.owner.as_deref() == Some(owner))
-        || force.if_token.is_some_and(|token| row.token == Some(token));
-    let refuse = |text: String| Err(Failure::new(exit::NO, text));
-    if let Some(kind) = row.state.other() {
-        // To a lock it is a foreign value, which would be deleted with everybody's holds.
-        return refuse(format!("{} is {kind}, and only a lock's hold can be ended by force", force.name));
+    let row = Row::resolve(&client, &force.name, lock.name(), &seen).await?;
+    let refuse = |reason: String| Err(Failure::new(exit::NO, format!("not released: {reason}")));
+    if let Some(kind) = row.state.other_primitive() {
+        // The lock API sees these as foreign values, and would delete the key with all its holds.
+        return refuse(format!("{} is {kind}, and force-release works only on locks", force.name));
     }
     match &seen {
         Seen::Free { .. } => return refuse(format!("{} is free", force.name)),
-        Seen::Resting(_) => return refuse(format!("{} rests, and that cannot be ended", force.name)),
-        _ if !meant => {
-            return refuse(format!(
-                "{} is held by {}, owner {}: not as you said",
-                force.name,
-                row.who(),
-                row.owner.unwrap_or_default()
-            ));
+        Seen::Resting(_) => {
+            return refuse(format!("{} has no holder, but its minimum hold time has not ended", force.name));
         }
         _ => {}
+    }
+    if let Some(reason) = mismatch(force, &row) {
+        return refuse(reason);
     }
     match lock.force_release(&seen).await? {
         Evicted::Freed => {
             let reason = force.reason.as_deref().unwrap_or("none given");
-            warn!(lock = force.name, "{} was taken from {}; reason: {reason}", force.name, row.who());
+            warn!(
+                lock = force.name,
+                "force-released {}, held by {}; reason: {reason}",
+                force.name,
+                row.held_by()
+            );
             Ok(exit::OK)
         }
-        _ => refuse(format!("{} has another holder by now; nothing was changed", force.name)),
+        _ => refuse(format!("the holder of {} has just changed", force.name)),
+    }
+}
+
+/// Describes how the current hold differs from `--if-token` or `--if-holder`, if it does.
+fn mismatch(force: &ForceRelease, row: &Row) -> Option<String> {
+    match (force.if_token, row.token) {
+        (Some(expected), Some(token)) if token != expected => {
+            Some(format!("the token is {token}, not {expected}"))
+        }
+        (Some(_), None) => Some(format!("{} has no fencing token; use --if-holder or --seen", force.name)),
+        _ if force.if_holder.is_some() && force.if_holder != row.owner => {
+            Some(format!("the owner is {}, not the one given", row.owner.as_deref().unwrap_or_default()))
+        }
+        _ => None,
     }
 }

@@ -1,4 +1,4 @@
-//! What is said on the standard error, by this program and by the library.
+//! Logging to standard error, for this program and the library.
 
 use std::fmt::{self, Write as _};
 use std::io::{self, Write};
@@ -14,53 +14,59 @@ use tracing_subscriber::registry::LookupSpan;
 
 use crate::text;
 
-/// How it is written.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Form {
-    /// Lines for people.
+pub(crate) enum Format {
+    /// Human-readable text.
     Text,
-    /// A JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// Begins to say what is at least as grave as `level`.
-pub(crate) fn start(level: Level, form: Form) {
-    let log = tracing_subscriber::fmt().with_max_level(level).with_ansi(false).with_writer(Careful(form));
-    // A second call would fail, and there is none.
-    let _ = match form {
-        Form::Text => log.event_format(Sentence).try_init(),
-        Form::Json => log.json().flatten_event(true).with_target(false).try_init(),
+/// Starts logging events of `level` and above.
+pub(crate) fn start(level: Level, format: Format) {
+    let log =
+        tracing_subscriber::fmt().with_max_level(level).with_ansi(false).with_writer(StderrWriter(format));
+    // `try_init` fails only if it is called twice.
+    let _ = match format {
+        Format::Text => log.event_format(TextFormatter).try_init(),
+        Format::Json => log.json().flatten_event(true).with_target(false).try_init(),
     };
 }
 
-/// The message, and behind it the facts that it does not mention.
-struct Sentence;
+/// Formats an event as its message, followed by the fields whose values the message does not contain.
+struct TextFormatter;
 
-impl<S, N> FormatEvent<S, N> for Sentence
+impl<S, N> FormatEvent<S, N> for TextFormatter
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
 {
-    fn format_event(&self, _: &FmtContext<'_, S, N>, mut to: Writer<'_>, event: &Event<'_>) -> fmt::Result {
-        let mut words = Words::default();
-        event.record(&mut words);
-        write!(to, "leasehold: {}", words.message)?;
-        for (name, value) in words.facts.iter().filter(|(_, value)| !words.message.contains(value)) {
-            write!(to, " {name}={value}")?;
+    fn format_event(
+        &self,
+        _: &FmtContext<'_, S, N>,
+        mut writer: Writer<'_>,
+        event: &Event<'_>,
+    ) -> fmt::Result {
+        let mut recorded = EventFields::default();
+        event.record(&mut recorded);
+        write!(writer, "leasehold: {}", recorded.message)?;
+        for (name, value) in recorded.fields.iter().filter(|(_, value)| !recorded.message.contains(value)) {
+            write!(writer, " {name}={value}")?;
         }
-        writeln!(to)
+        writeln!(writer)
     }
 }
 
 #[derive(Default)]
-struct Words {
+struct EventFields {
     message: String,
-    facts: Vec<(&'static str, String)>,
+    fields: Vec<(&'static str, String)>,
 }
 
-impl Visit for Words {
+impl Visit for EventFields {
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.facts.push((field.name(), value.to_owned()));
+        self.fields.push((field.name(), value.to_owned()));
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
@@ -68,27 +74,27 @@ impl Visit for Words {
             // Writing to a string does not fail.
             let _ = write!(self.message, "{value:?}");
         } else {
-            self.facts.push((field.name(), format!("{value:?}")));
+            self.fields.push((field.name(), format!("{value:?}")));
         }
     }
 }
 
-/// How long a line waits until it can be written, in ms.
-const PATIENCE: u8 = 100;
+/// How long to wait for standard error to become writable before a line is dropped.
+const WRITE_TIMEOUT_MS: u8 = 100;
 
 static MUTED: AtomicBool = AtomicBool::new(false);
 
-/// Says nothing until it is called with `false`: a program has the whole screen.
+/// Turns logging off or back on. `top` turns it off while it uses the whole screen.
 pub(crate) fn mute(muted: bool) {
     MUTED.store(muted, Ordering::Relaxed);
 }
 
-/// Writes nothing that a terminal would obey.
+/// Writes events to standard error with control characters escaped.
 #[derive(Clone, Copy)]
-struct Careful(Form);
+struct StderrWriter(Format);
 
-impl Write for Careful {
-    /// One event.
+impl Write for StderrWriter {
+    /// Writes one complete event.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         if MUTED.load(Ordering::Relaxed) {
             return Ok(event.len());
@@ -96,14 +102,14 @@ impl Write for Careful {
         let text = String::from_utf8_lossy(event);
         let text = text.trim_end_matches('\n');
         let line = match self.0 {
-            Form::Text => text::plain(text),
-            Form::Json => text::plain_json(text),
+            Format::Text => text::escape(text),
+            Format::Json => text::escape_json(text),
         };
-        // Whoever closed it does not want to know, and the job goes on. And whoever does not read it misses a line: while
-        // this waited, nothing would be renewed, nor the job told of a loss.
+        // Ignore write errors, so that a closed standard error does not stop the job. Drop the line if the
+        // pipe is full: blocking here would delay renewals and the handling of a lost lock.
         let stderr = io::stderr();
         let mut ready = [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)];
-        if poll(&mut ready, PATIENCE) != Ok(0) {
+        if poll(&mut ready, WRITE_TIMEOUT_MS) != Ok(0) {
             let _ = stderr.lock().write_all(format!("{line}\n").as_bytes());
         }
         Ok(event.len())
@@ -114,7 +120,7 @@ impl Write for Careful {
     }
 }
 
-impl MakeWriter<'_> for Careful {
+impl MakeWriter<'_> for StderrWriter {
     type Writer = Self;
 
     fn make_writer(&self) -> Self {

@@ -1,21 +1,22 @@
-//! `leasehold`: jobs under distributed locks, and a look at who holds which.
+//! The `leasehold` command: runs jobs under distributed locks and inspects locks.
 //!
-//! `args/` is what can be said, `settings/` where the server is, `exit.rs` how it ends. The heart is
-//! `run/`, a job under a lock; `look/` looks in from outside.
+//! `args` defines the command line, `settings` resolves the server configuration, and `exit` defines the exit
+//! codes. `run` runs a job under a lock, and `inspect` has the subcommands that display locks.
 
+mod acquire;
 mod args;
 mod clock;
 mod connect;
 mod doctor;
 mod exit;
 mod fence;
+mod generate;
 mod hold;
+mod inspect;
 mod log;
-mod look;
-mod obtain;
-mod print;
 mod redact;
 mod run;
+mod runtime;
 mod settings;
 mod signals;
 mod text;
@@ -23,13 +24,13 @@ mod text;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _};
-use tokio::runtime::{Builder, Runtime};
 use tracing::{Level, error};
 
 use crate::args::{Cli, Command};
-use crate::exit::{Ended, Failure};
+use crate::exit::ExitResult;
+use crate::runtime::runtime;
 use crate::settings::Settings;
-use crate::signals::Heard;
+use crate::signals::BlockedSignals;
 
 fn main() -> ExitCode {
     let matches = Cli::command().try_get_matches();
@@ -37,7 +38,7 @@ fn main() -> ExitCode {
         Ok(parsed) => parsed,
         Err(error) => {
             let error = redact::usage_error(error);
-            // Help and version are errors to the parser, and none to the user.
+            // clap reports `--help` and `--version` as errors.
             let _ = error.print();
             return if error.use_stderr() { exit::USAGE } else { exit::OK }.into();
         }
@@ -49,7 +50,7 @@ fn main() -> ExitCode {
         _ => Level::TRACE,
     };
     log::start(level, cli.log);
-    match obey(&cli, &matches) {
+    match dispatch(&cli, &matches) {
         Ok(code) => code.into(),
         Err(failure) => {
             if !failure.text.is_empty() {
@@ -60,49 +61,45 @@ fn main() -> ExitCode {
     }
 }
 
-fn obey(cli: &Cli, matches: &clap::ArgMatches) -> Ended {
+fn dispatch(cli: &Cli, matches: &clap::ArgMatches) -> ExitResult {
     match &cli.command {
         Command::Check(check) => return run::check(check),
-        Command::Completions { shell } => return print::completions(*shell),
-        Command::Man { folder } => return print::man(folder),
+        Command::Completions { shell } => return generate::completions(*shell),
+        Command::Man { dir } => return generate::man(dir),
         _ => {}
     }
     let settings = Settings::new(&cli.server, matches)?;
     match &cli.command {
-        // It starts its own runtime, when it has split.
+        // `run` forks first, and creates its runtime afterwards.
         Command::Run(run) => run::run(&settings, run),
-        // Signals are caught before there are threads, so that it holds for all.
+        // Block signals before any thread starts, so that all threads inherit the mask.
         Command::Wait(wait) => {
-            let heard = heard()?;
-            runtime()?.block_on(look::wait(&settings, wait, heard))
+            let blocked = BlockedSignals::block()?;
+            runtime()?.block_on(inspect::wait(&settings, wait, blocked))
         }
         Command::Acquire(acquire) => {
-            let heard = heard()?;
-            runtime()?.block_on(hold::acquire(&settings, acquire, heard))
+            let blocked = BlockedSignals::block()?;
+            runtime()?.block_on(hold::acquire(&settings, acquire, blocked))
         }
         Command::Top(top) => {
-            let heard = heard()?;
-            runtime()?.block_on(look::top(&settings, top, heard))
+            let blocked = BlockedSignals::block()?;
+            runtime()?.block_on(inspect::top(&settings, top, blocked))
         }
-        command => runtime()?.block_on(ask(&settings, command)),
+        command => runtime()?.block_on(dispatch_async(&settings, command)),
     }
 }
 
-fn heard() -> Result<Heard, Failure> {
-    Heard::block().map_err(|error| Failure::system("signals cannot be caught", error))
-}
-
-async fn ask(settings: &Settings, command: &Command) -> Ended {
+async fn dispatch_async(settings: &Settings, command: &Command) -> ExitResult {
     match command {
-        Command::List(list) => look::list(settings, list).await,
-        Command::Show(show) => look::show(settings, show).await,
-        Command::Watch(watch) => look::watch(settings, watch).await,
+        Command::List(list) => inspect::list(settings, list).await,
+        Command::Show(show) => inspect::show(settings, show).await,
+        Command::Watch(watch) => inspect::watch(settings, watch).await,
         Command::Renew(renew) => hold::renew(settings, renew).await,
         Command::Release(release) => hold::release(settings, release).await,
         Command::ForceRelease(force) => hold::force_release(settings, force).await,
         Command::Fence(fence) => fence::fence(settings, &fence.command).await,
         Command::Doctor(doctor) => doctor::doctor(settings, doctor).await,
-        // `obey` has answered them.
+        // Handled in `dispatch`.
         Command::Run(_)
         | Command::Check(_)
         | Command::Wait(_)
@@ -111,9 +108,4 @@ async fn ask(settings: &Settings, command: &Command) -> Ended {
         | Command::Completions { .. }
         | Command::Man { .. } => Ok(exit::OK),
     }
-}
-
-/// One thread: the work is waiting.
-fn runtime() -> Result<Runtime, Failure> {
-    Builder::new_current_thread().enable_all().build().map_err(|error| Failure::system("no runtime", error))
 }

@@ -18,10 +18,10 @@ pub(crate) fn is_pem(text: &str) -> bool {
     text.contains("-----BEGIN") || text.contains("-----END")
 }
 
-/// Whether `path` is evidently a path: it or one of its directories exists, or it has a usual extension.
+/// Whether `path` is clearly a path: it or one of its directories exists, or it has a common extension.
 pub(crate) fn is_path(path: &Path) -> bool {
     const EXTENSIONS: [&str; 6] = ["pem", "crt", "cer", "key", "toml", "txt"];
-    // The root proves nothing: base64 can begin with a slash.
+    // Ignore the root directory, because base64 text can begin with a slash.
     path.ancestors().any(|ancestor| ancestor.parent().is_some() && ancestor.exists())
         || (path.extension().is_some_and(|extension| EXTENSIONS.iter().any(|usual| extension == *usual))
             && !path.to_string_lossy().contains([':', '=', '\n']))
@@ -67,7 +67,7 @@ pub(crate) fn config_error(error: &toml::de::Error) -> String {
     }
 }
 
-/// Removes the arguments from a server's "unknown command" error. Those of `AUTH` are the credentials.
+/// Removes the arguments from a server's "unknown command" error. For `AUTH`, they are the credentials.
 pub(crate) fn server_error(message: &str) -> &str {
     message.split_once(", with args beginning with").map_or(message, |(error, _)| error)
 }

@@ -1,4 +1,4 @@
-//! Signals to a process that waits for a lock or has one: read one after the other, never acted on by default.
+//! Signal handling. Signals are blocked and read from a `signalfd`, so their default actions never run.
 
 use std::io;
 
@@ -7,11 +7,11 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, getpgrp, getsid};
 use tokio::io::unix::AsyncFd;
 
-use crate::exit::{self, Ended, Failure};
+use crate::exit::{self, ExitResult, Failure};
 
-/// All that would end or stop this program and can be heard. The others (`KILL`, a crash, a real-time
-/// signal) end it, and the guardian does the rest.
-const HEARD: [Signal; 13] = [
+/// The catchable signals that would terminate or stop this process. Any other fatal signal (`KILL`, a crash,
+/// a real-time signal) kills it, and the watchdog process cleans up.
+const HANDLED: [Signal; 13] = [
     Signal::SIGHUP,
     Signal::SIGINT,
     Signal::SIGQUIT,
@@ -27,34 +27,37 @@ const HEARD: [Signal; 13] = [
     Signal::SIGTSTP,
 ];
 
-/// The signals that this process hears, blocked.
+/// The signals that this process has blocked in order to read them.
 #[derive(Clone, Copy)]
-pub(crate) struct Heard {
+pub(crate) struct BlockedSignals {
     set: SigSet,
-    /// What was blocked before: the job gets this back.
-    pub(crate) before: SigSet,
+    /// The signal mask at startup, which is restored for the job.
+    pub(crate) previous_mask: SigSet,
 }
 
-impl Heard {
-    /// From now on signals wait to be read. Called before any thread begins, so that it holds for all.
-    pub(crate) fn block() -> io::Result<Self> {
+impl BlockedSignals {
+    /// Blocks the handled signals. Call this before any thread starts, so that all threads inherit the mask.
+    pub(crate) fn block() -> Result<Self, Failure> {
+        let failure = |error| Failure::system("cannot block signals", error);
         let ignored = ignored();
         let set =
-            HEARD.into_iter().filter(|signal| ignored >> (*signal as i32 - 1) & 1 == 0).collect::<SigSet>();
-        let before = SigSet::thread_get_mask()?;
-        set.thread_block()?;
-        Ok(Self { set, before })
+            HANDLED.into_iter().filter(|signal| ignored >> (*signal as i32 - 1) & 1 == 0).collect::<SigSet>();
+        let previous_mask = SigSet::thread_get_mask().map_err(failure)?;
+        set.thread_block().map_err(failure)?;
+        Ok(Self { set, previous_mask })
     }
 
-    pub(crate) fn listen(self) -> io::Result<Signals> {
+    /// Starts reading the blocked signals. Must be called within the runtime.
+    pub(crate) fn listen(self) -> Result<Signals, Failure> {
         let flags = SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK;
-        let fd = SignalFd::with_flags(&self.set, flags)?;
-        #[allow(deprecated, reason = "its successor is not in the least tokio that this is built with")]
-        Ok(Signals(AsyncFd::new(fd)?))
+        let fd = SignalFd::with_flags(&self.set, flags).map_err(io::Error::from);
+        #[allow(deprecated, reason = "the oldest supported tokio lacks the replacement")]
+        fd.and_then(AsyncFd::new).map(Signals).map_err(|error| Failure::system("cannot read signals", error))
     }
 }
 
-/// What the caller wants ignored, `nohup` for one: a blocked signal would be heard all the same.
+/// Returns the mask of signals that the parent process, such as `nohup`, set to be ignored. They must stay
+/// unblocked, because a blocked signal is delivered to the `signalfd` even if it is ignored.
 fn ignored() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -63,18 +66,17 @@ fn ignored() -> u64 {
 
 pub(crate) struct Signals(AsyncFd<SignalFd>);
 
-/// A signal, and whether a key on the terminal sent it: to everybody in the terminal's foreground then, so
-/// that a job there has it already.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Heed {
+pub(crate) struct ReceivedSignal {
     pub(crate) signal: Signal,
-    pub(crate) by_key: bool,
+    /// The terminal sent it for a key such as `^C`, so the whole foreground process group received it.
+    pub(crate) from_keyboard: bool,
 }
 
 impl Signals {
-    /// The next one. Dropping the future loses none.
-    pub(crate) async fn next(&self) -> io::Result<Heed> {
-        /// `si_code` of what the kernel itself sends.
+    /// Waits for the next signal. This is cancel safe.
+    pub(crate) async fn next(&self) -> io::Result<ReceivedSignal> {
+        /// The `si_code` of signals sent by the kernel.
         const SI_KERNEL: i32 = 0x80;
         loop {
             let mut ready = self.0.readable().await?;
@@ -83,40 +85,43 @@ impl Signals {
                 Some(info) => {
                     let number = i32::try_from(info.ssi_signo).unwrap_or(0);
                     let signal = Signal::try_from(number)?;
-                    // The kernel sends others to this process alone: `HUP`, when it is the first of a session
-                    // whose terminal is gone.
-                    let has_key = matches!(signal, Signal::SIGINT | Signal::SIGQUIT | Signal::SIGTSTP);
-                    return Ok(Heed { signal, by_key: has_key && info.ssi_code == SI_KERNEL });
+                    // Other signals from the kernel go only to this process, such as `HUP` to a session
+                    // leader whose terminal has closed.
+                    let has_shortcut = matches!(signal, Signal::SIGINT | Signal::SIGQUIT | Signal::SIGTSTP);
+                    return Ok(ReceivedSignal {
+                        signal,
+                        from_keyboard: has_shortcut && info.ssi_code == SI_KERNEL,
+                    });
                 }
             }
         }
     }
 }
 
-/// The next signal that ends a wait, as an exit code.
-pub(crate) async fn fatal(signals: &Signals) -> Ended {
+/// Waits for a signal that should end the command, and returns its exit code. Handles `^Z` meanwhile.
+pub(crate) async fn next_fatal(signals: &Signals) -> ExitResult {
     loop {
         match signals.next().await {
-            Ok(Heed { signal: Signal::SIGTSTP, by_key: true }) if is_alone() => {}
-            Ok(Heed { signal: Signal::SIGTSTP, .. }) => stand_still(),
-            Ok(heed) => return Ok(exit::signalled(heed.signal as i32)),
-            Err(error) => return Err(Failure::system("signals cannot be read", error)),
+            Ok(ReceivedSignal { signal: Signal::SIGTSTP, from_keyboard: true }) if lacks_job_control() => {}
+            Ok(ReceivedSignal { signal: Signal::SIGTSTP, .. }) => suspend(),
+            Ok(received) => return Ok(exit::signalled(received.signal as i32)),
+            Err(error) => return Err(Failure::system("cannot read signals", error)),
         }
     }
 }
 
-/// Whether there is no shell in this session that could have this process go on: `ssh -t host leasehold …`. The system
-/// does not obey `^Z` there.
-pub(crate) fn is_alone() -> bool {
+/// Whether this session has no shell that could resume a stopped process, as with `ssh -t host leasehold …`.
+/// The kernel ignores `^Z` by default in that case.
+pub(crate) fn lacks_job_control() -> bool {
     getsid(None) == Ok(getpgrp())
 }
 
-/// Has everybody go on whom a `^Z` has stopped with this process.
-pub(crate) fn go_on() {
+/// Resumes every process in this process group, to undo a `^Z`.
+pub(crate) fn resume_group() {
     let _ = kill(Pid::from_raw(0), Signal::SIGCONT);
 }
 
-/// Stops this process as the terminal's `^Z` would have done, and returns when it goes on.
-pub(crate) fn stand_still() {
+/// Stops this process as `^Z` would, and returns when it is resumed.
+pub(crate) fn suspend() {
     let _ = raise(Signal::SIGSTOP);
 }

@@ -1,83 +1,78 @@
-//! How a lock is wanted, and holds without a job, for scripts of several commands.
+//! Arguments of `acquire`, `renew` and `release`.
 
 use std::time::Duration;
 
-use crate::text::parse_span;
+use crate::text::parse_duration;
 
-/// What `run` and `acquire` have in common.
+/// The options that `run` and `acquire` share.
 #[derive(clap::Args)]
-pub(crate) struct Want {
-    /// Wait for the lock and for an unreachable server, at most this long [default: no limit for the lock, no
+pub(crate) struct LockOptions {
+    /// Maximum time to wait for the lock and for an unreachable server [default: no limit for the lock, no
     /// wait for the server]
     #[arg(
         short, long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "",
         value_parser = parse_wait,
-        help_heading = "The lock"
+        help_heading = "Lock"
     )]
     pub(crate) wait: Option<Duration>,
 
-    /// Do not wait: run now or not at all
-    #[arg(short, long, conflicts_with = "wait", help_heading = "The lock")]
+    /// Fail at once if the lock is held
+    #[arg(short, long, conflicts_with = "wait", help_heading = "Lock")]
     pub(crate) no_wait: bool,
 
-    /// The lease: how long the lock outlives this program [default: 30s]
+    /// Lease duration: how long the lock stays held without a renewal [default: 30s]
     #[arg(
-        long, value_name = "TIME", value_parser = parse_span, env = "LEASEHOLD_TTL", hide_env_values = true,
-        help_heading = "The lock"
+        long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true,
+        help_heading = "Lock"
     )]
     pub(crate) ttl: Option<Duration>,
 
-    /// A few words for others to see while the lock is held [default: none]
-    #[arg(
-        long,
-        value_name = "TEXT",
-        env = "LEASEHOLD_LABEL",
-        hide_env_values = true,
-        help_heading = "The lock"
-    )]
+    /// Description that other clients see while the lock is held [default: none]
+    #[arg(long, value_name = "TEXT", env = "LEASEHOLD_LABEL", hide_env_values = true, help_heading = "Lock")]
     pub(crate) label: Option<String>,
 }
 
-/// Take a lock and print the hold, one word, for `renew` and `release`.
+/// Acquire a lock and print a hand-off string for `renew` and `release`.
 ///
-/// Nobody renews it meanwhile: the lock passes on when its lease ends. The word's part before the first + is
-/// the fencing token.
+/// The lock is not renewed in the background: it is freed when its lease expires. The part of the string
+/// before the first + is the fencing token.
 #[derive(clap::Args)]
 pub(crate) struct Acquire {
     /// The lock's name
     pub(crate) name: String,
 
     #[command(flatten)]
-    pub(crate) want: Want,
+    pub(crate) lock_options: LockOptions,
 }
 
-/// Renew a hold that `acquire` or `renew` printed, and print it anew.
+/// Renew a lock taken with `acquire`, and print a new hand-off string.
 ///
-/// The old word is worthless then, and the fencing token is a larger one. Exit code 74: the hold is over.
+/// The old string becomes invalid, and the new one has a larger fencing token. Exits with 74 if the lock was
+/// lost.
 #[derive(clap::Args)]
 pub(crate) struct Renew {
-    /// The hold, as it was printed [default: LOCK_HOLD]
+    /// The hand-off string printed by `acquire` or `renew` [default: LOCK_HOLD]
     #[arg(env = "LOCK_HOLD", hide_env = true)]
     pub(crate) hold: String,
 
-    /// The lease from now on [default: as it was]
-    #[arg(long, value_name = "TIME", value_parser = parse_span)]
+    /// New lease duration [default: unchanged]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) ttl: Option<Duration>,
 }
 
-/// Release a hold that `acquire` or `renew` printed.
+/// Release a lock taken with `acquire`.
 ///
-/// Exit code 74: it was over before.
+/// Exits with 74 if the lock was already lost.
 #[derive(clap::Args)]
 pub(crate) struct Release {
-    /// The hold, as it was printed [default: LOCK_HOLD]
+    /// The hand-off string printed by `acquire` or `renew` [default: LOCK_HOLD]
     #[arg(env = "LOCK_HOLD", hide_env = true)]
     pub(crate) hold: String,
 }
 
-/// As long as nobody says how long.
-pub(crate) const ENDLESS: Duration = Duration::MAX;
+/// The value of `--wait` without a time.
+pub(crate) const UNLIMITED: Duration = Duration::MAX;
 
 fn parse_wait(text: &str) -> Result<Duration, String> {
-    if text.is_empty() { Ok(ENDLESS) } else { parse_span(text) }
+    if text.is_empty() { Ok(UNLIMITED) } else { parse_duration(text) }
 }

@@ -1,49 +1,48 @@
-//! The command line: what can be said, and the help that says so.
-#![allow(clippy::doc_markdown, reason = "these texts are shown as they stand")]
+//! The command-line definition. The doc comments are the `--help` text.
+#![allow(clippy::doc_markdown, reason = "help text is printed verbatim")]
 
 mod hold;
-mod look;
+mod inspect;
 mod run;
 mod server;
 
-pub(crate) use hold::{Acquire, ENDLESS, Release, Renew, Want};
-pub(crate) use look::{Doctor, Fence, FenceCommand, ForceRelease, List, Name, Top, Wait, Watch};
+pub(crate) use hold::{Acquire, LockOptions, Release, Renew, UNLIMITED};
+pub(crate) use inspect::{Doctor, Fence, FenceCommand, ForceRelease, List, Show, Top, Wait, Watch};
 pub(crate) use run::{Check, OnLost, Run};
 pub(crate) use server::Server;
 
 use clap::{Parser, Subcommand};
 
-use crate::log::Form;
+use crate::log::Format;
 
-/// Run jobs under a distributed lock on Redis or Valkey, and see who holds which.
+/// Run jobs under a distributed lock on Redis or Valkey, and inspect locks.
 ///
-/// The server is named by --url, LEASEHOLD_URL, REDIS_URL or the configuration file, in this order.
+/// The server URL comes from --url, LEASEHOLD_URL, REDIS_URL or the configuration file, in that order.
 #[derive(Parser)]
 #[command(name = "leasehold", version, max_term_width = 100, propagate_version = true)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) server: Server,
 
-    /// Say only what failed
-    #[arg(short, long, global = true, conflicts_with = "verbose", help_heading = "Messages")]
+    /// Log errors only
+    #[arg(short, long, global = true, conflicts_with = "verbose", help_heading = "Logging")]
     pub(crate) quiet: bool,
 
-    /// Say more; twice: what the library does
-    #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Messages")]
+    /// Log debug messages; repeat for trace messages
+    #[arg(short, long, global = true, action = clap::ArgAction::Count, help_heading = "Logging")]
     pub(crate) verbose: u8,
 
-    /// How messages are written
+    /// Log format: text or json
     #[arg(
         long,
         global = true,
-        value_name = "FORM",
+        value_name = "FORMAT",
         value_enum,
         default_value = "text",
         hide_possible_values = true,
-        help = "How messages are written: text or json",
-        help_heading = "Messages"
+        help_heading = "Logging"
     )]
-    pub(crate) log: Form,
+    pub(crate) log: Format,
 
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -51,13 +50,13 @@ pub(crate) struct Cli {
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    // Those without a comment have theirs, with more to say, at their options.
+    // Variants without a doc comment take their help text from their argument struct.
     Run(Run),
     Check(Check),
     List(List),
-    /// Show one lock; exit code 0: held, 1: free
-    Show(Name),
-    /// Wait until everyone who has or wants a lock now has had it
+    /// Show one lock; exits with 0 if it is held and 1 if it is free
+    Show(Show),
+    /// Wait until the current holder and waiters are done
     Wait(Wait),
     Watch(Watch),
     Top(Top),
@@ -65,18 +64,18 @@ pub(crate) enum Command {
     Renew(Renew),
     Release(Release),
     ForceRelease(ForceRelease),
-    /// Show or raise the counter of a lock's fencing tokens
+    /// Show or raise a lock's fencing token counter
     Fence(Fence),
     Doctor(Doctor),
-    /// Print a shell's completions
+    /// Print a shell completion script
     Completions {
         /// bash, elvish, fish, powershell or zsh
         #[arg(hide_possible_values = true)]
         shell: clap_complete::Shell,
     },
-    /// Write the manual pages into a folder
+    /// Write the manual pages to a directory
     Man {
-        /// An existing folder, such as /usr/local/share/man/man1
-        folder: std::path::PathBuf,
+        /// An existing directory, such as /usr/local/share/man/man1
+        dir: std::path::PathBuf,
     },
 }

@@ -1,99 +1,98 @@
-//! `run` and `check`.
+//! Arguments of `run` and `check`.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::hold::Want;
+use super::hold::LockOptions;
 use crate::exit;
-use crate::text::parse_span;
+use crate::text::parse_duration;
 
-/// Run a job under a lock: wait for it, renew it, and have the job dead before it passes on.
+/// Run a job while holding a lock.
 ///
-/// The job's whole tree of processes is ended before the lease is, even when the server cannot be
-/// reached or this program hangs. The job finds LOCK_NAME, LOCK_FENCE_TOKEN and others in its
-/// environment.
+/// Waits for the lock, renews it while the job runs, and releases it afterwards. If the lease cannot be
+/// renewed, all of the job's processes are killed before it expires, even if this program hangs. The job's
+/// environment has LOCK_NAME, LOCK_FENCE_TOKEN and other LOCK_* variables.
 #[derive(clap::Args)]
 pub(crate) struct Run {
     /// The lock's name
     pub(crate) name: String,
 
-    /// The job: a program and its arguments, run without a shell
+    /// The program and its arguments, run without a shell
     #[arg(required_unless_present = "shell", trailing_var_arg = true)]
     pub(crate) command: Vec<OsString>,
 
-    /// The job as a line for `sh -c` [default: none]
+    /// Run this command line with `sh -c` instead [default: none]
     #[arg(short = 'c', long, value_name = "LINE", conflicts_with = "command")]
     pub(crate) shell: Option<OsString>,
 
     #[command(flatten)]
-    pub(crate) want: Want,
+    pub(crate) lock_options: LockOptions,
 
-    /// Let the lock rest until it was taken this long ago, though the job ends sooner: for machines whose
-    /// clocks differ
+    /// Keep the lock unavailable for at least this long, even if the job ends sooner. Prevents a second run
+    /// on a machine whose clock is behind
     #[arg(
-        long, value_name = "TIME", value_parser = parse_span, default_value = "0s", help_heading = "The lock"
+        long, value_name = "TIME", value_parser = parse_duration, default_value = "0s", help_heading = "Lock"
     )]
     pub(crate) min_hold: Duration,
 
-    /// End the job after this time [default: never]
-    #[arg(long, value_name = "TIME", value_parser = parse_span, help_heading = "The lock")]
+    /// Terminate the job after this time [default: no limit]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Lock")]
     pub(crate) max_hold: Option<Duration>,
 
-    /// What becomes of the job when the lock is lost: terminate, notify or ignore. With notify it is
-    /// sent the signal and may go on; with notify and ignore it can run while somebody else has the lock
+    /// What to do if the lock is lost: terminate (send --signal, then kill the job), notify (only send
+    /// --signal) or ignore. With notify and ignore, the job can run while another client holds the lock
     #[arg(
         long,
-        value_name = "WHAT",
+        value_name = "ACTION",
         value_enum,
         default_value = "terminate",
         hide_possible_values = true,
-        help_heading = "The job"
+        help_heading = "Job"
     )]
     pub(crate) on_lost: OnLost,
 
-    /// The signal that asks the job to end
+    /// Signal that asks the job to terminate
     #[arg(
         short, long, value_name = "NAME", value_parser = parse_signal, default_value = "TERM",
-        help_heading = "The job"
+        help_heading = "Job"
     )]
     pub(crate) signal: nix::sys::signal::Signal,
 
-    /// From then until it is killed; a quarter of the lease at the most
-    /// [default: 5s, or a sixth of a shorter lease]
+    /// Time between --signal and KILL, at most a quarter of the lease [default: 5s or a sixth of the lease,
+    /// whichever is shorter]
     #[arg(
-        short, long, value_name = "TIME", value_parser = parse_span, env = "LEASEHOLD_KILL_AFTER",
-        hide_env_values = true, help_heading = "The job"
+        short, long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_KILL_AFTER",
+        hide_env_values = true, help_heading = "Job"
     )]
     pub(crate) kill_after: Option<Duration>,
 
-    /// Give the job a file descriptor, LOCK_LOST_FD, that ends when the lock is lost
-    #[arg(long, help_heading = "The job")]
+    /// Give the job a file descriptor, LOCK_LOST_FD, that reaches end of file if the lock is lost
+    #[arg(long, help_heading = "Job")]
     pub(crate) pass_fd: bool,
 
-    /// The job's working folder [default: this one]
-    #[arg(long, value_name = "FOLDER", help_heading = "The job")]
+    /// Working directory of the job [default: the current directory]
+    #[arg(long, value_name = "DIR", help_heading = "Job")]
     pub(crate) chdir: Option<PathBuf>,
 
-    /// At the end write a line of JSON to this file descriptor: what became of lock and job
-    /// [default: none]
-    #[arg(long, value_name = "N", help_heading = "The end")]
+    /// On exit, write a one-line JSON summary to this file descriptor [default: none]
+    #[arg(long, value_name = "N", help_heading = "Exit status")]
     pub(crate) summary_fd: Option<i32>,
 
-    /// The exit code when somebody else has the lock; with 0 nothing is said either
-    #[arg(short = 'E', long, value_name = "CODE", default_value_t = exit::BUSY, help_heading = "The end")]
+    /// Exit code if another client holds the lock; 0 also suppresses the error message
+    #[arg(short = 'E', long, value_name = "CODE", default_value_t = exit::BUSY, help_heading = "Exit status")]
     pub(crate) conflict_exit_code: u8,
 
-    /// The exit code when the lock was lost while the job ran
-    #[arg(long, value_name = "CODE", default_value_t = exit::LOST, help_heading = "The end")]
+    /// Exit code if the lock was lost while the job ran
+    #[arg(long, value_name = "CODE", default_value_t = exit::LOST, help_heading = "Exit status")]
     pub(crate) lost_exit_code: u8,
 
-    /// The exit code when the server could not be asked for the lock
-    #[arg(long, value_name = "CODE", default_value_t = exit::UNAVAILABLE, help_heading = "The end")]
+    /// Exit code if the server was unavailable before the job started
+    #[arg(long, value_name = "CODE", default_value_t = exit::UNAVAILABLE, help_heading = "Exit status")]
     pub(crate) unavailable_exit_code: u8,
 
-    /// End with the job's own exit code even when the lock was lost or --max-hold reached
-    #[arg(long, help_heading = "The end")]
+    /// Exit with the job's code even if the lock was lost or --max-hold was reached
+    #[arg(long, help_heading = "Exit status")]
     pub(crate) preserve_status: bool,
 }
 
@@ -104,13 +103,14 @@ pub(crate) enum OnLost {
     Ignore,
 }
 
-/// Within a job: ask whether its lock still holds; needs no server.
+/// Check from within a job that its lock is still held.
 ///
-/// Exit code 0: it holds. 74: it is lost. 75: less than --min is left.
+/// Does not contact the server. Exits with 0 if the lock is held, 74 if it was lost, and 75 if less than
+/// --min of the lease remains.
 #[derive(clap::Args)]
 pub(crate) struct Check {
-    /// How long it must still hold
-    #[arg(long, value_name = "TIME", value_parser = parse_span, default_value = "0s")]
+    /// Minimum remaining lease time
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "0s")]
     pub(crate) min: Duration,
 }
 
@@ -118,5 +118,7 @@ fn parse_signal(text: &str) -> Result<nix::sys::signal::Signal, String> {
     let upper = text.to_ascii_uppercase();
     let name = if upper.starts_with("SIG") { upper } else { format!("SIG{upper}") };
     let number = text.parse().ok().and_then(|number: i32| number.try_into().ok());
-    number.or_else(|| name.parse().ok()).ok_or_else(|| "no such signal; for example TERM or INT".to_owned())
+    number
+        .or_else(|| name.parse().ok())
+        .ok_or_else(|| "expected a signal name or number, for example TERM or INT".to_owned())
 }

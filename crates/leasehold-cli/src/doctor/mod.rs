@@ -1,95 +1,69 @@
-//! `doctor`: what on this server would break locks, and what to do about it.
+//! `doctor`: checks the server for settings that can break locks, and suggests fixes.
 //!
-//! `facts.rs` asks the server, `rules.rs` judges; then a lock is taken and released, which is the one proof
-//! that login and permissions are enough.
+//! `server_info` queries the server and `checks` evaluates the result. A final check acquires and releases a
+//! lock, which proves that the credentials and permissions are sufficient.
 
-mod facts;
-mod rules;
+mod checks;
+mod finding;
+mod server_info;
 
 use leasehold::{Attempt, Outcome};
-use serde::Serialize;
 use tokio::time::Instant;
 
-use self::facts::Facts;
+use self::finding::{Finding, Grade};
+use self::server_info::ServerInfo;
 use crate::args::Doctor;
-use crate::exit::{self, Ended, Failure};
+use crate::connect;
+use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
-use crate::text::{json, say};
+use crate::text::{json, print_line};
 
-/// How grave a finding is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum Grade {
-    Ok,
-    Warn,
-    Fail,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct Finding {
-    what: &'static str,
-    grade: Grade,
-    /// What was found.
-    found: String,
-    /// What to do about it; nothing where it is well.
-    advice: Option<String>,
-}
-
-impl Finding {
-    fn ok(what: &'static str, found: impl Into<String>) -> Self {
-        Self { what, grade: Grade::Ok, found: found.into(), advice: None }
-    }
-
-    fn warn(what: &'static str, found: impl Into<String>, advice: impl Into<String>) -> Self {
-        Self { what, grade: Grade::Warn, found: found.into(), advice: Some(advice.into()) }
-    }
-
-    fn fail(what: &'static str, found: impl Into<String>, advice: impl Into<String>) -> Self {
-        Self { grade: Grade::Fail, ..Self::warn(what, found, advice) }
-    }
-}
-
-pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> Ended {
-    let server = settings.plain().await?;
-    let mut findings = rules::judge(&Facts::ask(&server, settings).await?);
-    findings.push(trial(settings).await);
+pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> ExitResult {
+    let connection = connect::raw(settings).await?;
+    let mut findings = checks::check_all(&ServerInfo::query(&connection, settings).await?);
+    findings.push(test_lock(settings).await);
     for finding in &findings {
         if doctor.json {
-            say(&json(finding))?;
+            print_line(&json(finding))?;
             continue;
         }
         let grade = format!("{:?}", finding.grade).to_lowercase();
-        say(&format!("{grade:4}  {:13}  {}", finding.what, finding.found))?;
+        print_line(&format!("{grade:4}  {:13}  {}", finding.title(), finding.found))?;
         if let Some(advice) = &finding.advice {
-            say(&format!("{:21}  > {advice}", ""))?;
+            print_line(&format!("{:21}  > {advice}", ""))?;
         }
     }
     let worst = findings.iter().map(|finding| finding.grade).max();
     Ok(if worst == Some(Grade::Fail) { exit::NO } else { exit::OK })
 }
 
-/// Takes a lock and releases it.
-async fn trial(settings: &Settings) -> Finding {
+/// Acquires and releases a lock.
+async fn test_lock(settings: &Settings) -> Finding {
     const WHAT: &str = "a lock";
     let name = format!("leasehold-doctor-{}", std::process::id());
     let lock = async {
-        let lock = settings.connect().await?.lock(&name)?;
-        let begun = Instant::now();
-        // An endless wait would go on asking a server that cannot grant anything.
+        let lock = connect::client(settings).await?.lock(&name)?;
+        let started = Instant::now();
+        // Do not wait: `acquire` would retry forever on a server that cannot grant locks.
         let Attempt::Acquired(guard) = lock.try_acquire().await? else {
-            return Err(Failure::new(exit::BUSY, format!("{name} is taken")));
+            return Err(Failure::new(exit::BUSY, format!("{name} is held by another client")));
         };
-        let taken = begun.elapsed();
+        let elapsed = started.elapsed();
         match guard.release().await? {
-            Outcome::Released => Ok(taken),
-            other => Err(Failure::new(exit::UNAVAILABLE, format!("it was taken, and then: {other:?}"))),
+            Outcome::Released => Ok(elapsed),
+            Outcome::Lost(reason) => {
+                Err(Failure::new(exit::UNAVAILABLE, format!("acquired, then lost: {reason}")))
+            }
+            _ => Err(Failure::new(exit::UNAVAILABLE, "acquired, but the release was not confirmed")),
         }
     };
     match lock.await {
-        Ok(taken) => Finding::ok(WHAT, format!("taken in {:.1} ms, and released", taken.as_secs_f64() * 1e3)),
-        Err(failure) if failure.code == exit::DENIED => {
-            Finding::fail(WHAT, failure.text, "give the user these rights, or name another by --user")
+        Ok(elapsed) => {
+            Finding::ok(WHAT, format!("acquired in {:.1} ms, and released", elapsed.as_secs_f64() * 1e3))
         }
-        Err(failure) => Finding::fail(WHAT, failure.text, "no lock works until this does"),
+        Err(failure) if failure.code == exit::DENIED => {
+            Finding::fail(WHAT, failure.text, "grant these permissions, or select another user with --user")
+        }
+        Err(failure) => Finding::fail(WHAT, failure.text, "locks cannot be used until this is fixed"),
     }
 }

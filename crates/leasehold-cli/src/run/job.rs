@@ -1,4 +1,4 @@
-//! What is to be run, as both processes know it, and what the job is told.
+//! The job's configuration and environment, and the `check` subcommand.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -8,79 +8,79 @@ use std::time::Duration;
 use leasehold::{Guard, Token};
 use nix::sys::signal::{SigSet, Signal};
 
-use super::signs;
-use crate::args::{Check, ENDLESS, OnLost, Run};
+use super::lease_status;
+use crate::args::{Check, OnLost, Run, UNLIMITED};
 use crate::clock;
-use crate::exit::{self, Ended, Failure};
+use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
-use crate::text::{span, wall_clock};
+use crate::text::{format_duration, wall_clock};
 
-/// The job, and how it is to be treated. Made before the process is split.
+/// The job's configuration. It is created before the fork, so both processes have a copy.
 pub(super) struct Plan {
     pub(super) program: OsString,
     pub(super) arguments: Vec<OsString>,
-    pub(super) folder: Option<PathBuf>,
+    pub(super) dir: Option<PathBuf>,
     pub(super) lease: Duration,
-    /// From the signal to the killing.
+    /// The time between `signal` and `SIGKILL`.
     pub(super) grace: Duration,
     pub(super) signal: Signal,
     pub(super) on_lost: OnLost,
     pub(super) pass_fd: bool,
-    /// There is one, and the job is to have it as if it had been started without this program.
-    pub(super) terminal: bool,
-    /// The signals that the caller had blocked.
+    /// Whether there is a controlling terminal, which the job should be able to use normally.
+    pub(super) has_terminal: bool,
+    /// The signal mask at startup.
     pub(super) mask: SigSet,
 }
 
 impl Plan {
     pub(super) fn new(settings: &Settings, run: &Run, mask: SigSet) -> Result<Self, Failure> {
-        if run.want.wait == Some(ENDLESS) && crate::text::parse_span(&run.name).is_ok() {
+        if run.lock_options.wait == Some(UNLIMITED) && crate::text::parse_duration(&run.name).is_ok() {
             return Err(Failure::usage(format!(
-                "is {0} the time to wait? It is given as --wait={0}",
+                "{0} would be used as the lock's name; to wait for that long, write --wait={0}",
                 run.name
             )));
         }
-        let lease = settings.lease(&run.want);
-        let longest = lease / 4;
-        let given = run.kill_after.or(settings.file.kill_after);
-        let grace = given.unwrap_or_else(|| Duration::from_secs(5).min(lease / 6));
-        if grace > longest {
+        let lease = settings.lease(&run.lock_options);
+        let max_grace = lease / 4;
+        let configured = run.kill_after.or(settings.file.kill_after);
+        let grace = configured.unwrap_or_else(|| Duration::from_secs(5).min(lease / 6));
+        if grace > max_grace {
             return Err(Failure::usage(format!(
-                "--kill-after {} is more than a quarter of the lease, {}: a renewal that fails once would end the \
-                 job; lengthen --ttl",
-                span(grace),
-                span(lease)
+                "--kill-after {} is more than a quarter of the lease ({}), so one failed renewal would terminate \
+                 the job; increase --ttl",
+                format_duration(grace),
+                format_duration(lease)
             )));
         }
-        if let Some(folder) = run.chdir.as_deref().filter(|folder| !folder.is_dir()) {
-            return Err(Failure::usage(format!("--chdir {}: no such folder", folder.display())));
+        if let Some(dir) = run.chdir.as_deref().filter(|dir| !dir.is_dir()) {
+            return Err(Failure::usage(format!("--chdir {}: no such directory", dir.display())));
         }
         let (program, arguments) = match (&run.shell, run.command.split_first()) {
             (Some(line), _) => ("sh".into(), vec!["-c".into(), line.clone()]),
             (None, Some((program, arguments))) => (program.clone(), arguments.to_vec()),
-            (None, None) => return Err(Failure::usage("there is no job to run")),
+            (None, None) => return Err(Failure::usage("no command was given")),
         };
         Ok(Self {
             program,
             arguments,
-            folder: run.chdir.clone(),
+            dir: run.chdir.clone(),
             lease,
             grace,
             signal: run.signal,
             on_lost: run.on_lost,
             pass_fd: run.pass_fd,
-            terminal: File::open("/dev/tty").is_ok(),
+            has_terminal: File::open("/dev/tty").is_ok(),
             mask,
         })
     }
 
-    /// The job may outlive its lock.
-    pub(super) fn spares(&self) -> bool {
+    /// Whether the job keeps running after the lock is lost.
+    pub(super) fn may_outlive_lock(&self) -> bool {
         self.on_lost != OnLost::Terminate
     }
 }
 
-/// What the job finds in its environment, besides what `signs.rs` adds.
+/// Returns the job's environment variables, except those that `lease_status` adds.
 pub(super) fn environment(name: &str, guard: &Guard, lease: Duration) -> Vec<(String, String)> {
     let token = guard.token();
     [
@@ -96,21 +96,21 @@ pub(super) fn environment(name: &str, guard: &Guard, lease: Duration) -> Vec<(St
     .into()
 }
 
-/// `check`: asks, from within the job, whether the lock still holds.
-pub(crate) fn check(check: &Check) -> Ended {
-    let Ok(path) = std::env::var(signs::DEADLINE_FILE) else {
+/// Implements `check`, which a job runs to find out whether its lock is still held.
+pub(crate) fn check(check: &Check) -> ExitResult {
+    let Ok(path) = std::env::var(lease_status::DEADLINE_FILE) else {
         return Err(Failure::usage(format!(
-            "{} is not set: this asks from within a job that `leasehold run` has started",
-            signs::DEADLINE_FILE
+            "{} is not set: `check` works only within a job started by `leasehold run`",
+            lease_status::DEADLINE_FILE
         )));
     };
-    let until = signs::read(&path).map_err(|error| {
-        Failure::system("`leasehold run` was started by another user, who alone can ask this", error)
+    let valid_until = lease_status::read(&path).map_err(|error| {
+        Failure::system("`check` must run as the user who started `leasehold run`", error)
     })?;
-    let left = until.since(clock::now());
-    Ok(if left.is_zero() {
+    let remaining = valid_until.since(clock::now());
+    Ok(if remaining.is_zero() {
         exit::LOST
-    } else if left < check.min {
+    } else if remaining < check.min {
         exit::BUSY
     } else {
         exit::OK

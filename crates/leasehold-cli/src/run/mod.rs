@@ -1,32 +1,33 @@
-//! `run`: a job under a lock.
+//! `run`: runs a job under a lock.
 //!
-//! Two processes, since one that hangs cannot notice that it does:
+//! It uses two processes, because a process that hangs cannot stop its own job:
 //!
 //! ```text
-//!   caller ── supervisor ────────── guardian ── job ── …
-//!             waits for the lock,   starts the job; has it dead
-//!             renews it, hears      before the lock can pass on
-//!             signals, releases
+//!   caller ── supervisor ────────────── watchdog ── job ── …
+//!             acquires, renews and      starts the job and kills it
+//!             releases the lock;        before the lease expires
+//!             forwards signals
 //! ```
 //!
-//! | either is …       | then                                                                           |
-//! |-------------------|--------------------------------------------------------------------------------|
-//! | cut off, hanging  | nobody moves the end of the lease, and the guardian ends the job before it      |
-//! | killed            | guardian: ends the job, and releases the lock                                  |
-//! | the guardian is   | the kernel kills the job's first process, the supervisor what is left          |
+//! | Failure                              | Result                                                           |
+//! |--------------------------------------|------------------------------------------------------------------|
+//! | the supervisor hangs or cannot renew | the watchdog kills the job before the lease expires              |
+//! | the supervisor is killed             | the watchdog terminates the job and releases the lock            |
+//! | the watchdog hangs                   | the supervisor kills the job before the lease expires            |
+//! | the watchdog is killed               | the kernel kills the job's main process, the supervisor the rest |
 //!
-//! In reading order: `watch.rs` decides when the job must end, `guardian.rs` sees to it, by `tree.rs`;
-//! `supervisor.rs` has the lock, by `../obtain.rs`, and gives `orders.rs`; `ending.rs` says how it went.
+//! `deadlines` computes when the job must end, and `watchdog` enforces that with `process_tree`. `supervisor`
+//! holds the lock and talks to the watchdog through `ipc`. `summary` reports the result.
 
-mod ending;
-mod guardian;
+mod deadlines;
+mod ipc;
 mod job;
-mod orders;
-pub(crate) mod signs;
+mod lease_status;
+mod process_tree;
+mod summary;
 mod supervisor;
 mod sys;
-mod tree;
-mod watch;
+mod watchdog;
 
 use std::os::unix::net::UnixStream;
 
@@ -35,37 +36,44 @@ use nix::unistd::ForkResult;
 use self::job::Plan;
 pub(crate) use self::job::check;
 use crate::args;
-use crate::exit::{Ended, Failure};
+use crate::exit::{ExitResult, Failure};
 use crate::settings::Settings;
-use crate::signals::Heard;
+use crate::signals::BlockedSignals;
 
-/// Runs the job, and answers the exit code. Must be called before any thread has begun.
-pub(crate) fn run(settings: &Settings, run: &args::Run) -> Ended {
-    let broken = |error| Failure::system("cannot begin", error);
+/// Runs the job and returns the exit code. Must be called before any thread starts.
+pub(crate) fn run(settings: &Settings, run: &args::Run) -> ExitResult {
+    let setup_failure = |error| Failure::system("cannot start the job", error);
     let summary = run.summary_fd.map(|number| {
-        sys::given(number).map_err(|error| Failure::usage(format!("--summary-fd {number}: {error}")))
+        sys::duplicate_fd(number).map_err(|error| Failure::usage(format!("--summary-fd {number}: {error}")))
     });
     let summary = summary.transpose()?;
-    let heard = Heard::block().map_err(broken)?;
-    let plan = Plan::new(settings, run, heard.before)?;
-    let (ours, its) = UnixStream::pair().map_err(broken)?;
-    // Before the lock is there: later there are threads, and a process with threads cannot be split.
-    match sys::split().map_err(broken)? {
+    let blocked = BlockedSignals::block()?;
+    let plan = Plan::new(settings, run, blocked.previous_mask)?;
+    let (supervisor_end, watchdog_end) = UnixStream::pair().map_err(setup_failure)?;
+    // Fork before connecting. The client starts threads, and forking a multi-threaded process is unsafe.
+    match sys::fork().map_err(setup_failure)? {
         ForkResult::Child => {
-            drop((ours, summary));
-            match guardian::guard(its, &plan) {
-                Ok(Some(estate)) => supervisor::release_for(settings, &run.name, &estate),
+            drop((supervisor_end, summary));
+            match watchdog::run(watchdog_end, &plan) {
+                Ok(Some(hold_id)) => supervisor::release_orphaned(settings, &run.name, &hold_id),
                 Ok(None) => {}
                 Err(error) => {
-                    tracing::error!("the guardian cannot go on: {error}");
-                    tree::kill_all(None);
+                    tracing::error!("the watchdog process failed: {error}");
+                    process_tree::kill_all(None);
                 }
             }
             std::process::exit(0)
         }
         ForkResult::Parent { child } => {
-            drop(its);
-            crate::runtime()?.block_on(supervisor::run(settings, run, &plan, heard, (ours, child), summary))
+            drop(watchdog_end);
+            crate::runtime::runtime()?.block_on(supervisor::run(
+                settings,
+                run,
+                &plan,
+                blocked,
+                (supervisor_end, child),
+                summary,
+            ))
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The first process: it has the lock. It waits, renews, hears signals, and releases when nothing is left
-//! of the job.
+//! The supervisor process. It acquires and renews the lock, forwards signals, and releases the lock once all
+//! of the job's processes have exited.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -16,45 +16,48 @@ use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::sleep;
 use tracing::{debug, error, info, warn};
 
-use super::ending::{self, Summary};
+use super::deadlines::{self, Cause};
+use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::{Plan, environment};
-use super::orders::{Estate, Order, Report, Status, line};
-use super::tree;
-use super::watch::{self, Cause};
+use super::process_tree;
+use super::summary::{self, Summary};
+use crate::acquire::{self, AcquireOutcome};
 use crate::args::Run;
-use crate::clock::{self, Moment};
-use crate::exit::{self, Ended, Failure};
-use crate::obtain::{self, Got};
+use crate::clock::{self, BootTime};
+use crate::connect;
+use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
-use crate::signals::{Heard, Heed, Signals, fatal, go_on, is_alone, stand_still};
+use crate::signals::{
+    BlockedSignals, ReceivedSignal, Signals, lacks_job_control, next_fatal, resume_group, suspend,
+};
 
-/// So long a release is tried at a server that is away, if the lease does not end before.
-const LAST_WORD: Duration = Duration::from_secs(30);
+/// How long a release is retried while the server is unreachable, unless the lease is shorter.
+const RELEASE_RETRY_LIMIT: Duration = Duration::from_secs(30);
 
 pub(super) async fn run(
     settings: &Settings,
     run: &Run,
     plan: &Plan,
-    heard: Heard,
-    guardian: (UnixStream, Pid),
-    summary: Option<OwnedFd>,
-) -> Ended {
-    let mut told = Summary { lock: run.name.clone(), ..Summary::default() };
-    let pid = guardian.1;
-    let ended = supervise(settings, run, plan, heard, guardian, &mut told).await;
-    // Nothing is left for it to do. Not by its number alone, which is another's if its end was noted.
+    blocked: BlockedSignals,
+    watchdog: (UnixStream, Pid),
+    summary_fd: Option<OwnedFd>,
+) -> ExitResult {
+    let mut summary = Summary { lock: run.name.clone(), ..Summary::default() };
+    let pid = watchdog.1;
+    let ended = supervise(settings, run, plan, blocked, watchdog, &mut summary).await;
+    // Stop the watchdog. Check first that it has not been reaped, because its PID could have been reused.
     if waitpid(pid, Some(WaitPidFlag::WNOHANG)) == Ok(WaitStatus::StillAlive) {
         let _ = kill(pid, Signal::SIGKILL);
         let _ = waitpid(pid, None);
     }
-    told.exit_code = match &ended {
+    summary.exit_code = match &ended {
         Ok(code) => *code,
         Err(failure) => {
-            told.error = Some(failure.text.clone());
+            summary.error = Some(failure.text.clone());
             failure.code
         }
     };
-    told.write(summary);
+    summary.write(summary_fd);
     ended
 }
 
@@ -62,22 +65,22 @@ async fn supervise(
     settings: &Settings,
     run: &Run,
     plan: &Plan,
-    heard: Heard,
+    blocked: BlockedSignals,
     (stream, _): (UnixStream, Pid),
-    told: &mut Summary,
-) -> Ended {
-    let broken = |error: io::Error| Failure::system("cannot begin", error);
-    // What the guardian leaves behind, should it be killed, becomes this process's.
-    set_child_subreaper(true).map_err(|error| broken(error.into()))?;
-    let signals = heard.listen().map_err(broken)?;
-    let begun = Instant::now();
-    let got = obtain::get(settings, &run.name, &run.want, run.min_hold, &signals).await;
-    told.waited_ms = begun.elapsed().as_millis();
-    let (client, guard) = match got {
-        Ok(Got::Guard(client, guard)) => (client, guard),
-        Ok(Got::Signal(code)) => return Ok(code),
-        Ok(Got::Busy(busy)) => {
-            told.busy = Some(busy.to_string());
+    summary: &mut Summary,
+) -> ExitResult {
+    let setup_failure = |error: io::Error| Failure::system("cannot start the job", error);
+    // If the watchdog is killed, its children are reparented to this process.
+    set_child_subreaper(true).map_err(|error| setup_failure(error.into()))?;
+    let signals = blocked.listen()?;
+    let started = Instant::now();
+    let outcome = acquire::acquire(settings, &run.name, &run.lock_options, run.min_hold, &signals).await;
+    summary.waited_ms = started.elapsed().as_millis();
+    let (client, guard) = match outcome {
+        Ok(AcquireOutcome::Guard(client, guard)) => (client, guard),
+        Ok(AcquireOutcome::Signal(code)) => return Ok(code),
+        Ok(AcquireOutcome::Busy(busy)) => {
+            summary.busy = Some(busy.to_string());
             if run.conflict_exit_code != exit::OK {
                 error!(lock = run.name, "{} is busy: {busy}", run.name);
             }
@@ -88,168 +91,175 @@ async fn supervise(
         }
         Err(failure) => return Err(failure),
     };
-    told.obtained = true;
-    told.token = Some(guard.token().to_string());
-    debug!(lock = run.name, token = %guard.token(), "{} is ours", run.name);
-    stream.set_nonblocking(true).map_err(broken)?;
-    let (reader, writer) = tokio::net::UnixStream::from_std(stream).map_err(broken)?.into_split();
-    let guardian = Guardian { reports: BufReader::new(reader).lines(), orders: writer };
-    let keeper = Keeper {
+    summary.obtained = true;
+    summary.token = Some(guard.token().to_string());
+    debug!(lock = run.name, token = %guard.token(), "acquired {}", run.name);
+    stream.set_nonblocking(true).map_err(setup_failure)?;
+    let (reader, writer) = tokio::net::UnixStream::from_std(stream).map_err(setup_failure)?.into_split();
+    let watchdog = Watchdog { events: BufReader::new(reader).lines(), requests: writer };
+    let supervisor = Supervisor {
         run,
         plan,
         signals,
         client,
         guard,
-        guardian,
-        told,
-        since: clock::now(),
+        watchdog,
+        summary,
+        acquired_at: clock::now(),
         job: None,
         cause: None,
     };
-    keeper.keep().await
+    supervisor.run_job().await
 }
 
-/// The talk with the other process.
-struct Guardian {
-    reports: Lines<BufReader<OwnedReadHalf>>,
-    orders: OwnedWriteHalf,
+/// The connection to the watchdog process.
+struct Watchdog {
+    events: Lines<BufReader<OwnedReadHalf>>,
+    requests: OwnedWriteHalf,
 }
 
-impl Guardian {
-    /// One that is gone is noticed by the end of its reports.
-    async fn order(&mut self, order: &Order) {
-        let _ = self.orders.write_all(&line(order)).await;
+impl Watchdog {
+    /// Sends a request. Write errors are ignored, because `next_event` detects that the watchdog has exited.
+    async fn send(&mut self, request: &Request) {
+        let _ = self.requests.write_all(&encode(request)).await;
     }
 
-    /// `None`: it is gone.
-    async fn report(&mut self) -> Option<Report> {
-        let line = self.reports.next_line().await.ok()??;
+    /// Returns the next event, or `None` if the watchdog has exited.
+    async fn next_event(&mut self) -> Option<Event> {
+        let line = self.events.next_line().await.ok()??;
         serde_json::from_str(&line).ok()
     }
 }
 
-struct Keeper<'a> {
+struct Supervisor<'a> {
     run: &'a Run,
     plan: &'a Plan,
     signals: Signals,
     client: Client,
     guard: Guard,
-    guardian: Guardian,
-    told: &'a mut Summary,
-    since: Moment,
-    /// The job's first process.
+    watchdog: Watchdog,
+    summary: &'a mut Summary,
+    acquired_at: BootTime,
+    /// The job's main process.
     job: Option<Pid>,
-    /// Why the job was asked to end.
+    /// Why the job is being terminated.
     cause: Option<Cause>,
 }
 
-/// What is left of the job, as the supervisor knows it.
-enum Left {
-    Nothing(Status),
-    /// So many processes that cannot be killed.
-    Undead(usize),
+enum JobOutcome {
+    /// All of the job's processes have exited. Contains the status of the main process.
+    Exited(Status),
+    /// This many processes could not be killed.
+    Unkillable(usize),
 }
 
-impl Keeper<'_> {
-    async fn keep(mut self) -> Ended {
-        let hold = Estate { owner: self.guard.owner_id(), token: self.guard.token().sequence() };
-        let until = self.until();
+impl Supervisor<'_> {
+    async fn run_job(mut self) -> ExitResult {
+        let hold = HoldId { owner: self.guard.owner_id(), token: self.guard.token().sequence() };
+        let valid_until = self.valid_until();
         let environment = environment(&self.run.name, &self.guard, self.plan.lease);
-        self.guardian.order(&Order::Start { until, hold, environment }).await;
-        let left = match self.attend(until).await {
-            Ok(left) => left,
+        self.watchdog.send(&Request::Start { valid_until, hold, environment }).await;
+        let outcome = match self.monitor(valid_until).await {
+            Ok(outcome) => outcome,
             Err(failure) => {
-                // It never began.
+                // The job never started.
                 self.release().await;
                 return Err(failure);
             }
         };
-        let status = match left {
-            Left::Nothing(status) => status,
-            Left::Undead(count) => {
+        let status = match outcome {
+            JobOutcome::Exited(status) => status,
+            JobOutcome::Unkillable(count) => {
                 error!(
                     lock = self.run.name,
-                    "{count} processes of the job cannot be killed; {} is not released, and passes on when its \
-                     lease ends, in {}",
+                    "cannot kill {count} of the job's processes; {} stays held until its lease expires in {}",
                     self.run.name,
-                    crate::text::span(self.guard.remaining())
+                    crate::text::format_duration(self.guard.remaining())
                 );
-                // Its drop would release.
+                // Dropping the guard would release the lock.
                 std::mem::forget(self.guard);
-                return Ok(exit::BROKEN);
+                return Ok(exit::INTERNAL);
             }
         };
-        self.told.job = Some(status);
-        self.told.held_ms = clock::now().since(self.since).as_millis();
+        self.summary.job = Some(status);
+        self.summary.held_ms = clock::now().since(self.acquired_at).as_millis();
         let (run, cause) = (self.run, self.cause);
         let lost = self.release().await;
-        Ok(ending::code(run, status, lost, cause))
+        Ok(summary::exit_code(run, status, lost, cause))
     }
 
-    /// Until when the hold is certain to be ours.
-    fn until(&self) -> Moment {
-        // The clock first: a pause in between makes it sooner, not later.
+    /// Returns the time until which the lock is certain to be held.
+    fn valid_until(&self) -> BootTime {
+        // Read the clock first, so that a pause between the two reads makes the result earlier, not later.
         let now = clock::now();
         now + self.guard.remaining()
     }
 
-    /// Stays with the job until nothing is left of it.
-    async fn attend(&mut self, mut until: Moment) -> Result<Left, Failure> {
-        let look = (self.plan.lease / 20).clamp(Duration::from_millis(10), Duration::from_secs(2));
-        let mut ending = self.run.max_hold.map(|limit| self.since + limit);
-        let mut told_lost = false;
-        let mut looked = clock::now();
+    /// Monitors the job until all of its processes have exited or cannot be killed.
+    async fn monitor(&mut self, mut valid_until: BootTime) -> Result<JobOutcome, Failure> {
+        let poll_interval = (self.plan.lease / 20).clamp(Duration::from_millis(10), Duration::from_secs(2));
+        let mut max_hold_at = self.run.max_hold.map(|limit| self.acquired_at + limit);
+        let mut loss_reported = false;
+        let mut last_poll = clock::now();
         loop {
             let held = self.guard.held();
             let now = clock::now();
-            // The guardian kills before; if it stands still, this process does it.
-            let kill =
-                if self.plan.spares() { Moment::NEVER } else { watch::backstop(until, self.plan.lease) };
-            let eve = watch::eve(until, self.plan.lease, self.plan.grace);
-            // However many signals come meanwhile: this is not put off.
-            let next = kill.min(looked + look).min(if looked < eve { eve } else { Moment::NEVER });
+            // The watchdog normally kills the job before this time. This is the fallback if it is stuck.
+            let kill = if self.plan.may_outlive_lock() {
+                BootTime::NEVER
+            } else {
+                deadlines::fallback_kill_time(valid_until, self.plan.lease)
+            };
+            let report_at = deadlines::last_renewal_report(valid_until, self.plan.lease, self.plan.grace);
+            // An absolute time, so that a stream of signals cannot postpone the poll.
+            let next = kill.min(last_poll + poll_interval).min(if last_poll < report_at {
+                report_at
+            } else {
+                BootTime::NEVER
+            });
             tokio::select! {
-                // In this order: after a pause everything is due at once, and the guardian has acted.
+                // After a pause, all branches are ready at once. Read the watchdog's events first, because it
+                // has already acted.
                 biased;
-                report = self.guardian.report() => match report {
-                    Some(Report::Started { job }) => {
+                event = self.watchdog.next_event() => match event {
+                    Some(Event::Started { job }) => {
                         self.job = Some(Pid::from_raw(job));
-                        debug!(lock = self.run.name, job, "the job runs");
+                        debug!(lock = self.run.name, job, "the job has started");
                     }
-                    Some(Report::NotStarted(number)) => return Err(self.not_started(number)),
-                    Some(Report::Asked(cause)) => self.asked(cause),
-                    Some(Report::Paused) => self.pause().await,
-                    Some(Report::Ended(status)) => return Ok(Left::Nothing(status)),
-                    Some(Report::Undead(count)) => return Ok(Left::Undead(count)),
+                    Some(Event::NotStarted(errno)) => return Err(self.not_started(errno)),
+                    Some(Event::Terminating(cause)) => self.record_cause(cause),
+                    Some(Event::Paused) => self.pause().await,
+                    Some(Event::Exited(status)) => return Ok(JobOutcome::Exited(status)),
+                    Some(Event::Unkillable(count)) => return Ok(JobOutcome::Unkillable(count)),
                     None => {
-                        error!("the guardian is gone; the job is killed");
+                        error!("the watchdog process has exited; killing the job");
                         return Ok(self.kill().await);
                     }
                 },
-                heed = self.signals.next() => match heed {
-                    Ok(heed) => self.heed(heed).await,
-                    Err(error) => warn!("signals cannot be read: {error}"),
+                received = self.signals.next() => match received {
+                    Ok(received) => self.handle_signal(received).await,
+                    Err(error) => warn!("cannot read signals: {error}"),
                 },
-                reason = held.lost(), if !told_lost => {
-                    told_lost = true;
-                    warn!(lock = self.run.name, "{} is lost: {reason}", self.run.name);
-                    self.guardian.order(&Order::End(Cause::Lost)).await;
+                reason = held.lost(), if !loss_reported => {
+                    loss_reported = true;
+                    warn!(lock = self.run.name, "{} was lost: {reason}", self.run.name);
+                    self.watchdog.send(&Request::Terminate(Cause::Lost)).await;
                 }
-                () = sleep(ending.map_or(Duration::MAX, |end| end.since(now))), if ending.is_some() => {
-                    ending = None;
-                    self.guardian.order(&Order::End(Cause::MaxHold)).await;
+                () = sleep(max_hold_at.map_or(Duration::MAX, |end| end.since(now))), if max_hold_at.is_some() => {
+                    max_hold_at = None;
+                    self.watchdog.send(&Request::Terminate(Cause::MaxHold)).await;
                 }
-                // Renewals are silent: their effect is looked at.
+                // The guard does not report renewals, so poll its remaining time.
                 () = sleep(next.since(now)) => {
-                    looked = clock::now();
-                    let moved = self.until();
-                    // Reading it twice gives two values a moment apart.
-                    if moved.since(until) > self.plan.lease / 100 {
-                        until = moved;
-                        self.told.renewals += 1;
-                        self.guardian.order(&Order::Until(until)).await;
-                    } else if looked >= kill {
-                        error!("the guardian does not act; the job is killed");
+                    last_poll = clock::now();
+                    let current = self.valid_until();
+                    // Ignore small differences, which come from reading two clocks in sequence.
+                    if current.since(valid_until) > self.plan.lease / 100 {
+                        valid_until = current;
+                        self.summary.renewals += 1;
+                        self.watchdog.send(&Request::Renewed(valid_until)).await;
+                    } else if last_poll >= kill {
+                        error!("the watchdog process is not responding; killing the job");
                         self.cause.get_or_insert(Cause::Expiring);
                         return Ok(self.kill().await);
                     }
@@ -258,70 +268,71 @@ impl Keeper<'_> {
         }
     }
 
-    fn not_started(&self, number: i32) -> Failure {
-        let error = io::Error::from_raw_os_error(number);
+    fn not_started(&self, errno: i32) -> Failure {
+        let error = io::Error::from_raw_os_error(errno);
         let code = if error.kind() == io::ErrorKind::NotFound { exit::NOT_FOUND } else { exit::NOT_RUNNABLE };
-        Failure::new(code, format!("{}: {error}", self.plan.program.display()))
+        Failure::new(code, format!("cannot run {}: {error}", self.plan.program.display()))
     }
 
-    fn asked(&mut self, cause: Cause) {
+    fn record_cause(&mut self, cause: Cause) {
         let name = &self.run.name;
         match cause {
             Cause::Expiring => warn!(lock = name, "{name} could not be renewed in time"),
             Cause::MaxHold => {
-                warn!(lock = name, "the job has had {name} for as long as it may, and is ended");
+                warn!(lock = name, "the job has held {name} for the --max-hold time; terminating it");
             }
-            Cause::Remains => {
-                info!(lock = name, "the job has ended and left processes behind, which are ended");
+            Cause::LeftoverProcesses => {
+                info!(lock = name, "the job exited and left processes behind; terminating them");
             }
             Cause::Lost | Cause::Orphaned => {}
         }
-        // What is left behind at an orderly end is no reason for that end.
-        if cause != Cause::Remains {
+        // Leftover processes are not the reason that the job ended.
+        if cause != Cause::LeftoverProcesses {
             self.cause.get_or_insert(cause);
         }
     }
 
-    async fn heed(&mut self, heed: Heed) {
-        match heed.signal {
-            Signal::SIGTSTP if heed.by_key && is_alone() => go_on(),
-            // First the job, then this process: one that ran on would run without renewals.
-            Signal::SIGTSTP => self.guardian.order(&Order::Pause).await,
-            _ if heed.by_key && self.has_keys() => {}
-            signal => self.guardian.order(&Order::Signal(signal as i32)).await,
+    async fn handle_signal(&mut self, received: ReceivedSignal) {
+        match received.signal {
+            Signal::SIGTSTP if received.from_keyboard && lacks_job_control() => resume_group(),
+            // Stop the job before this process, or it would keep running without renewals.
+            Signal::SIGTSTP => self.watchdog.send(&Request::Pause).await,
+            _ if received.from_keyboard && self.job_receives_keyboard_signals() => {}
+            signal => self.watchdog.send(&Request::Signal(signal as i32)).await,
         }
     }
 
-    /// Whether the terminal sends the job what its keys mean. Not if it has left this group, as `timeout` does.
-    fn has_keys(&self) -> bool {
-        self.plan.terminal && self.job.is_none_or(|job| getpgid(Some(job)) == Ok(getpgrp()))
+    /// Whether the terminal sends signals such as `^C` directly to the job. It does not if the job has left
+    /// this process group, as `timeout` does.
+    fn job_receives_keyboard_signals(&self) -> bool {
+        self.plan.has_terminal && self.job.is_none_or(|job| getpgid(Some(job)) == Ok(getpgrp()))
     }
 
     async fn pause(&mut self) {
-        stand_still();
-        // The guardian compares the time before it lets the job go on.
-        self.guardian.order(&Order::Resume).await;
+        suspend();
+        // The watchdog checks the deadline before it resumes the job.
+        self.watchdog.send(&Request::Resume).await;
     }
 
-    /// Does the guardian's work, when that cannot: everything below it becomes this process's.
-    async fn kill(&mut self) -> Left {
+    /// Kills the job when the watchdog cannot. Killing the watchdog reparents the job to this process.
+    async fn kill(&mut self) -> JobOutcome {
         const ROUNDS: u32 = 300;
-        // First the job, while the guardian keeps its number from being used again.
-        let group = self.job.filter(|_| !self.plan.terminal);
-        tree::kill_all(group);
+        // Kill the job's group first, while the watchdog still prevents its ID from being reused.
+        let group = self.job.filter(|_| !self.plan.has_terminal);
+        process_tree::kill_all(group);
         for _ in 0..ROUNDS {
-            if tree::reap_all() {
-                return Left::Nothing(Status::Signal(Signal::SIGKILL as i32));
+            if process_tree::reap_all() {
+                return JobOutcome::Exited(Status::Signal(Signal::SIGKILL as i32));
             }
-            tree::kill_all(None);
+            process_tree::kill_all(None);
             sleep(Duration::from_millis(10)).await;
         }
-        Left::Undead(tree::children().len())
+        JobOutcome::Unkillable(process_tree::children().len())
     }
 
-    /// Ends the hold. True: it was not whole.
+    /// Releases the lock. Returns `true` if it was lost while the job ran.
     async fn release(self) -> bool {
-        let Self { guard, client, mut guardian, told, run, cause, plan, signals, .. } = self;
+        let Self { guard, client, mut watchdog, summary, run, cause, plan, signals, .. } = self;
         let name = &run.name;
         let mut lost = cause.is_some_and(Cause::is_loss).then(|| "not renewed in time".to_owned());
         match guard.release().await {
@@ -331,42 +342,41 @@ impl Keeper<'_> {
                     warn!(lock = name, "{name} was lost while the job ran: {reason}");
                 }
                 lost = Some(reason.to_string());
-                obtain::leave(&client).await;
+                acquire::close(&client).await;
             }
             Ok(_) => {
                 warn!(lock = name, "the server has not confirmed the release of {name} yet");
-                // It goes on being asked while this client is there: for half of the time that its end may take. A signal ends
-                // that, and nothing else: the job has ended as it has.
+                // The client retries the release for half of the close timeout. A signal stops the retries
+                // but does not change the exit code, which belongs to the job.
                 tokio::select! {
-                    () = client.close_within(plan.lease.min(LAST_WORD) * 2) => {}
-                    _ = fatal(&signals) => {}
+                    () = client.close_within(plan.lease.min(RELEASE_RETRY_LIMIT) * 2) => {}
+                    _ = next_fatal(&signals) => {}
                 }
             }
-            Err(error) => warn!(lock = name, "{error}; the lease ends it"),
+            Err(error) => warn!(lock = name, "{error}; {name} is freed when its lease expires"),
         }
-        guardian.order(&Order::Released).await;
-        let whole = lost.is_none();
-        told.lost = lost;
-        !whole
+        watchdog.send(&Request::Released).await;
+        summary.lost = lost;
+        summary.lost.is_some()
     }
 }
 
-/// Releases what a supervisor held that was killed: the guardian's last deed, when the job is dead. The
-/// lease would end it too, but later.
-pub(super) fn release_for(settings: &Settings, name: &str, estate: &Estate) {
+/// Releases the hold of a supervisor that was killed. The watchdog calls this after the job has exited, so
+/// that waiters need not wait for the lease to expire.
+pub(super) fn release_orphaned(settings: &Settings, name: &str, hold_id: &HoldId) {
     let release = async {
-        let client = settings.connect().await?;
+        let client = connect::client(settings).await?;
         let lock = client.lock(name)?;
         let seen = lock.inspect().await?;
         let same = |hold: &leasehold::SeenHold| {
-            (hold.holder().owner(), hold.holder().token()) == (estate.owner.as_str(), estate.token)
+            (hold.holder().owner(), hold.holder().token()) == (hold_id.owner.as_str(), hold_id.token)
         };
         if seen.held().is_some_and(same) {
             lock.force_release(&seen).await?;
         }
         Ok::<_, Failure>(())
     };
-    if let Err(failure) = crate::runtime().and_then(|runtime| runtime.block_on(release)) {
-        warn!("{name} is left to its lease: {}", failure.text);
+    if let Err(failure) = crate::runtime::runtime().and_then(|runtime| runtime.block_on(release)) {
+        warn!("cannot release {name}, which stays held until its lease expires: {}", failure.text);
     }
 }

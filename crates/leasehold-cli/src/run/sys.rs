@@ -1,8 +1,5 @@
-//! The calls whose safety the compiler cannot see, each with the reason why it holds here.
-#![expect(
-    unsafe_code,
-    reason = "fork, the steps between fork and exec, the end of a child, a descriptor by number"
-)]
+//! Safe wrappers around the unsafe system calls.
+#![expect(unsafe_code, reason = "fork, pre_exec, waitid and borrowing a raw descriptor are unsafe")]
 
 use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
@@ -13,60 +10,59 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::libc;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigHandler, SigSet, Signal, signal};
-use nix::unistd::{ForkResult, Pid, fork, getpid, getppid};
+use nix::unistd::{ForkResult, Pid, getpid, getppid};
 
-/// Splits this process in two. Refused where it has more than one thread.
-pub(super) fn split() -> io::Result<ForkResult> {
+/// Forks this process. Fails if it has more than one thread.
+pub(super) fn fork() -> io::Result<ForkResult> {
     if std::fs::read_dir("/proc/self/task")?.count() != 1 {
-        return Err(io::Error::other("threads have begun before the process was split"));
+        return Err(io::Error::other("cannot fork a multi-threaded process"));
     }
-    // Whoever started this program may have chosen not to hear of its children's ends.
-    // SAFETY: the default action runs no code of ours.
+    // The parent process may have set `SIGCHLD` to be ignored, which would discard exit statuses.
+    // SAFETY: the default action installs no handler.
     unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) }?;
-    // SAFETY: the child of a process with one thread may do all that its parent may: no lock is held by a
-    // thread that is not there.
-    Ok(unsafe { fork() }?)
+    // SAFETY: the process has one thread, so the child cannot inherit a mutex held by another thread.
+    Ok(unsafe { nix::unistd::fork() }?)
 }
 
-/// Has the job killed when this process dies, and gives it back the signals that this program blocks.
+/// Makes the kernel kill the job when this process dies, and restores the job's signal mask to `mask`.
 ///
-/// The death that counts is that of the *thread* that starts the job: its caller has only one.
-pub(super) fn bind(job: &mut Command, mask: SigSet) {
+/// The kernel sends the signal when the spawning *thread* exits. The watchdog has only one thread.
+pub(super) fn configure_child(job: &mut Command, mask: SigSet) {
     let parent = getpid();
-    let steps = move || {
+    let pre_exec = move || {
         set_pdeathsig(Signal::SIGKILL)?;
         if getppid() != parent {
-            // It died before the call above.
+            // The parent died before `set_pdeathsig` took effect.
             return Err(io::ErrorKind::Interrupted.into());
         }
         mask.thread_set_mask()?;
         Ok(())
     };
-    // SAFETY: between fork and exec only calls are allowed that are safe in a signal handler. These are
-    // prctl, getppid and sigprocmask, and an error that needs no memory.
-    unsafe { job.pre_exec(steps) };
+    // SAFETY: only async-signal-safe calls are allowed between fork and exec. The closure calls prctl,
+    // getppid and sigprocmask, and its errors do not allocate.
+    unsafe { job.pre_exec(pre_exec) };
 }
 
-/// How the child ended, if it has: what became of it, and its code or signal. By the system's own call, since nix takes
-/// an end by a real-time signal for an error.
-pub(super) fn ended(child: Pid) -> Option<(i32, i32)> {
-    let look = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
-    // SAFETY: it is a structure of numbers, and has a meaning with zeroes.
+/// Returns the `si_code` and `si_status` of a child that has exited, without reaping it. Calls `waitid`
+/// directly, because nix reports termination by a real-time signal as an error.
+pub(super) fn exit_status(child: Pid) -> Option<(i32, i32)> {
+    let options = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
+    // SAFETY: `siginfo_t` is plain data for which all zeroes are valid.
     let mut info: libc::siginfo_t = unsafe { std::mem::zeroed() };
-    // SAFETY: the call writes to `info` alone.
-    let answer = unsafe { libc::waitid(libc::P_PID, child.as_raw().unsigned_abs(), &raw mut info, look) };
-    // SAFETY: these are the fields that `waitid` fills; zero, if the child has not ended.
+    // SAFETY: the call writes only to `info`.
+    let result = unsafe { libc::waitid(libc::P_PID, child.as_raw().unsigned_abs(), &raw mut info, options) };
+    // SAFETY: `waitid` sets these fields, or leaves them zero if the child is still running.
     let (pid, status) = unsafe { (info.si_pid(), info.si_status()) };
-    (answer == 0 && pid != 0).then_some((info.si_code, status))
+    (result == 0 && pid != 0).then_some((info.si_code, status))
 }
 
-/// A copy of the descriptor that the caller of this program gave by its number, kept from the job.
-pub(super) fn given(number: i32) -> io::Result<OwnedFd> {
+/// Duplicates an inherited descriptor and, unless it is a standard stream, hides the original from the job.
+pub(super) fn duplicate_fd(number: i32) -> io::Result<OwnedFd> {
     if number < 0 {
         return Err(nix::errno::Errno::EBADF.into());
     }
-    // SAFETY: it is borrowed for two calls, of which the first answers an error where it is not open; the
-    // only thread cannot close it in between.
+    // SAFETY: the descriptor is borrowed for two calls, and the first fails if it is not open. There is no
+    // other thread that could close it in between.
     let fd = unsafe { BorrowedFd::borrow_raw(number) };
     let copy = fd.try_clone_to_owned()?;
     if number > 2 {

@@ -15,7 +15,7 @@ pub(super) struct Tls {
     pub(super) key: Option<PathBuf>,
 }
 
-/// Whether the URL has a password in it, well-formed or not: it is kept off command lines.
+/// Whether the URL contains a password, even if the URL is malformed.
 pub(super) fn has_password(url: &str) -> bool {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     // A password that was not encoded can have a slash or an `@` in it.
@@ -30,18 +30,20 @@ pub(super) fn has_password(url: &str) -> bool {
         })
 }
 
-/// Reads the URL. No error repeats it: it may hold a password.
+/// Parses the URL. Errors never quote it, because it may contain a password.
 pub(super) fn parse(url: &str, tls: &Tls) -> Result<Config, Failure> {
-    let bad = |message: String| Failure::new(exit::CONFIG, message);
+    let config_error = |message: String| Failure::new(exit::CONFIG, message);
     // As for `redis-cli`, a host name alone is enough. The library needs a scheme or a port.
     let scheme = if url.contains("://") || url.starts_with('/') { "" } else { "redis://" };
-    let mut info =
-        ConnectionInfo::from_url(&format!("{scheme}{url}")).map_err(|error| bad(error.to_string()))?;
+    let mut info = ConnectionInfo::from_url(&format!("{scheme}{url}"))
+        .map_err(|error| config_error(error.to_string()))?;
     if let Some(ca) = &tls.ca {
         let pem = input::read(FileOption::CA, ca)?;
-        info = info.with_authorities(&pem).map_err(|error| bad(format!("{}: {error}", ca.display())))?;
+        info = info
+            .with_authorities(&pem)
+            .map_err(|error| config_error(format!("{}: {error}", ca.display())))?;
     }
-    let unpaired = || bad("a certificate and its key are given together: --cert and --key".to_owned());
+    let unpaired = || config_error("--cert and --key must be given together".to_owned());
     if let Some(cert) = &tls.cert {
         let key = tls.key.as_ref().ok_or_else(unpaired)?;
         info = info
@@ -49,9 +51,9 @@ pub(super) fn parse(url: &str, tls: &Tls) -> Result<Config, Failure> {
                 &input::read(FileOption::CERT, cert)?,
                 &input::read(FileOption::KEY, key)?,
             )
-            .map_err(|error| bad(format!("{} and {}: {error}", cert.display(), key.display())))?;
+            .map_err(|error| config_error(format!("{} and {}: {error}", cert.display(), key.display())))?;
     }
-    let config = info.to_fred_config().map_err(|error| bad(format!("{error} (--ca)")))?;
+    let config = info.to_fred_config().map_err(|error| config_error(format!("{error} (--ca)")))?;
     if config.tls.is_some() && tls.key.is_some() && tls.cert.is_none() {
         return Err(unpaired());
     }
@@ -75,8 +77,8 @@ mod tests {
     }
 
     #[test]
-    fn addresses_that_people_have_at_hand() {
-        for (url, is) in [
+    fn parses_common_address_forms() {
+        for (url, expected) in [
             ("redis://h", "h|6379"),
             ("valkey://u:p@h:7/3", "h|7"),
             ("h:7000", "h|7000"),
@@ -86,13 +88,13 @@ mod tests {
             ("unix:///run/r.sock", "/run/r.sock"),
             ("redis+unix://u:p@localhost/run/r.sock", "/run/r.sock"),
         ] {
-            assert_eq!(host(url), is, "{url}");
+            assert_eq!(host(url), expected, "{url}");
         }
     }
 
     #[test]
-    fn what_is_not_there_yet_is_a_plain_sentence_and_no_error_shows_a_password() {
-        for (url, says) in [
+    fn rejects_bad_urls_without_printing_the_password() {
+        for (url, expected) in [
             ("redis-cluster://u:s3cret@h", "cluster servers are not supported yet"),
             ("valkeys-sentinel://u:s3cret@h?sentinelServiceName=x", "Sentinel servers are not supported yet"),
             ("http://u:s3cret@h", "unknown scheme"),
@@ -100,14 +102,14 @@ mod tests {
             ("", "not understood"),
         ] {
             let failure = parse(url, &NONE).err().unwrap();
-            assert!(failure.text.contains(says), "{}", failure.text);
+            assert!(failure.text.contains(expected), "{}", failure.text);
             assert!(!failure.text.contains("s3cret"), "{}", failure.text);
             assert_eq!(failure.code, exit::CONFIG);
         }
     }
 
     #[test]
-    fn passwords_are_found_however_they_are_written() {
+    fn detects_passwords_in_malformed_urls() {
         for url in
             ["redis://u:p@h", "redis://:p@h", "redis://u:p/x@y@h", "u:p@h", "redis+unix://u:p@localhost/s"]
         {

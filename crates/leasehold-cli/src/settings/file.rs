@@ -10,10 +10,10 @@ use serde::{Deserialize, Deserializer, de};
 use super::input::FileOption;
 use crate::exit::{self, Failure};
 use crate::redact;
-use crate::text::parse_span;
+use crate::text::parse_duration;
 
-/// The options that a file can give, under their long names.
-#[expect(clippy::struct_field_names, reason = "the options' own names")]
+/// The contents of the configuration file. Keys are the long option names.
+#[expect(clippy::struct_field_names, reason = "fields are named after the options")]
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub(crate) struct File {
@@ -25,29 +25,29 @@ pub(crate) struct File {
     pub(super) cert: Option<PathBuf>,
     pub(super) key: Option<PathBuf>,
     pub(super) prefix: Option<String>,
-    #[serde(deserialize_with = "span")]
+    #[serde(deserialize_with = "duration")]
     pub(super) timeout: Option<Duration>,
-    #[serde(deserialize_with = "span")]
+    #[serde(deserialize_with = "duration")]
     pub(crate) ttl: Option<Duration>,
-    #[serde(deserialize_with = "span")]
+    #[serde(deserialize_with = "duration")]
     pub(crate) kill_after: Option<Duration>,
     pub(crate) label: Option<String>,
-    /// The path of the file, if it is a regular file with nothing in it.
+    /// The path of the file, if it is an empty regular file.
     #[serde(skip)]
     pub(super) empty: Option<PathBuf>,
 }
 
 impl File {
-    /// The file that was named, which must be there; else the first of the usual ones, if any is.
-    pub(super) fn read(named: Option<&Path>) -> Result<Self, Failure> {
-        if let Some(path) = named {
+    /// Reads `explicit`, which must exist, or else the first default file that exists.
+    pub(super) fn read(explicit: Option<&Path>) -> Result<Self, Failure> {
+        if let Some(path) = explicit {
             return Self::parse(path, std::fs::read(path));
         }
         let home = std::env::var_os("XDG_CONFIG_HOME")
             .map(PathBuf::from)
             .or_else(|| std::env::var_os("HOME").map(|home| Path::new(&home).join(".config")));
-        let folders = home.into_iter().chain([PathBuf::from("/etc")]);
-        for path in folders.map(|folder| folder.join("leasehold.toml")) {
+        let dirs = home.into_iter().chain([PathBuf::from("/etc")]);
+        for path in dirs.map(|dir| dir.join("leasehold.toml")) {
             match std::fs::read(&path) {
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
                 read => return Self::parse(&path, read),
@@ -56,8 +56,7 @@ impl File {
         Ok(Self::default())
     }
 
-    /// What is left of it where another server is meant: neither the address, nor the login and the certificates
-    /// that belong to it.
+    /// Removes the URL and the credentials and certificates that belong to it.
     pub(super) fn without_address(self) -> Self {
         Self {
             url: None,
@@ -74,7 +73,7 @@ impl File {
     fn parse(path: &Path, read: std::io::Result<Vec<u8>>) -> Result<Self, Failure> {
         let bytes = read.map_err(|error| FileOption::CONFIG.unreadable(path, &error))?;
         let text = FileOption::CONFIG.decode(path, &bytes)?;
-        // Its own text would show the line that is wrong, and there may be a password in it.
+        // toml's own message quotes the offending line, which may contain a password.
         let mut file: Self = toml::from_str(&text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
             let index = text.bytes().take(start).filter(|byte| *byte == b'\n').count();
@@ -86,24 +85,28 @@ impl File {
         })?;
         file.empty = (text.trim().is_empty() && path.is_file()).then(|| path.to_owned());
         let secret = file.password.is_some() || file.url.as_deref().is_some_and(super::address::has_password);
-        if secret && std::fs::metadata(path).is_ok_and(|facts| facts.permissions().mode() & 0o044 != 0) {
-            tracing::warn!("{} holds a password, and others can read it: chmod 600", path.display());
+        if secret && std::fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & 0o044 != 0)
+        {
+            tracing::warn!(
+                "{} contains a password and is readable by other users; run chmod 600 on it",
+                path.display()
+            );
         }
         Ok(file)
     }
 }
 
-/// As on the command line; a bare number is of seconds.
-fn span<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Duration>, D::Error> {
+/// Deserializes a duration in command-line syntax, or a number of seconds.
+fn duration<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Duration>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
-    enum Span {
+    enum Value {
         Text(String),
         Seconds(f64),
     }
-    let span = match Span::deserialize(value)? {
-        Span::Text(text) => parse_span(&text),
-        Span::Seconds(seconds) => parse_span(&seconds.to_string()),
+    let parsed = match Value::deserialize(value)? {
+        Value::Text(text) => parse_duration(&text),
+        Value::Seconds(seconds) => parse_duration(&seconds.to_string()),
     };
-    span.map(Some).map_err(de::Error::custom)
+    parsed.map(Some).map_err(de::Error::custom)
 }

@@ -29,7 +29,7 @@ impl FileOption {
         sources: "--password-file, LEASEHOLD_PASSWORD_FILE or `password-file`",
     };
 
-    /// The error for a file that cannot be read. `path` may be the secret itself, given in place of its file.
+    /// Returns the error for an unreadable file. `path` may be a secret that was given in place of a path.
     pub(super) fn unreadable(self, path: &Path, error: &io::Error) -> Failure {
         let Self { what, sources } = self;
         let message = if redact::is_pem(&path.to_string_lossy()) {
@@ -65,7 +65,7 @@ pub(super) fn read(option: FileOption, path: &Path) -> Result<Vec<u8>, Failure> 
 pub(super) fn read_password(path: &Path) -> Result<String, Failure> {
     let text = FileOption::PASSWORD.decode(path, &read(FileOption::PASSWORD, path)?)?;
     let password = text.split(['\r', '\n']).next().unwrap_or_default();
-    // Both can be right: a `nopass` user takes any password, and a password may contain spaces.
+    // Only warn: a `nopass` user accepts any password, and a password may contain spaces.
     if password.is_empty() {
         warn!("the first line of the password file {} is empty; the password belongs there", path.display());
     } else if password.trim() != password {

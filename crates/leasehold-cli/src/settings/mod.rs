@@ -1,6 +1,6 @@
-//! Which server, and the defaults: from the command line, then the environment, then a file.
+//! Resolves settings from the command line, the environment and the configuration file, in that order.
 //!
-//! The command line and most of the environment come through clap; what is left is here.
+//! clap reads the command line and most environment variables. This module reads the rest.
 
 mod address;
 mod file;
@@ -17,29 +17,28 @@ use self::input::{read_password, variable};
 use crate::args;
 use crate::exit::Failure;
 
-/// Where a server is that nobody named.
-const LOCAL: &str = "redis://127.0.0.1";
+const DEFAULT_URL: &str = "redis://127.0.0.1";
 
-/// Everything that is known before anything is connected.
+/// The resolved settings.
 pub(crate) struct Settings {
-    /// How to reach the server and log in.
+    /// The server's address, credentials and TLS configuration.
     pub(crate) server: Config,
     pub(crate) prefix: String,
-    /// The limit for connecting and for each command, if the user has set one.
+    /// The timeout for connecting and for each command, if the user has set one.
     pub(crate) timeout: Option<Duration>,
     pub(crate) file: File,
 }
 
 impl Settings {
-    /// `given`: what was on the command line, as opposed to the environment.
-    pub(crate) fn new(server: &args::Server, given: &ArgMatches) -> Result<Self, Failure> {
+    /// Resolves the settings. `matches` shows whether a value came from the command line or the environment.
+    pub(crate) fn new(server: &args::Server, matches: &ArgMatches) -> Result<Self, Failure> {
         let mut file = File::read(server.config.as_deref())?;
         if let Some(url) = &server.url
-            && given.value_source("url") == Some(ValueSource::CommandLine)
+            && matches.value_source("url") == Some(ValueSource::CommandLine)
             && address::has_password(url)
         {
             return Err(Failure::usage(
-                "a password on the command line can be read by everybody on this machine; give the URL in \
+                "a password on the command line is visible to all users of this machine; give the URL in \
                  LEASEHOLD_URL, or the password in LEASEHOLD_PASSWORD or --password-file",
             ));
         }
@@ -48,15 +47,15 @@ impl Settings {
             None => variable("REDIS_URL")?,
         };
         if url.is_some() {
-            // Else another server would be sent the password of the file's.
+            // The file's password must not be sent to a different server.
             file = file.without_address();
         }
         let url = url.or_else(|| file.url.clone());
         if let (None, Some(path)) = (&url, &file.empty) {
-            // A failed deployment leaves such a file, and a lock on this machine excludes no other.
-            tracing::warn!("{} is empty, so the server is the default, {LOCAL}", path.display());
+            // A failed deployment can leave an empty file, and a lock on localhost excludes no other machine.
+            tracing::warn!("{} is empty, so the server is the default, {DEFAULT_URL}", path.display());
         }
-        // The file's own word counts for less than the environment's.
+        // The command line and the environment take precedence over the file.
         let password = match (&server.password_file, variable("LEASEHOLD_PASSWORD").transpose()) {
             (Some(path), _) => Some(read_password(path)?),
             (None, Some(password)) => Some(password?),
@@ -70,7 +69,7 @@ impl Settings {
             cert: server.cert.clone().or_else(|| file.cert.clone()),
             key: server.key.clone().or_else(|| file.key.clone()),
         };
-        let mut config = address::parse(url.as_deref().unwrap_or(LOCAL), &tls)?;
+        let mut config = address::parse(url.as_deref().unwrap_or(DEFAULT_URL), &tls)?;
         if let Some(user) = server.user.clone().or_else(|| file.user.clone()) {
             config.username = Some(user);
         }
@@ -86,17 +85,17 @@ impl Settings {
         })
     }
 
-    /// Where the server is, for people: without the login.
+    /// Returns the server's address for display, without credentials.
     pub(crate) fn address(&self) -> String {
         match &self.server.server {
             ServerConfig::Centralized { server } => format!("{}:{}", server.host, server.port),
             ServerConfig::Unix { path } => path.display().to_string(),
-            // Refused when the address was read.
+            // Other topologies are rejected when the URL is parsed.
             _ => String::new(),
         }
     }
 
-    pub(crate) fn lease(&self, want: &args::Want) -> Duration {
-        want.ttl.or(self.file.ttl).unwrap_or(Duration::from_secs(30))
+    pub(crate) fn lease(&self, lock_options: &args::LockOptions) -> Duration {
+        lock_options.ttl.or(self.file.ttl).unwrap_or(Duration::from_secs(30))
     }
 }

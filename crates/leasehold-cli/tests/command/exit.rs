@@ -1,27 +1,29 @@
-//! The table of exit codes in docs/command.md, a test for each row.
+//! One test for each row of the exit code table in `docs/command.md`.
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 
-use crate::support::{client, ended, folder, holder, leasehold, lives, told};
+use crate::support::{
+    client, execute, leasehold, temp_dir, wait_for_exit, wait_for_owner, wait_for_processes,
+};
 
 #[tokio::test]
-async fn a_job_ends_with_its_own_code_or_128_and_its_signal() {
+async fn exits_with_the_jobs_code_or_128_plus_its_signal() {
     let server = Server::start().await;
     for (job, code) in
         [("exit 0", 0), ("exit 7", 7), ("exit 255", 255), ("kill -9 $$", 137), ("kill $$", 143)]
     {
-        let told = told(&mut leasehold(&server, &["run", "own", "-c", job])).await;
-        assert_eq!((told.code, &*told.err), (Some(code), ""), "{job}");
+        let output = execute(&mut leasehold(&server, &["run", "own", "-c", job])).await;
+        assert_eq!((output.code, &*output.err), (Some(code), ""), "{job}");
     }
 }
 
 #[tokio::test]
-async fn busy_is_75_or_what_was_asked_for_and_then_without_a_word() {
+async fn busy_lock_exits_75_or_the_conflict_code() {
     let server = Server::start().await;
     let client = client(&server).await;
     let guard = client.lock("busy").unwrap().acquire().await.unwrap();
-    for (options, code, says) in [
+    for (options, code, logs_error) in [
         (&["-n"][..], 75, true),
         (&["--wait=100ms"], 75, true),
         (&["-n", "-E", "9"], 9, true),
@@ -30,20 +32,20 @@ async fn busy_is_75_or_what_was_asked_for_and_then_without_a_word() {
         let mut arguments = vec!["run", "busy"];
         arguments.extend(options);
         arguments.extend(["--", "touch", "/nonexistent/it/ran"]);
-        let told = told(&mut leasehold(&server, &arguments)).await;
-        assert_eq!(told.code, Some(code), "{told:?}");
-        assert_eq!(told.err.contains("busy is busy: held by process "), says, "{told:?}");
+        let output = execute(&mut leasehold(&server, &arguments)).await;
+        assert_eq!(output.code, Some(code), "{output:?}");
+        assert_eq!(output.err.contains("busy is busy: held by process "), logs_error, "{output:?}");
     }
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_is_69_and_one_that_refuses_is_77() {
+async fn unreachable_server_exits_69_and_denied_access_77() {
     let server = Server::own().await;
     let wrong = server.url().replacen("://", "://x", 1);
-    let told_denied = told(leasehold(&server, &["run", "a", "true"]).env("REDIS_URL", wrong)).await;
-    assert_eq!(told_denied.code, Some(77), "{told_denied:?}");
-    let outside = told(leasehold(&server, &["run", "a", "true"]).env("LEASEHOLD_PREFIX", "other:")).await;
+    let denied = execute(leasehold(&server, &["run", "a", "true"]).env("REDIS_URL", wrong)).await;
+    assert_eq!(denied.code, Some(77), "{denied:?}");
+    let outside = execute(leasehold(&server, &["run", "a", "true"]).env("LEASEHOLD_PREFIX", "other:")).await;
     assert_eq!(outside.code, Some(77), "{outside:?}");
     assert!(outside.err.contains("the user needs: ~other:*"), "{outside:?}");
 
@@ -54,17 +56,17 @@ async fn a_server_that_is_not_there_is_69_and_one_that_refuses_is_77() {
         let mut arguments = vec!["run", "a"];
         arguments.extend(options);
         arguments.extend(["--", "true"]);
-        let told = told(&mut leasehold(&server, &arguments)).await;
-        assert_eq!(told.code, Some(code), "{told:?}");
-        assert!(told.err.contains("cannot connect"), "{told:?}");
+        let output = execute(&mut leasehold(&server, &arguments)).await;
+        assert_eq!(output.code, Some(code), "{output:?}");
+        assert!(output.err.contains("cannot connect"), "{output:?}");
     }
 }
 
 #[tokio::test]
-async fn a_lock_that_is_lost_is_74_whatever_the_job_says_unless_its_status_is_preserved() {
+async fn lost_lock_exits_74_unless_the_status_is_preserved() {
     let server = Server::own().await;
     let client = client(&server).await;
-    // It ends well when it is asked to end, or when it finds that its lock is lost.
+    // The job exits with 0 when it receives `TERM` or finds that its lock is lost.
     let job =
         format!("trap 'exit 0' TERM; while {} check; do sleep 0.2; done", env!("CARGO_BIN_EXE_leasehold"));
     let mut runs = Vec::new();
@@ -72,9 +74,9 @@ async fn a_lock_that_is_lost_is_74_whatever_the_job_says_unless_its_status_is_pr
         ("plain", &[][..], 74),
         ("other", &["--lost-exit-code", "9"], 9),
         ("kept", &["--preserve-status"], 0),
-        // It is told, and may go on; its lock is lost all the same.
-        ("told", &["--on-lost", "notify"], 74),
-        ("spared", &["--on-lost", "ignore"], 74),
+        // The job is allowed to keep running, but the exit code still reports the loss.
+        ("notified", &["--on-lost", "notify"], 74),
+        ("ignored", &["--on-lost", "ignore"], 74),
     ] {
         let mut arguments = vec!["run", name, "--ttl", "10s", "-c", &job];
         arguments.extend(options);
@@ -82,45 +84,45 @@ async fn a_lock_that_is_lost_is_74_whatever_the_job_says_unless_its_status_is_pr
     }
     for (name, ..) in &runs {
         let lock = client.lock(name).unwrap();
-        lives(&holder(&lock).await, 2).await;
+        wait_for_processes(&wait_for_owner(&lock).await, 2).await;
         let seen = lock.inspect().await.unwrap();
         lock.force_release(&seen).await.unwrap();
     }
     for (name, code, run) in runs {
-        let told = ended(run).await;
-        assert_eq!(told.code, Some(code), "{name}: {told:?}");
-        assert!(told.err.contains(&format!("{name} is lost: ")), "{told:?}");
+        let output = wait_for_exit(run).await;
+        assert_eq!(output.code, Some(code), "{name}: {output:?}");
+        assert!(output.err.contains(&format!("{name} was lost: ")), "{output:?}");
     }
 }
 
 #[tokio::test]
-async fn the_longest_hold_is_124_and_the_shortest_keeps_the_lock() {
+async fn max_hold_exits_124_and_min_hold_keeps_the_lock() {
     let server = Server::start().await;
-    let told_long =
-        told(&mut leasehold(&server, &["run", "long", "--max-hold", "300ms", "sleep", "600"])).await;
-    assert_eq!(told_long.code, Some(124), "{told_long:?}");
+    let max_hold =
+        execute(&mut leasehold(&server, &["run", "long", "--max-hold", "300ms", "sleep", "600"])).await;
+    assert_eq!(max_hold.code, Some(124), "{max_hold:?}");
 
-    let told_short = told(&mut leasehold(&server, &["run", "short", "--min-hold", "10m", "true"])).await;
-    assert_eq!(told_short.code, Some(0), "the job's own, at once: {told_short:?}");
-    let next = told(&mut leasehold(&server, &["run", "short", "-n", "true"])).await;
+    let min_hold = execute(&mut leasehold(&server, &["run", "short", "--min-hold", "10m", "true"])).await;
+    assert_eq!(min_hold.code, Some(0), "exits at once with the job's code: {min_hold:?}");
+    let next = execute(&mut leasehold(&server, &["run", "short", "-n", "true"])).await;
     assert_eq!(next.code, Some(75), "{next:?}");
     assert!(next.err.contains("short is busy: resting for another "), "{next:?}");
 }
 
 #[tokio::test]
-async fn a_job_that_cannot_run_is_126_or_127_and_leaves_no_lock() {
+async fn unrunnable_job_exits_126_or_127_and_releases_the_lock() {
     let server = Server::start().await;
     let client = client(&server).await;
     for (job, code) in [("/nonexistent", 127), ("nonesuch", 127), ("/etc", 126)] {
-        let told = told(&mut leasehold(&server, &["run", "unrun", "--", job])).await;
-        assert_eq!(told.code, Some(code), "{told:?}");
-        assert!(told.err.contains(job), "{told:?}");
+        let output = execute(&mut leasehold(&server, &["run", "unrun", "--", job])).await;
+        assert_eq!(output.code, Some(code), "{output:?}");
+        assert!(output.err.contains(job), "{output:?}");
         assert!(client.lock("unrun").unwrap().inspect().await.unwrap().is_free());
     }
 }
 
 #[tokio::test]
-async fn a_wrong_command_line_is_64_and_a_wrong_configuration_78() {
+async fn usage_errors_exit_64_and_configuration_errors_78() {
     let server = Server::start().await;
     for arguments in [
         &["run", "a", "--nonesuch", "--", "true"][..],
@@ -137,15 +139,15 @@ async fn a_wrong_command_line_is_64_and_a_wrong_configuration_78() {
         &["nonesuch"],
         &["check"],
     ] {
-        let told = told(&mut leasehold(&server, arguments)).await;
-        assert_eq!(told.code, Some(64), "{arguments:?}: {told:?}");
-        assert!(!told.err.is_empty() && !told.err.contains("s3cret"), "{told:?}");
+        let output = execute(&mut leasehold(&server, arguments)).await;
+        assert_eq!(output.code, Some(64), "{arguments:?}: {output:?}");
+        assert!(!output.err.is_empty() && !output.err.contains("s3cret"), "{output:?}");
     }
 
-    let folder = folder("wrong-configuration");
-    let file = folder.join("leasehold.toml");
+    let dir = temp_dir("wrong-configuration");
+    let file = dir.join("leasehold.toml");
     std::fs::write(&file, format!("url = {:?}\npasswort = \"s3cret\"\n", server.url())).unwrap();
-    for (arguments, says) in [
+    for (arguments, expected) in [
         (&["--config", file.to_str().unwrap(), "list"][..], "line 2"),
         (&["--config", "/nonexistent", "list"], "No such file"),
         (
@@ -154,32 +156,32 @@ async fn a_wrong_command_line_is_64_and_a_wrong_configuration_78() {
         ),
         (&["--url", &format!("http://{}", server.address()), "list"], "scheme"),
     ] {
-        let told = told(&mut leasehold(&server, arguments)).await;
-        assert_eq!(told.code, Some(78), "{arguments:?}: {told:?}");
-        assert!(told.err.contains(says) && !told.err.contains("s3cret"), "{told:?}");
+        let output = execute(&mut leasehold(&server, arguments)).await;
+        assert_eq!(output.code, Some(78), "{arguments:?}: {output:?}");
+        assert!(output.err.contains(expected) && !output.err.contains("s3cret"), "{output:?}");
     }
 }
 
 #[tokio::test]
-async fn a_failure_of_its_own_is_125() {
+async fn internal_error_exits_125() {
     let server = Server::start().await;
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let child = leasehold(&server, &["show", "a"]).stdout(full).spawn().unwrap();
-    let told = ended(child).await;
-    assert_eq!(told.code, Some(125), "{told:?}");
-    assert!(told.err.contains("standard output"), "{told:?}");
+    let output = wait_for_exit(child).await;
+    assert_eq!(output.code, Some(125), "{output:?}");
+    assert!(output.err.contains("standard output"), "{output:?}");
 }
 
 #[tokio::test]
-async fn a_name_that_holds_something_else_is_73_and_keeps_it() {
+async fn foreign_value_exits_73_and_is_kept() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let key = format!("{}taken", server.prefix());
     admin.call(&["SET", &key, "precious"]).await;
-    for patience in ["-n", "--wait=10s"] {
-        let told = told(&mut leasehold(&server, &["run", "taken", patience, "true"])).await;
-        assert_eq!(told.code, Some(73), "{told:?}");
-        assert!(told.err.contains("no lock"), "{told:?}");
+    for wait_option in ["-n", "--wait=10s"] {
+        let output = execute(&mut leasehold(&server, &["run", "taken", wait_option, "true"])).await;
+        assert_eq!(output.code, Some(73), "{output:?}");
+        assert!(output.err.contains("no lock"), "{output:?}");
     }
     assert_eq!(admin.call(&["GET", &key]).await.text(), "precious");
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::Server;
 
-use crate::support::{client, leasehold, told};
+use crate::support::{client, execute, leasehold};
 
 fn counter(server: &Server) -> String {
     format!("{{{}orders}}:fence", server.prefix())
@@ -15,17 +15,18 @@ async fn show_prints_the_token_of_a_hold_that_outlasted_its_counter() {
     let server = Server::start().await;
     let guard = client(&server).await.lock("orders").unwrap().acquire().await.unwrap();
     server.admin().await.call(&["DEL", &counter(&server)]).await;
-    let shown = told(&mut leasehold(&server, &["fence", "show", "orders"])).await;
+    let shown = execute(&mut leasehold(&server, &["fence", "show", "orders"])).await;
     assert_eq!((shown.code, shown.out.trim()), (Some(0), &*guard.token().sequence().to_string()));
 }
 
 /// The command cannot know that the clients use plain tokens, which have no clock to fall back on.
 #[tokio::test]
-async fn raise_keeps_a_new_counter_for_a_day_and_a_plain_one_for_ever() {
+async fn raise_keeps_a_new_counter_for_a_day_and_a_plain_one_forever() {
     let server = Server::start().await;
     let (mut admin, counter) = (server.admin().await, counter(&server));
     let raise = async || {
-        let raised = told(&mut leasehold(&server, &["fence", "raise", "orders", "--at-least", "500"])).await;
+        let raised =
+            execute(&mut leasehold(&server, &["fence", "raise", "orders", "--at-least", "500"])).await;
         assert_eq!((raised.code, raised.out.trim()), (Some(0), "500"));
     };
     raise().await;
@@ -39,8 +40,8 @@ async fn raise_keeps_a_new_counter_for_a_day_and_a_plain_one_for_ever() {
 async fn doctor_warns_against_setting_a_fast_clock_back_at_once() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     clock.ahead(&server, Duration::from_secs(600)).await;
-    let report = told(&mut leasehold(&server, &["doctor"])).await;
-    assert!(report.out.contains("fencing tokens can fall"), "{report:?}");
+    let report = execute(&mut leasehold(&server, &["doctor"])).await;
+    assert!(report.out.contains("fencing tokens can decrease"), "{report:?}");
 }
 
 #[tokio::test]
@@ -49,6 +50,10 @@ async fn doctor_warns_that_a_replica_far_behind_can_issue_lower_tokens() {
     let primary = Server::own().await;
     let replica = primary.replica_by(&clock).await;
     clock.behind(&replica, Duration::from_secs(600)).await;
-    let report = told(&mut leasehold(&primary, &["doctor"])).await;
-    assert_eq!((report.code, report.out.contains("fencing tokens can fall")), (Some(1), true), "{report:?}");
+    let report = execute(&mut leasehold(&primary, &["doctor"])).await;
+    assert_eq!(
+        (report.code, report.out.contains("fencing tokens can decrease")),
+        (Some(1), true),
+        "{report:?}"
+    );
 }

@@ -1,6 +1,6 @@
-//! The help, and what is made from it.
+//! Help text, shell completions and manual pages.
 
-use crate::support::{bare, folder, told};
+use crate::support::{execute, temp_dir, unconfigured};
 
 const COMMANDS: [&[&str]; 18] = [
     &[],
@@ -23,19 +23,19 @@ const COMMANDS: [&[&str]; 18] = [
     &["man"],
 ];
 
-/// Must be given, or one of them must.
+/// Required arguments, and members of required groups.
 const WITHOUT_DEFAULT: [&str; 5] = ["<", "[COMMAND]", "--at-least", "--if-holder", "--if-token"];
 
 #[tokio::test]
-async fn the_help_of_each_command_fits_in_100_columns_and_gives_every_default() {
+async fn help_fits_100_columns_and_gives_every_default() {
     for command in COMMANDS {
         for flag in ["--help", "-h"] {
-            let help = told(bare(command).arg(flag)).await;
+            let help = execute(unconfigured(command).arg(flag)).await;
             assert_eq!((help.code, &*help.err), (Some(0), ""), "{command:?}");
             for line in help.out.lines() {
                 assert!(line.chars().count() <= 100, "{command:?}: {line:?}");
             }
-            // An option is its line and the lines below that are further in.
+            // An option consists of its first line and the more deeply indented lines below it.
             let mut options: Vec<String> = Vec::new();
             for line in help.out.lines() {
                 let text = line.trim_start();
@@ -55,15 +55,15 @@ async fn the_help_of_each_command_fits_in_100_columns_and_gives_every_default() 
 }
 
 #[tokio::test]
-async fn completions_and_manual_pages_know_every_command() {
+async fn generates_completions_and_manual_pages() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
-        let script = told(&mut bare(&["completions", shell])).await;
+        let script = execute(&mut unconfigured(&["completions", shell])).await;
         assert!(script.code == Some(0) && script.out.contains("force-release"), "{shell}: {script:?}");
     }
-    let folder = folder("man");
-    assert_eq!(told(bare(&["man"]).arg(&folder)).await.code, Some(0));
+    let dir = temp_dir("man");
+    assert_eq!(execute(unconfigured(&["man"]).arg(&dir)).await.code, Some(0));
     for page in ["leasehold.1", "leasehold-run.1", "leasehold-fence-raise.1"] {
-        assert!(std::fs::read_to_string(folder.join(page)).unwrap().contains(".TH"), "{page}");
+        assert!(std::fs::read_to_string(dir.join(page)).unwrap().contains(".TH"), "{page}");
     }
-    assert_eq!(told(&mut bare(&["man", "/nonexistent"])).await.code, Some(64));
+    assert_eq!(execute(&mut unconfigured(&["man", "/nonexistent"])).await.code, Some(64));
 }

@@ -1,119 +1,123 @@
-//! Holds without a job: each command of a script is a process of its own.
+//! `acquire`, `renew`, `release`, `force-release`, `wait` and `fence`.
 
 use leasehold::Outcome;
 use leasehold_testkit::{Server, eventually};
 use rustix::process::Signal;
 
-use crate::support::{SOON, client, ended, leasehold, pid, send, told};
+use crate::support::{TIMEOUT, client, execute, leasehold, pid, send, wait_for_exit};
 
-/// Runs it and answers the one word that it prints.
-async fn word(server: &Server, arguments: &[&str]) -> String {
-    let told = told(&mut leasehold(server, arguments)).await;
-    assert_eq!((told.code, &*told.err), (Some(0), ""), "{told:?}");
-    told.out.trim_end().to_owned()
+/// Runs the command, asserts that it succeeds, and returns its standard output.
+async fn stdout_of(server: &Server, arguments: &[&str]) -> String {
+    let output = execute(&mut leasehold(server, arguments)).await;
+    assert_eq!((output.code, &*output.err), (Some(0), ""), "{output:?}");
+    output.out.trim_end().to_owned()
 }
 
-/// Each code, with nothing done to the lock.
-async fn ends(server: &Server, arguments: &[&str], code: i32) {
-    let told = told(&mut leasehold(server, arguments)).await;
-    assert_eq!((told.code, told.out.as_str()), (Some(code), ""), "{arguments:?}: {told:?}");
-    assert!(!told.err.is_empty(), "{arguments:?}");
+/// Asserts that the command exits with `code` and prints only an error, which it returns.
+async fn assert_fails(server: &Server, arguments: &[&str], code: i32) -> String {
+    let output = execute(&mut leasehold(server, arguments)).await;
+    assert_eq!((output.code, output.out.as_str()), (Some(code), ""), "{arguments:?}: {output:?}");
+    assert!(!output.err.is_empty(), "{arguments:?}");
+    output.err
 }
 
 #[tokio::test]
-async fn a_hold_travels_from_command_to_command() {
+async fn hold_is_handed_off_between_commands() {
     let server = Server::own().await;
     let client = client(&server).await;
     let lock = client.lock("steps").unwrap();
-    let first = word(&server, &["acquire", "steps", "--ttl", "5m", "--label", "steps"]).await;
+    let first = stdout_of(&server, &["acquire", "steps", "--ttl", "5m", "--label", "steps"]).await;
     let seen = lock.inspect().await.unwrap().held().unwrap().holder().clone();
     assert_eq!(seen.label(), Some("steps"));
     assert!(first.contains(&format!("@{}:", seen.token())), "{first}");
-    ends(&server, &["acquire", "steps", "-n"], 75).await;
+    assert_fails(&server, &["acquire", "steps", "-n"], 75).await;
 
-    let second = word(&server, &["renew", &first]).await;
+    let second = stdout_of(&server, &["renew", &first]).await;
     let later = lock.inspect().await.unwrap().held().unwrap().holder().clone();
     assert!(later.token() > seen.token());
-    assert_eq!(later.lease(), seen.lease(), "as it was");
-    ends(&server, &["renew", &first], 74).await;
-    ends(&server, &["release", &first], 74).await;
-    ends(&server, &["release", "nonsense"], 64).await;
+    assert_eq!(later.lease(), seen.lease(), "the lease duration is unchanged");
+    assert_fails(&server, &["renew", &first], 74).await;
+    assert_fails(&server, &["release", &first], 74).await;
+    assert_fails(&server, &["release", "nonsense"], 64).await;
 
-    // The hold's own key counts, not the prefix of whoever releases it.
+    // The key comes from the hand-off string, so the releasing command's prefix is ignored.
     let mut release = leasehold(&server, &["release"]);
-    let told = told(release.env("LOCK_HOLD", &second).env("LEASEHOLD_PREFIX", "other:")).await;
-    assert_eq!(told.code, Some(0), "{told:?}");
+    let output = execute(release.env("LOCK_HOLD", &second).env("LEASEHOLD_PREFIX", "other:")).await;
+    assert_eq!(output.code, Some(0), "{output:?}");
     assert!(lock.inspect().await.unwrap().is_free());
 
     server.kill().await;
-    ends(&server, &["release", &second], 69).await;
+    assert_fails(&server, &["release", &second], 69).await;
 }
 
 #[tokio::test]
-async fn case_x68_a_signal_ends_every_kind_of_wait_and_leaves_the_queue() {
+async fn signal_interrupts_acquire_and_wait_and_leaves_the_queue() {
     let server = Server::own().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let guard = lock.acquire().await.unwrap();
     let waiters = async || lock.inspect().await.unwrap().held().unwrap().waiters();
     let waits = ["acquire", "wait"].map(|wait| leasehold(&server, &[wait, "a"]).spawn().unwrap());
-    eventually("both wait", SOON, async || waiters().await == 2).await;
+    eventually("both wait", TIMEOUT, async || waiters().await == 2).await;
     for wait in waits {
         send(pid(&wait), Signal::TERM);
-        assert_eq!(ended(wait).await.code, Some(143));
+        assert_eq!(wait_for_exit(wait).await.code, Some(143));
     }
     assert_eq!(waiters().await, 0);
-    ends_quietly(&server, &["wait", "a", "--wait", "200ms"], 75).await;
+    assert_exits_silently(&server, &["wait", "a", "--wait", "200ms"], 75).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    ends_quietly(&server, &["wait", "a"], 0).await;
+    assert_exits_silently(&server, &["wait", "a"], 0).await;
 }
 
-async fn ends_quietly(server: &Server, arguments: &[&str], code: i32) {
-    let told = told(&mut leasehold(server, arguments)).await;
-    assert_eq!((told.code, &*told.err), (Some(code), ""), "{arguments:?}: {told:?}");
+async fn assert_exits_silently(server: &Server, arguments: &[&str], code: i32) {
+    let output = execute(&mut leasehold(server, arguments)).await;
+    assert_eq!((output.code, &*output.err), (Some(code), ""), "{arguments:?}: {output:?}");
 }
 
 #[tokio::test]
-async fn force_ends_what_was_named_and_nothing_else() {
+async fn force_release_releases_only_the_specified_hold() {
     let server = Server::own().await;
     let client = client(&server).await;
     let lock = client.lock("stuck").unwrap();
     let guard = lock.acquire().await.unwrap();
     let token = guard.token().sequence().to_string();
-    ends(&server, &["force-release", "stuck"], 64).await;
-    ends(&server, &["force-release", "stuck", "--if-token", "7"], 1).await;
-    ends(&server, &["force-release", "stuck", "--if-holder", "me"], 1).await;
+    assert_fails(&server, &["force-release", "stuck"], 64).await;
+    let error = assert_fails(&server, &["force-release", "stuck", "--if-token", "7"], 1).await;
+    assert_eq!(error, format!("leasehold: not released: the token is {token}, not 7\n"));
+    let error = assert_fails(&server, &["force-release", "stuck", "--if-holder", "me"], 1).await;
+    assert!(error.contains(&format!("not released: the owner is {}", guard.owner_id())), "{error}");
     assert!(guard.confirm().await.is_ok());
 
     let arguments = ["force-release", "stuck", "--if-token", &token, "--reason", "it hangs"];
-    let forced = told(&mut leasehold(&server, &arguments)).await;
+    let forced = execute(&mut leasehold(&server, &arguments)).await;
     assert_eq!(forced.code, Some(0), "{forced:?}");
     assert!(forced.err.contains("it hangs") && forced.err.contains("process "), "{forced:?}");
     assert!(lock.inspect().await.unwrap().is_free());
-    ends(&server, &["force-release", "stuck", "--seen"], 1).await;
+    assert_fails(&server, &["force-release", "stuck", "--seen"], 1).await;
 
     let mut admin = server.admin().await;
     let key = format!("{}value", server.prefix());
     admin.call(&["SET", &key, "precious"]).await;
-    ends(&server, &["force-release", "value", "--if-holder", "precious"], 1).await;
+    assert_fails(&server, &["force-release", "value", "--if-holder", "precious"], 1).await;
+    assert_fails(&server, &["force-release", "value", "--if-token", "7"], 1).await;
     assert_eq!(admin.call(&["GET", &key]).await.text(), "precious");
-    let forced = told(&mut leasehold(&server, &["force-release", "value", "--seen"])).await;
+    let forced = execute(&mut leasehold(&server, &["force-release", "value", "--seen"])).await;
     assert_eq!((forced.code, admin.call(&["EXISTS", &key]).await.int()), (Some(0), 0), "{forced:?}");
 }
 
 #[tokio::test]
-async fn the_counter_of_tokens_is_shown_and_only_raised() {
+async fn fence_shows_the_counter_and_never_lowers_it() {
     let server = Server::start().await;
     let client = client(&server).await;
-    assert_eq!(told(&mut leasehold(&server, &["fence", "show", "orders"])).await.code, Some(1));
+    assert_eq!(execute(&mut leasehold(&server, &["fence", "show", "orders"])).await.code, Some(1));
     let lock = client.lock("orders").unwrap();
     let guard = lock.acquire().await.unwrap();
     let last = guard.token().sequence();
-    assert_eq!(word(&server, &["fence", "show", "orders"]).await, last.to_string());
-    assert_eq!(word(&server, &["fence", "raise", "orders", "--at-least", "5"]).await, last.to_string());
+    assert_eq!(stdout_of(&server, &["fence", "show", "orders"]).await, last.to_string());
+    assert_eq!(stdout_of(&server, &["fence", "raise", "orders", "--at-least", "5"]).await, last.to_string());
     let more = (last + 60_000_000).to_string();
-    assert_eq!(word(&server, &["fence", "raise", "orders", "--at-least", &more]).await, more);
+    assert_eq!(stdout_of(&server, &["fence", "raise", "orders", "--at-least", &more]).await, more);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(lock.acquire().await.unwrap().token().sequence() > last + 60_000_000);
-    ends(&server, &["fence", "raise", "orders", "--at-least", "9007199254740000"], 64).await;
+    assert_fails(&server, &["fence", "raise", "orders", "--at-least", "9007199254740000"], 64).await;
 }

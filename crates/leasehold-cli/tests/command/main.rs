@@ -1,15 +1,15 @@
-//! The command from end to end: real processes, a real server.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test says by panicking what is wrong")]
+//! End-to-end tests that run the command against a real server.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
-mod dead;
 mod doctor;
 mod exit;
 mod fence;
 mod help;
 mod hold;
+mod inspect;
 mod job;
+mod lease_expiry;
 mod live;
-mod look;
 mod saved_files;
 mod secrets;
 mod settings;

@@ -2,7 +2,7 @@
 
 use leasehold_testkit::Server;
 
-use crate::support::{bare, folder, leasehold, told};
+use crate::support::{execute, leasehold, temp_dir, unconfigured};
 
 const PASSWORD: &str = "Xq7hunter2Zk";
 
@@ -13,7 +13,7 @@ fn utf16(text: &str) -> Vec<u8> {
 #[tokio::test]
 async fn a_password_file_works_or_the_cause_is_named() {
     let server = Server::builder().password(PASSWORD).start().await;
-    let file = folder("saved-password").join("password");
+    let file = temp_dir("saved-password").join("password");
     for (content, code, cause) in [
         (format!("{PASSWORD}\r\n\r\n").into_bytes(), 1, ""),
         (format!("{PASSWORD}\r").into_bytes(), 1, ""),
@@ -25,7 +25,7 @@ async fn a_password_file_works_or_the_cause_is_named() {
         (utf16(&format!("\u{feff}{PASSWORD}")), 78, "save it as UTF-8"),
     ] {
         std::fs::write(&file, &content).unwrap();
-        let output = told(leasehold(&server, &["show", "a", "--password-file"]).arg(&file)).await;
+        let output = execute(leasehold(&server, &["show", "a", "--password-file"]).arg(&file)).await;
         assert_eq!(output.code, Some(code), "{content:?}: {output:?}");
         assert!(output.err.contains(cause) && !output.err.contains(PASSWORD), "{content:?}: {output:?}");
     }
@@ -34,7 +34,7 @@ async fn a_password_file_works_or_the_cause_is_named() {
 #[tokio::test]
 async fn a_configuration_file_works_or_the_cause_is_named() {
     let server = Server::start().await;
-    let file = folder("saved-configuration").join("leasehold.toml");
+    let file = temp_dir("saved-configuration").join("leasehold.toml");
     let text = format!("prefix = \"{}saved:\"\r\n", server.prefix());
     for (content, code, printed) in [
         (format!("\u{feff}{text}").into_bytes(), 1, "saved:a"),
@@ -43,7 +43,7 @@ async fn a_configuration_file_works_or_the_cause_is_named() {
     ] {
         std::fs::write(&file, &content).unwrap();
         let mut command = leasehold(&server, &["show", "--json", "a", "--config"]);
-        let output = told(command.arg(&file).env_remove("LEASEHOLD_PREFIX")).await;
+        let output = execute(command.arg(&file).env_remove("LEASEHOLD_PREFIX")).await;
         assert_eq!(output.code, Some(code), "{output:?}");
         assert!(output.out.contains(printed) || output.err.contains(printed), "{printed}: {output:?}");
     }
@@ -51,10 +51,10 @@ async fn a_configuration_file_works_or_the_cause_is_named() {
 
 #[tokio::test]
 async fn an_empty_configuration_file_does_not_select_the_default_server_silently() {
-    let file = folder("empty-configuration").join("leasehold.toml");
+    let file = temp_dir("empty-configuration").join("leasehold.toml");
     std::fs::write(&file, "\n").unwrap();
     // `--ca` is refused without TLS, so the command never connects to the default server.
-    let output = told(bare(&["show", "a", "--ca", "/dev/null", "--config"]).arg(&file)).await;
+    let output = execute(unconfigured(&["show", "a", "--ca", "/dev/null", "--config"]).arg(&file)).await;
     assert_eq!(output.code, Some(78), "{output:?}");
     assert!(output.err.contains("leasehold.toml is empty"), "{output:?}");
 }

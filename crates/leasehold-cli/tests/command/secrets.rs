@@ -7,13 +7,13 @@ use rcgen::{CertificateParams, KeyPair};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
-use crate::support::{Told, bare, folder, leasehold, told};
+use crate::support::{Output, execute, leasehold, temp_dir, unconfigured};
 
 const PASSWORD: &str = "Xq7hunter2Zk";
 
 /// Asserts that no 8 consecutive bytes of `secret` were printed, as text or as a list of numbers.
 #[track_caller]
-fn assert_hidden(output: &Told, secret: &str) {
+fn assert_hidden(output: &Output, secret: &str) {
     let printed = format!("{}{}", output.out, output.err);
     let lines = secret.lines().filter(|line| !line.starts_with("-----"));
     for part in lines.flat_map(|line| line.as_bytes().windows(8)) {
@@ -26,7 +26,7 @@ fn assert_hidden(output: &Told, secret: &str) {
 
 /// Asserts that the command exits with `code` and names `cause` without printing `secret`.
 async fn assert_refused(command: &mut Command, code: i32, cause: &str, secret: &str) {
-    let output = told(command).await;
+    let output = execute(command).await;
     assert_hidden(&output, secret);
     assert_eq!(output.code, Some(code), "{output:?}");
     assert!(output.err.contains(cause), "{cause}: {output:?}");
@@ -35,36 +35,36 @@ async fn assert_refused(command: &mut Command, code: i32, cause: &str, secret: &
 /// A TLS server, and valid files for `--ca`, `--cert` and `--key`.
 struct Tls {
     server: Server,
-    folder: PathBuf,
+    dir: PathBuf,
     key: String,
 }
 
 impl Tls {
     async fn start(name: &str) -> Self {
-        let (server, folder) = (Server::builder().tls().own().start().await, folder(name));
+        let (server, dir) = (Server::builder().tls().own().start().await, temp_dir(name));
         let key = KeyPair::generate().unwrap();
         let cert = CertificateParams::default().self_signed(&key).unwrap();
-        std::fs::write(folder.join("CA"), server.authority().unwrap()).unwrap();
-        std::fs::write(folder.join("CERT"), cert.pem()).unwrap();
-        std::fs::write(folder.join("KEY"), key.serialize_pem()).unwrap();
-        Self { server, folder, key: key.serialize_pem() }
+        std::fs::write(dir.join("CA"), server.authority().unwrap()).unwrap();
+        std::fs::write(dir.join("CERT"), cert.pem()).unwrap();
+        std::fs::write(dir.join("KEY"), key.serialize_pem()).unwrap();
+        Self { server, dir, key: key.serialize_pem() }
     }
 
     fn show(&self) -> Command {
         let mut command = leasehold(&self.server, &["-vv", "show", "a"]);
-        command.envs(["CA", "CERT", "KEY"].map(|name| (format!("LEASEHOLD_{name}"), self.folder.join(name))));
+        command.envs(["CA", "CERT", "KEY"].map(|name| (format!("LEASEHOLD_{name}"), self.dir.join(name))));
         command
     }
 
     fn show_with(&self, flag: &str, content: &str) -> Command {
         let mut command = self.show();
-        command.arg(flag).arg(write(&self.folder, "given.pem", content));
+        command.arg(flag).arg(write(&self.dir, "given.pem", content));
         command
     }
 }
 
-fn write(folder: &Path, name: &str, content: &str) -> PathBuf {
-    let path = folder.join(name);
+fn write(dir: &Path, name: &str, content: &str) -> PathBuf {
+    let path = dir.join(name);
     std::fs::write(&path, content).unwrap();
     path
 }
@@ -109,13 +109,13 @@ async fn a_valid_client_certificate_is_presented_and_its_key_is_not_logged() {
     if tls.server.shut_in() {
         return;
     }
-    let cert = tls.folder.join("CERT");
+    let cert = tls.dir.join("CERT");
     let require = ["CONFIG", "SET", "tls-auth-clients", "yes", "tls-ca-cert-file", cert.to_str().unwrap()];
     assert_eq!(tls.server.admin().await.call(&require).await.error(), None);
-    let output = told(&mut tls.show()).await;
+    let output = execute(&mut tls.show()).await;
     assert_eq!(output.code, Some(1), "{output:?}");
     assert_hidden(&output, &tls.key);
-    let output = told(tls.show().env_remove("LEASEHOLD_CERT").env_remove("LEASEHOLD_KEY")).await;
+    let output = execute(tls.show().env_remove("LEASEHOLD_CERT").env_remove("LEASEHOLD_KEY")).await;
     assert_eq!(output.code, Some(69), "{output:?}");
 }
 
@@ -136,7 +136,7 @@ async fn pem_text_in_place_of_a_path_is_not_printed() {
     let config = format!("url = {:?}\nkey = '''\n{key}'''\n", tls.server.url());
     let mut command = tls.show();
     command.env_remove("REDIS_URL").env_remove("LEASEHOLD_KEY");
-    command.arg("--config").arg(write(&tls.folder, "leasehold.toml", &config));
+    command.arg("--config").arg(write(&tls.dir, "leasehold.toml", &config));
     assert_refused(&mut command, 78, "PEM text", key).await;
 }
 
@@ -158,7 +158,7 @@ async fn a_password_in_place_of_a_path_is_not_printed_but_a_mistyped_path_is() {
 
 #[tokio::test]
 async fn configuration_errors_give_the_line_and_not_its_value() {
-    let (server, folder) = (Server::start().await, folder("configuration-errors"));
+    let (server, dir) = (Server::start().await, temp_dir("configuration-errors"));
     let digits = "8675309123";
     for (line, cause, secret) in [
         (format!("password = {digits}"), "quotes", digits),
@@ -172,7 +172,7 @@ async fn configuration_errors_give_the_line_and_not_its_value() {
         (format!("passwort = \"{PASSWORD}\""), "passwort", PASSWORD),
         ("timeout = \"7correcthorse\"".to_owned(), "30s", "correcthorse"),
     ] {
-        let file = write(&folder, "leasehold.toml", &format!("label = \"é\"\n{line}\n"));
+        let file = write(&dir, "leasehold.toml", &format!("label = \"é\"\n{line}\n"));
         assert_refused(leasehold(&server, &["show", "a", "--config"]).arg(file), 78, cause, secret).await;
     }
 }
@@ -222,7 +222,7 @@ async fn verbose_logs_and_doctor_print_neither_a_right_nor_a_wrong_password() {
             for format in ["text", "json"] {
                 let mut command = leasehold(&server, &["-vv", "--log", format]);
                 command.args(arguments).env("LEASEHOLD_PASSWORD", &password).env("RUST_LOG", "trace");
-                assert_hidden(&told(&mut command).await, PASSWORD);
+                assert_hidden(&execute(&mut command).await, PASSWORD);
             }
         }
     }
@@ -242,7 +242,7 @@ async fn a_password_that_the_server_repeats_is_not_printed() {
         }
     });
     for arguments in [&["doctor"][..], &["show", "a"]] {
-        let mut command = bare(&["-vv", "--timeout", "60s"]);
+        let mut command = unconfigured(&["-vv", "--timeout", "60s"]);
         command.args(arguments).env("REDIS_URL", &url);
         assert_refused(&mut command, 69, "unknown command 'AUTH'", PASSWORD).await;
     }

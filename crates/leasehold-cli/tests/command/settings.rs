@@ -1,13 +1,13 @@
-//! Which server: from where, and by which way.
+//! Server selection, credentials and transports.
 
 use leasehold_testkit::Server;
 
-use crate::support::{bare, folder, leasehold, told};
+use crate::support::{execute, leasehold, temp_dir, unconfigured};
 
 #[tokio::test]
-async fn the_command_line_counts_for_more_than_the_environment_and_that_for_more_than_the_file() {
+async fn flags_override_the_environment_which_overrides_the_file() {
     let server = Server::start().await;
-    let (file, nowhere) = (folder("order").join("leasehold.toml"), "redis://127.0.0.1:1");
+    let (file, nowhere) = (temp_dir("order").join("leasehold.toml"), "redis://127.0.0.1:1");
     let prefix = |place: &str| format!("{}{place}:", server.prefix());
     let text = format!("url = {:?}\nprefix = {:?}\n", server.url(), prefix("file"));
     std::fs::write(&file, text).unwrap();
@@ -20,24 +20,24 @@ async fn the_command_line_counts_for_more_than_the_environment_and_that_for_more
         (&[], &[("REDIS_URL", nowhere.to_owned()), ("LEASEHOLD_URL", server.url())], Some("file")),
         (&["--url", nowhere], &[("LEASEHOLD_URL", server.url())], None),
     ] {
-        let mut command = bare(&["show", "--json", "a", "--config", file.to_str().unwrap()]);
+        let mut command = unconfigured(&["show", "--json", "a", "--config", file.to_str().unwrap()]);
         command.args(arguments).envs(variables.iter().map(|(name, value)| (name, value)));
-        let told = told(&mut command).await;
+        let output = execute(&mut command).await;
         let shown = key.map(|place| format!("\"key\":\"{}a\"", prefix(place)));
-        assert_eq!(told.code, Some(if key.is_some() { 1 } else { 69 }), "{told:?}");
-        assert!(shown.is_none_or(|shown| told.out.contains(&shown)), "{told:?}");
+        assert_eq!(output.code, Some(if key.is_some() { 1 } else { 69 }), "{output:?}");
+        assert!(shown.is_none_or(|shown| output.out.contains(&shown)), "{output:?}");
     }
 }
 
 #[tokio::test]
-async fn a_password_comes_from_a_file_or_the_environment() {
+async fn password_comes_from_a_file_or_the_environment() {
     let server = Server::start().await;
     let url = server.url();
     let (login, address) = url.split_once("://").unwrap().1.rsplit_once('@').unwrap();
     let (user, password) = login.split_once(':').unwrap();
     let bare_url = format!("redis://{user}@{address}");
-    let folder = folder("password");
-    let (right, wrong) = (folder.join("right"), folder.join("wrong"));
+    let dir = temp_dir("password");
+    let (right, wrong) = (dir.join("right"), dir.join("wrong"));
     std::fs::write(&right, format!("{password}\n")).unwrap();
     std::fs::write(&wrong, "wrong").unwrap();
     for (file, variable, code) in
@@ -48,28 +48,28 @@ async fn a_password_comes_from_a_file_or_the_environment() {
         if let Some(file) = file {
             command.arg("--password-file").arg(file);
         }
-        assert_eq!(told(&mut command).await.code, Some(code), "{file:?} {variable}");
+        assert_eq!(execute(&mut command).await.code, Some(code), "{file:?} {variable}");
     }
 }
 
-/// The file's server is not there, and its certificate neither: whatever were taken from it would be noticed.
+/// The file names an unreachable server and missing files, so using any of them would fail the command.
 #[tokio::test]
-async fn the_files_login_and_certificates_are_for_its_own_address() {
+async fn credentials_in_the_file_apply_only_to_its_url() {
     let server = Server::start().await;
     let url = server.url();
     let (login, address) = url.split_once("://").unwrap().1.rsplit_once('@').unwrap();
     let (user, password) = login.split_once(':').unwrap();
-    let file = folder("own-address").join("leasehold.toml");
+    let file = temp_dir("own-address").join("leasehold.toml");
     let show = async |text: &str, arguments: &[&str], variables: &[(&str, &str)]| {
         std::fs::write(&file, format!("prefix = {:?}\n{text}", server.prefix())).unwrap();
-        let mut command = bare(&["-q", "show", "a", "--config", file.to_str().unwrap()]);
-        let told = told(command.args(arguments).envs(variables.iter().copied())).await;
-        assert_eq!(told.code, Some(1), "{text} {arguments:?}: {told:?}");
+        let mut command = unconfigured(&["-q", "show", "a", "--config", file.to_str().unwrap()]);
+        let output = execute(command.args(arguments).envs(variables.iter().copied())).await;
+        assert_eq!(output.code, Some(1), "{text} {arguments:?}: {output:?}");
     };
     let other = "url = \"rediss://127.0.0.1:1\"\nuser = \"cron\"\npassword-file = \"/nonexistent\"\n";
     show(other, &[], &[("REDIS_URL", &url)]).await;
     show(&format!("{other}ca = \"/nonexistent\"\n"), &[], &[("LEASEHOLD_URL", &url)]).await;
-    // Of the environment it is the way to give one with `--url`.
+    // A password from the environment does apply to `--url`.
     let named = format!("redis://{user}@{address}");
     show(other, &["--url", &named], &[("LEASEHOLD_PASSWORD", password)]).await;
 
@@ -78,9 +78,9 @@ async fn the_files_login_and_certificates_are_for_its_own_address() {
 }
 
 #[tokio::test]
-async fn tls_trusts_the_authority_that_is_named_and_a_socket_needs_none() {
+async fn connects_over_tls_with_a_given_ca_and_over_a_unix_socket() {
     let server = Server::builder().tls().start().await;
-    let authority = folder("tls").join("ca.pem");
+    let authority = temp_dir("tls").join("ca.pem");
     std::fs::write(&authority, server.authority().unwrap()).unwrap();
     assert!(server.url().starts_with("rediss://"));
     for (trusted, code) in [(true, 1), (false, 69)] {
@@ -88,13 +88,13 @@ async fn tls_trusts_the_authority_that_is_named_and_a_socket_needs_none() {
         if trusted {
             command.arg("--ca").arg(&authority);
         }
-        let told = told(&mut command).await;
-        assert_eq!(told.code, Some(code), "{told:?}");
+        let output = execute(&mut command).await;
+        assert_eq!(output.code, Some(code), "{output:?}");
     }
 
     if server.shut_in() {
-        return; // A socket does not reach out of it.
+        return; // A Unix socket inside a container is unreachable.
     }
     let server = Server::builder().unix().start().await;
-    assert_eq!(told(&mut leasehold(&server, &["show", "a"])).await.code, Some(1));
+    assert_eq!(execute(&mut leasehold(&server, &["show", "a"])).await.code, Some(1));
 }

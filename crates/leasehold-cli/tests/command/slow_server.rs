@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_testkit::{Direction, Relay, Server};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use crate::support::{SOON, ended, leasehold, told};
+use crate::support::{TIMEOUT, execute, leasehold, wait_for_exit};
 
 #[tokio::test]
 async fn wait_covers_a_server_that_starts_later() {
@@ -18,10 +18,10 @@ async fn wait_covers_a_server_that_starts_later() {
         server.kill().await;
         let mut command = leasehold(&server, arguments).spawn().unwrap();
         let mut log = BufReader::new(command.stderr.take().unwrap()).lines();
-        let first = tokio::time::timeout(SOON, log.next_line()).await.unwrap().unwrap().unwrap();
+        let first = tokio::time::timeout(TIMEOUT, log.next_line()).await.unwrap().unwrap().unwrap();
         assert!(first.contains("waiting for the server") && first.contains("cannot connect"), "{first}");
         server.restart().await;
-        assert_eq!(ended(command).await.code, Some(0), "{arguments:?}");
+        assert_eq!(wait_for_exit(command).await.code, Some(0), "{arguments:?}");
     }
 }
 
@@ -34,7 +34,7 @@ async fn a_distant_server_works_with_defaults_and_connecting_does_not_use_up_the
     // `list` needs `SCAN`, which the library's user may not run.
     let url = format!("{}/3", server.open_url().replace(server.address(), &relay.address()));
     for arguments in [&["run", "a", "--wait=2s", "--", "true"][..], &["list"]] {
-        let outcome = told(leasehold(&server, arguments).env("REDIS_URL", &url)).await;
+        let outcome = execute(leasehold(&server, arguments).env("REDIS_URL", &url)).await;
         assert_eq!(outcome.code, Some(0), "{outcome:?}");
     }
 }
@@ -44,6 +44,6 @@ async fn a_wait_shorter_than_a_round_trip_reports_a_free_lock_as_free() {
     let server = Server::own().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, Duration::from_millis(20));
-    let outcome = told(leasehold(&server, &["wait", "a", "--wait=0"]).env("REDIS_URL", relay.url())).await;
+    let outcome = execute(leasehold(&server, &["wait", "a", "--wait=0"]).env("REDIS_URL", relay.url())).await;
     assert_eq!(outcome.code, Some(0), "{outcome:?}");
 }

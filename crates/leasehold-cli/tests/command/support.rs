@@ -1,7 +1,7 @@
-//! The command as a process, and what is left of one.
+//! Helpers for running the command and inspecting its processes.
 
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use leasehold::{Client, Lock};
@@ -9,45 +9,45 @@ use leasehold_testkit::{Server, eventually, patience};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-/// Far from what anything takes here, and below the lease that [`leasehold`] sets: what happens within it was
-/// done on purpose and not by an expiry.
-pub(crate) const SOON: Duration = Duration::from_secs(60);
+/// Much longer than any expected wait, but shorter than the lease that [`leasehold`] sets. A lock that
+/// becomes free within this time was released and did not expire.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The command with its arguments: `server`'s, and in a session of its own, so that it finds no terminal
-/// wherever the tests run. `setsid` becomes it: the process is the same.
+/// Returns the command, configured for `server`.
 pub(crate) fn leasehold(server: &Server, arguments: &[&str]) -> Command {
-    let mut command = bare(arguments);
+    let mut command = unconfigured(arguments);
     command.env("REDIS_URL", server.url()).env("LEASEHOLD_PREFIX", server.prefix());
     command.env("LEASEHOLD_TTL", "10m").env("LEASEHOLD_KILL_AFTER", "1s");
     command
 }
 
-/// The same without a server.
-pub(crate) fn bare(arguments: &[&str]) -> Command {
+/// Returns the command without any configuration. It runs in a new session, so it has no terminal wherever
+/// the tests run. `env` and `setsid` both exec, so the child's PID is the command's.
+pub(crate) fn unconfigured(arguments: &[&str]) -> Command {
     let mut command = Command::new("env");
-    // What the caller of the tests ignores, `nohup` for one, the command would ignore as well.
+    // Reset signals that the test runner ignores, for example under `nohup`.
     command.args(["--default-signal", "setsid", env!("CARGO_BIN_EXE_leasehold")]).args(arguments);
     for (name, _) in
         std::env::vars().filter(|(name, _)| name.starts_with("LEASEHOLD_") || name == "REDIS_URL")
     {
         command.env_remove(name);
     }
-    // No configuration of whoever runs the tests.
+    // Ignore the developer's configuration file.
     command.env("XDG_CONFIG_HOME", "/nonexistent");
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     command
 }
 
-/// What a command said and how it ended.
+/// The exit code, standard output and standard error of a finished command.
 #[derive(Debug)]
-pub(crate) struct Told {
+pub(crate) struct Output {
     pub(crate) code: Option<i32>,
     pub(crate) out: String,
     pub(crate) err: String,
 }
 
-impl From<Output> for Told {
-    fn from(output: Output) -> Self {
+impl From<std::process::Output> for Output {
+    fn from(output: std::process::Output) -> Self {
         Self {
             code: output.status.code(),
             out: String::from_utf8(output.stdout).unwrap(),
@@ -56,16 +56,16 @@ impl From<Output> for Told {
     }
 }
 
-/// Runs it to its end.
-pub(crate) async fn told(command: &mut Command) -> Told {
-    let output = tokio::time::timeout(patience(SOON), command.output()).await;
-    output.unwrap_or_else(|_| panic!("it does not end: {command:?}")).unwrap().into()
+/// Runs the command to completion.
+pub(crate) async fn execute(command: &mut Command) -> Output {
+    let output = tokio::time::timeout(patience(TIMEOUT), command.output()).await;
+    output.unwrap_or_else(|_| panic!("the command did not exit: {command:?}")).unwrap().into()
 }
 
-/// Waits for the end of one that was begun.
-pub(crate) async fn ended(child: Child) -> Told {
-    let output = tokio::time::timeout(patience(SOON), child.wait_with_output()).await;
-    output.expect("it does not end").unwrap().into()
+/// Waits for a spawned command to exit.
+pub(crate) async fn wait_for_exit(child: Child) -> Output {
+    let output = tokio::time::timeout(patience(TIMEOUT), child.wait_with_output()).await;
+    output.expect("the command did not exit").unwrap().into()
 }
 
 pub(crate) fn pid(child: &Child) -> Pid {
@@ -76,15 +76,15 @@ pub(crate) fn send(to: Pid, signal: Signal) {
     kill_process(to, signal).unwrap();
 }
 
-/// A client of locks beside the command.
+/// Connects a library client with the same server and prefix as the command.
 pub(crate) async fn client(server: &Server) -> Client {
     Client::builder(&server.url()).prefix(server.prefix()).connect().await.unwrap()
 }
 
-/// Who holds the lock, once somebody does.
-pub(crate) async fn holder(lock: &Lock) -> String {
+/// Waits until the lock is held, and returns the owner ID.
+pub(crate) async fn wait_for_owner(lock: &Lock) -> String {
     let mut owner = None;
-    eventually("the lock is held", SOON, async || {
+    eventually("the lock is held", TIMEOUT, async || {
         owner = lock.inspect().await.unwrap().held().map(|hold| hold.holder().owner().to_owned());
         owner.is_some()
     })
@@ -92,9 +92,9 @@ pub(crate) async fn holder(lock: &Lock) -> String {
     owner.unwrap()
 }
 
-/// How many processes of a job live that runs under the hold of this owner: all that have its environment.
-/// Dead ones that nobody has taken note of have none.
-pub(crate) fn living(owner: &str) -> Vec<i32> {
+/// Returns the PIDs of the job that runs under `owner`, identified by their environment. Zombies have no
+/// environment and are not included.
+pub(crate) fn job_processes(owner: &str) -> Vec<i32> {
     let mark = format!("LOCK_HOLDER={owner}");
     let has_mark = |pid: &i32| {
         let environment = std::fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
@@ -105,35 +105,33 @@ pub(crate) fn living(owner: &str) -> Vec<i32> {
     pids.filter(has_mark).collect()
 }
 
-/// Returns when so many processes of the job live.
-pub(crate) async fn lives(owner: &str, count: usize) {
-    eventually("the job runs", SOON, async || living(owner).len() == count).await;
+/// Waits until the job has exactly `count` processes.
+pub(crate) async fn wait_for_processes(owner: &str, count: usize) {
+    eventually("the job runs", TIMEOUT, async || job_processes(owner).len() == count).await;
 }
 
-/// The children of a process.
+/// Returns the children of a process.
 pub(crate) fn children(of: Pid) -> Vec<Pid> {
     let of = of.as_raw_nonzero();
     let list = std::fs::read_to_string(format!("/proc/{of}/task/{of}/children")).unwrap();
     list.split_whitespace().filter_map(|pid| Pid::from_raw(pid.parse().unwrap())).collect()
 }
 
-/// An empty folder for a test's files.
-pub(crate) fn folder(name: &str) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let _ = std::fs::remove_dir_all(&folder);
-    std::fs::create_dir_all(&folder).unwrap();
-    folder
+/// Creates an empty directory for a test's files.
+pub(crate) fn temp_dir(name: &str) -> PathBuf {
+    let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let _ = std::fs::remove_dir_all(&dir);
+    std::fs::create_dir_all(&dir).unwrap();
+    dir
 }
 
-/// A job that goes on until the file is there.
-pub(crate) fn until(file: &Path) -> String {
+/// Returns a shell command that runs until `file` exists.
+pub(crate) fn job_until_exists(file: &Path) -> String {
     format!("until [ -e {} ]; do sleep 0.1; done", file.display())
 }
 
-/// A job that means to stay: its shell ignores signals, and so does what is below it, of which a part has a
-/// session of its own.
-pub(crate) const STUBBORN: &str =
+/// A job that is hard to terminate: all its processes ignore signals, and two run in a separate session.
+pub(crate) const STUBBORN_JOB: &str =
     r#"trap "" TERM HUP INT; setsid sh -c "sleep 600 & wait" & sleep 600 & wait"#;
 
-/// How many processes that is.
-pub(crate) const STUBBORN_COUNT: usize = 4;
+pub(crate) const STUBBORN_JOB_PROCESSES: usize = 4;

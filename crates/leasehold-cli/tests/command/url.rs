@@ -6,11 +6,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use leasehold::{Client, ErrorKind};
 use leasehold_testkit::{Relay, Server};
 
-use crate::support::{Told, bare, client, folder, leasehold, told};
+use crate::support::{Output, client, execute, leasehold, temp_dir, unconfigured};
 
 /// Tries the lock `a` once.
-async fn try_lock(server: &Server, url: &str) -> Told {
-    told(leasehold(server, &["run", "a", "-n", "true"]).env("REDIS_URL", url)).await
+async fn try_lock(server: &Server, url: &str) -> Output {
+    execute(leasehold(server, &["run", "a", "-n", "true"]).env("REDIS_URL", url)).await
 }
 
 /// Asserts that a lock taken by the library through `library_url` excludes the command at `command_url`.
@@ -33,26 +33,26 @@ async fn the_db_parameter_selects_the_same_database_in_the_library_and_the_comma
 }
 
 #[tokio::test]
-async fn the_db_parameter_also_applies_to_the_plain_connection() {
+async fn db_parameter_also_applies_to_the_raw_connection() {
     let server = Server::own().await;
     let url = format!("{}?db=1", server.open_url());
     let client = Client::builder(&url).prefix(server.prefix()).connect().await.unwrap();
     let _guard = client.lock("lock:listed").unwrap().acquire().await.unwrap();
-    let output = told(leasehold(&server, &["list"]).env("REDIS_URL", &url)).await;
+    let output = execute(leasehold(&server, &["list"]).env("REDIS_URL", &url)).await;
     assert!(output.out.contains("lock:listed"), "{output:?}");
 }
 
 #[tokio::test]
 async fn the_ssl_parameter_turns_tls_on() {
     let server = Server::builder().tls().start().await;
-    let ca = folder("ssl-parameter").join("ca.pem");
+    let ca = temp_dir("ssl-parameter").join("ca.pem");
     std::fs::write(&ca, server.authority().unwrap()).unwrap();
     let url = format!("{}?ssl=true", server.url().replacen("rediss", "redis", 1));
-    // `list` uses the plain connection too.
+    // `list` also uses the raw connection.
     assert_eq!(server.admin().await.call(&["ACL", "SETUSER", server.user(), "+@read"]).await.error(), None);
     for arguments in [&["run", "a", "true"][..], &["list"]] {
         let mut command = leasehold(&server, arguments);
-        let output = told(command.env("REDIS_URL", &url).env("LEASEHOLD_CA", &ca)).await;
+        let output = execute(command.env("REDIS_URL", &url).env("LEASEHOLD_CA", &ca)).await;
         assert_eq!(output.code, Some(0), "{output:?}");
     }
 }
@@ -100,7 +100,7 @@ async fn a_socket_path_and_its_database_mean_the_same_in_both() {
     let url = format!("{}?db=1", server.url());
     assert_same_lock(&server, &url, &url).await;
 
-    // Not in `folder`: a socket path is limited to about 100 bytes.
+    // Not in `temp_dir`: a socket path is limited to about 100 bytes.
     let socket = client(&server).await.address().to_owned();
     let link = format!("{socket} #1");
     std::os::unix::fs::symlink(&socket, &link).unwrap();
@@ -121,11 +121,11 @@ async fn an_address_without_a_scheme_means_the_same_in_both() {
 #[tokio::test]
 async fn a_variable_that_is_not_utf8_is_refused_and_not_skipped() {
     let server = Server::start().await;
-    let file = folder("not-utf8").join("leasehold.toml");
+    let file = temp_dir("not-utf8").join("leasehold.toml");
     std::fs::write(&file, format!("url = {:?}\nprefix = {:?}\n", server.url(), server.prefix())).unwrap();
     for name in ["REDIS_URL", "LEASEHOLD_PASSWORD"] {
-        let mut command = bare(&["-q", "show", "a", "--config", file.to_str().unwrap()]);
-        let output = told(command.env(name, OsStr::from_bytes(b"s3cret\xe9"))).await;
+        let mut command = unconfigured(&["-q", "show", "a", "--config", file.to_str().unwrap()]);
+        let output = execute(command.env(name, OsStr::from_bytes(b"s3cret\xe9"))).await;
         assert_eq!(output.code, Some(78), "{name}: {output:?}");
         assert!(output.err.contains(name) && !output.err.contains("s3cret"), "{output:?}");
     }

@@ -1,4 +1,4 @@
-//! What the server says about itself.
+//! Queries the server's configuration, state and clock.
 
 use std::collections::HashMap;
 use std::time::{Duration, UNIX_EPOCH};
@@ -6,11 +6,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use fred::types::Value;
 use fred::types::config::{Server as Address, ServerConfig};
 
-use crate::connect::Server;
+use crate::connect::{self, RawConnection};
 use crate::exit::Failure;
 use crate::settings::Settings;
 
-/// One clock against another: how far it is ahead (or, below zero, behind), and how far this can be wrong.
+/// How far one clock is ahead of another (negative if behind), and the maximum measurement error.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Offset {
     pub(super) ms: f64,
@@ -18,18 +18,18 @@ pub(super) struct Offset {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Facts {
-    /// Of `INFO`.
+pub(super) struct ServerInfo {
+    /// The fields of `INFO`.
     pub(super) info: HashMap<String, String>,
-    /// Of `CONFIG`; empty where that is forbidden.
+    /// The results of `CONFIG GET`. Empty if that command is denied.
     pub(super) config: HashMap<String, String>,
-    /// The server's clock against this machine's.
+    /// The server's clock relative to this machine's.
     pub(super) clock: Option<Offset>,
-    /// Each replica's address and its clock against the server's, if it could be asked.
+    /// Each replica's address and, if it was reachable, its clock relative to the primary's.
     pub(super) replicas: Vec<(String, Option<Offset>)>,
 }
 
-/// Settings that tell something about locks. Asked for one by one: not every server has each.
+/// The settings that affect locks. They are requested one at a time, because a server may lack some.
 const SETTINGS: [&str; 7] = [
     "maxmemory-policy",
     "appendonly",
@@ -40,33 +40,33 @@ const SETTINGS: [&str; 7] = [
     "timeout",
 ];
 
-impl Facts {
-    pub(super) async fn ask(server: &Server, settings: &Settings) -> Result<Self, Failure> {
-        let info = server.call(&["INFO"]).await?.as_string().unwrap_or_default();
+impl ServerInfo {
+    pub(super) async fn query(connection: &RawConnection, settings: &Settings) -> Result<Self, Failure> {
+        let info = connection.call(&["INFO"]).await?.as_string().unwrap_or_default();
         let pairs = info.lines().filter_map(|line| line.trim_end().split_once(':'));
         let info: HashMap<_, _> = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
 
         let mut config = HashMap::new();
         for name in SETTINGS {
-            // Forbidden to most users of locks, and by many providers.
-            let Ok(reply) = server.call(&["CONFIG", "GET", name]).await else { break };
-            if let Some(value) = last(reply) {
+            // Many ACLs and hosting providers deny `CONFIG`.
+            let Ok(reply) = connection.call(&["CONFIG", "GET", name]).await else { break };
+            if let Some(value) = config_value(reply) {
                 config.insert(name.to_owned(), value);
             }
         }
 
-        let clock = offset(server).await;
+        let clock = offset(connection).await;
         let mut replicas = Vec::new();
-        for at in 0.. {
-            let Some(line) = info.get(&format!("slave{at}")) else { break };
+        for index in 0.. {
+            let Some(line) = info.get(&format!("slave{index}")) else { break };
             let field = |name| line.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
             let (Some(host), Some(Ok(port))) = (field("ip"), field("port").map(str::parse)) else { continue };
-            let theirs = replica(settings, host, port).await;
-            let against = theirs.zip(clock).map(|(theirs, ours)| Offset {
-                ms: theirs.ms - ours.ms,
-                error_ms: theirs.error_ms + ours.error_ms,
+            let remote = replica(settings, host, port).await;
+            let relative = remote.zip(clock).map(|(remote, primary)| Offset {
+                ms: remote.ms - primary.ms,
+                error_ms: remote.error_ms + primary.error_ms,
             });
-            replicas.push((format!("{host}:{port}"), against));
+            replicas.push((format!("{host}:{port}"), relative));
         }
         Ok(Self { info, config, clock, replicas })
     }
@@ -80,8 +80,8 @@ impl Facts {
     }
 }
 
-/// `CONFIG GET` answers a list or, by the newer protocol, a map.
-fn last(reply: Value) -> Option<String> {
+/// Extracts the value from a `CONFIG GET` reply, which is an array in RESP2 and a map in RESP3.
+fn config_value(reply: Value) -> Option<String> {
     match reply {
         Value::Map(map) => map.inner().into_values().next()?.as_string(),
         reply => reply.into_array().pop()?.as_string(),
@@ -91,29 +91,29 @@ fn last(reply: Value) -> Option<String> {
 async fn replica(settings: &Settings, host: &str, port: u16) -> Option<Offset> {
     let mut config = settings.server.clone();
     config.server = ServerConfig::Centralized { server: Address::new(host, port) };
-    offset(&Server::connect(config, settings.plain_timeout()).await.ok()?).await
+    offset(&RawConnection::connect(config, connect::raw_timeout(settings)).await.ok()?).await
 }
 
-/// The best of a few: what the answer took is all that can be wrong with it.
-async fn offset(server: &Server) -> Option<Offset> {
+/// Measures the server's clock offset. Keeps the sample with the shortest round trip, which bounds the error.
+async fn offset(connection: &RawConnection) -> Option<Offset> {
     let mut best: Option<Offset> = None;
     for _ in 0..5 {
         let sent = wall_clock();
-        let reply = server.call(&["TIME"]).await.ok()?.into_array();
+        let reply = connection.call(&["TIME"]).await.ok()?.into_array();
         let received = wall_clock();
         let [seconds, micros] = <[Value; 2]>::try_from(reply).ok()?.map(|part| part.as_f64());
-        let theirs = seconds? * 1e3 + micros? / 1e3;
+        let remote = seconds? * 1e3 + micros? / 1e3;
         let error_ms = (received - sent) / 2.0;
         if best.is_none_or(|best| error_ms < best.error_ms) {
-            best = Some(Offset { ms: theirs - f64::midpoint(sent, received), error_ms });
+            best = Some(Offset { ms: remote - f64::midpoint(sent, received), error_ms });
         }
     }
     best
 }
 
-/// Milliseconds since 1970.
+/// Returns the milliseconds since the Unix epoch.
 fn wall_clock() -> f64 {
-    #[expect(clippy::disallowed_methods, reason = "this clock is what is examined")]
+    #[expect(clippy::disallowed_methods, reason = "the check compares wall clocks")]
     let now = std::time::SystemTime::now();
     now.duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO).as_secs_f64() * 1e3
 }

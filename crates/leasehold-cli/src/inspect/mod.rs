@@ -1,10 +1,10 @@
-//! Looking in from outside: `list`, `show`, `wait`, `watch` and `top`.
+//! The subcommands that observe locks: `list`, `show`, `wait`, `watch` and `top`.
 
 mod list;
+mod poller;
 mod row;
 mod scan;
 mod show;
-mod survey;
 mod top;
 mod watch;
 

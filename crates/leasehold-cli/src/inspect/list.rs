@@ -1,21 +1,21 @@
-//! `list`.
+//! `list`: prints the matching locks as a table or as JSON.
 
+use super::poller::Poller;
 use super::row::Row;
-use super::survey::Survey;
 use crate::args::List;
-use crate::exit::{self, Ended, Failure};
+use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
-use crate::text::{json, plain, say};
+use crate::text::{escape, json, print_line};
 
-pub(crate) async fn list(settings: &Settings, list: &List) -> Ended {
-    let mut survey = Survey::new(settings, list.pattern.as_deref());
-    survey.round().await?;
+pub(crate) async fn list(settings: &Settings, list: &List) -> ExitResult {
+    let mut poller = Poller::new(settings, list.pattern.as_deref());
+    poller.poll().await?;
     if list.json {
-        for row in survey.rows() {
-            say(&json(row))?;
+        for row in poller.rows() {
+            print_line(&json(row))?;
         }
     } else {
-        table(survey.rows())?;
+        table(poller.rows())?;
     }
     Ok(exit::OK)
 }
@@ -25,13 +25,13 @@ fn table<'a>(rows: impl Iterator<Item = &'a Row>) -> Result<(), Failure> {
     let lines = rows.map(|row| {
         let cells = [
             row.name.clone(),
-            row.who(),
+            row.held_by(),
             row.held_for(),
             row.remaining(),
             row.waiters.to_string(),
             row.token(),
         ];
-        cells.map(|cell| plain(&cell).into_owned())
+        cells.map(|cell| escape(&cell).into_owned())
     });
     let lines = [head].into_iter().chain(lines).collect::<Vec<_>>();
     let widths: Vec<usize> = (0..6)
@@ -39,7 +39,7 @@ fn table<'a>(rows: impl Iterator<Item = &'a Row>) -> Result<(), Failure> {
         .collect();
     for line in &lines {
         let cells = line.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
-        say(cells.collect::<Vec<_>>().join("  ").trim_end())?;
+        print_line(cells.collect::<Vec<_>>().join("  ").trim_end())?;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The table on the screen. Whatever a name or a label holds is written out before it comes here.
+//! Renders the table. Text from the server is escaped before it is drawn.
 
 use ratatui::Frame;
 use ratatui::layout::{Alignment, Constraint, Layout};
@@ -7,25 +7,24 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Cell, Paragraph, Row as Cells, Table as Grid};
 
 use super::table::{Column, Table};
-use crate::look::Row;
-use crate::look::row::Kind;
-use crate::text::plain;
+use crate::inspect::row::{Row, State};
+use crate::text::escape;
 
-const KEYS: &str = " s sort by the next column   r turn   / filter   \u{2191}\u{2193} scroll   q end";
+const KEYS: &str = " s sort by the next column   r reverse   / filter   \u{2191}\u{2193} scroll   q quit";
 
 pub(super) fn draw(frame: &mut Frame<'_>, table: &mut Table) {
-    let [head, body, foot] =
+    let [header, body, footer] =
         Layout::vertical([Constraint::Length(1), Constraint::Fill(1), Constraint::Length(1)])
             .areas(frame.area());
-    // One line is the titles'.
-    table.fits = usize::from(body.height.saturating_sub(1));
-    let above = table.above.min(table.lines().len().saturating_sub(table.fits));
-    table.above = above;
+    // The column titles take one line.
+    table.page_size = usize::from(body.height.saturating_sub(1));
+    let scroll = table.scroll.min(table.visible_rows().len().saturating_sub(table.page_size));
+    table.scroll = scroll;
 
-    let lines = table.lines();
+    let lines = table.visible_rows();
     let (locks, waiting) = table.totals();
-    let facts = format!(" {}   {locks} locks, {waiting} waiting", plain(&table.address));
-    frame.render_widget(Line::from(vec![" leasehold top ".bold().reversed(), facts.into()]), head);
+    let status = format!(" {}   {locks} locks, {waiting} waiting", escape(&table.address));
+    frame.render_widget(Line::from(vec![" leasehold top ".bold().reversed(), status.into()]), header);
 
     let titles = Column::ALL.map(|column| {
         let mark = match (column == table.sort, table.reversed) {
@@ -35,30 +34,30 @@ pub(super) fn draw(frame: &mut Frame<'_>, table: &mut Table) {
         };
         aligned(column, format!("{}{mark}", column.title()))
     });
-    let rows = lines.into_iter().skip(above).take(table.fits).map(|row| {
-        Cells::new(Column::ALL.map(|column| aligned(column, plain(&column.cell(row)).into_owned())))
+    let rows = lines.into_iter().skip(scroll).take(table.page_size).map(|row| {
+        Cells::new(Column::ALL.map(|column| aligned(column, escape(&column.cell(row)).into_owned())))
             .style(style(row))
     });
     let widths = Column::ALL.map(|column| match column {
         Column::Lock => Constraint::Fill(2),
         Column::HeldBy => Constraint::Fill(3),
         Column::Token => Constraint::Length(17),
-        Column::Left | Column::Renewed => Constraint::Length(13),
+        Column::Remaining | Column::Renewed => Constraint::Length(13),
         _ => Constraint::Length(10),
     });
     let titles = Cells::new(titles).style(Style::new().add_modifier(Modifier::BOLD | Modifier::UNDERLINED));
     frame.render_widget(Grid::new(rows, widths).header(titles).column_spacing(1), body);
 
-    let foot_line: Line<'_> = if let Some(trouble) = &table.trouble {
-        Span::styled(format!(" {}; trying again", plain(trouble)), Color::Red).into()
-    } else if table.typing {
-        format!(" filter: {}\u{2588}", plain(&table.filter)).into()
+    let footer_line: Line<'_> = if let Some(error) = &table.error {
+        Span::styled(format!(" {}; retrying", escape(error)), Color::Red).into()
+    } else if table.editing_filter {
+        format!(" filter: {}\u{2588}", escape(&table.filter)).into()
     } else if table.filter.is_empty() {
         KEYS.dim().into()
     } else {
-        format!(" only with \"{}\"; Esc shows all", plain(&table.filter)).into()
+        format!(" filter: \"{}\"; Esc clears it", escape(&table.filter)).into()
     };
-    frame.render_widget(Paragraph::new(foot_line), foot);
+    frame.render_widget(Paragraph::new(footer_line), footer);
 }
 
 fn aligned(column: Column, text: String) -> Cell<'static> {
@@ -69,14 +68,14 @@ fn aligned(column: Column, text: String) -> Cell<'static> {
     Cell::new(Line::from(text).alignment(alignment))
 }
 
-/// Yellow: no renewal came when it was due. Red: nothing ends it but a release.
+/// Returns the style of a row: yellow if its renewal is overdue, red if it never expires.
 fn style(row: &Row) -> Style {
-    let late = row.lease_ms.zip(row.remaining_ms).is_some_and(|(lease, left)| left < lease / 2);
+    let late = row.lease_ms.zip(row.remaining_ms).is_some_and(|(lease, remaining)| remaining < lease / 2);
     match row.state {
         _ if row.no_expiry => Color::Red.into(),
-        Kind::Held if late => Color::Yellow.into(),
-        Kind::Redisson | Kind::Foreign => Color::Cyan.into(),
-        Kind::Resting => Style::new().add_modifier(Modifier::DIM),
+        State::Held if late => Color::Yellow.into(),
+        State::Redisson | State::Foreign => Color::Cyan.into(),
+        State::Resting => Style::new().add_modifier(Modifier::DIM),
         _ => Style::new(),
     }
 }
@@ -89,13 +88,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_shows_names_and_does_not_obey_them() {
+    fn escapes_control_characters_in_names() {
         let mut row = Row::free("x\u{1b}[2J\u{202e}y", "k");
         row.waiters = 7;
         let mut table = Table::default();
-        table.show([&row].into_iter());
-        // Scrolled past the end: the last lines are shown.
-        table.above = usize::MAX;
+        table.set_rows([&row].into_iter());
+        // Scrolling past the end shows the last rows.
+        table.scroll = usize::MAX;
         let mut terminal = Terminal::new(TestBackend::new(120, 5)).unwrap();
         terminal.draw(|frame| draw(frame, &mut table)).unwrap();
         let shown = terminal.backend().to_string();

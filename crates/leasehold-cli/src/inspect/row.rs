@@ -1,4 +1,4 @@
-//! A lock as it is shown: to people in a line or a few, to programs as JSON.
+//! The state of one lock, as printed in tables and JSON.
 
 use std::time::Duration;
 
@@ -6,30 +6,30 @@ use leasehold::{Client, ClientHolder, ErrorKind, Remaining, Seen, SeenForeign};
 use serde::Serialize;
 
 use crate::exit::Failure;
-use crate::text::span;
+use crate::text::format_duration;
 
-/// Whose record stands at the name.
+/// What a key contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Kind {
+pub(crate) enum State {
     Free,
-    /// This library's.
+    /// A held leasehold lock.
     Held,
-    /// It was released before its shortest hold was over, and nobody gets it before.
+    /// Released, but unavailable until its minimum hold time ends.
     Resting,
-    /// Of this library too, with many holds or none: only its kind is shown.
+    /// For this and the next two primitives, holders are not shown.
     RwLock,
     Semaphore,
     Latch,
-    /// A lock of Redisson's.
+    /// A Redisson lock.
     Redisson,
     /// Any other value.
     Foreign,
 }
 
-impl Kind {
-    /// What it is called, if it is another kind of this library's than the lock.
-    pub(crate) fn other(self) -> Option<&'static str> {
+impl State {
+    /// Returns the primitive's name if it is a leasehold primitive other than a lock.
+    pub(crate) fn other_primitive(self) -> Option<&'static str> {
         match self {
             Self::RwLock => Some("a read-write lock"),
             Self::Semaphore => Some("a semaphore"),
@@ -39,14 +39,15 @@ impl Kind {
     }
 }
 
-/// Fields only ever grow; one that is not known, or makes no sense for its kind, is null.
+/// The JSON output for one lock. Fields may be added but never removed. A field that is unknown or does not
+/// apply is null.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Row {
     pub(crate) name: String,
-    /// The name behind the prefix: what stands on the server.
+    /// The Redis key: the prefix followed by the name.
     pub(crate) key: String,
-    pub(crate) state: Kind,
-    /// The owner's id; of a foreign record what it holds, or the beginning of that.
+    pub(crate) state: State,
+    /// The owner ID. For a foreign value, its type and the start of its content.
     pub(crate) owner: Option<String>,
     pub(crate) label: Option<String>,
     pub(crate) host: Option<String>,
@@ -56,14 +57,14 @@ pub(crate) struct Row {
     pub(crate) held_ms: Option<u64>,
     pub(crate) lease_ms: Option<u64>,
     pub(crate) remaining_ms: Option<u64>,
-    /// Nothing ends it but a release.
+    /// Whether the key has no expiry.
     pub(crate) no_expiry: bool,
     pub(crate) renewed_ms_ago: Option<u64>,
     pub(crate) waiters: u64,
 }
 
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 impl Row {
@@ -71,7 +72,7 @@ impl Row {
         Self {
             name: name.to_owned(),
             key: key.to_owned(),
-            state: Kind::Free,
+            state: State::Free,
             owner: None,
             label: None,
             host: None,
@@ -87,14 +88,19 @@ impl Row {
         }
     }
 
-    /// What was seen, and which kind it is of.
-    pub(crate) async fn of(client: &Client, name: &str, key: &str, seen: &Seen) -> Result<Self, Failure> {
+    /// Builds a row from a lock inspection. For a foreign hash, also checks whether it is another primitive.
+    pub(crate) async fn resolve(
+        client: &Client,
+        name: &str,
+        key: &str,
+        seen: &Seen,
+    ) -> Result<Self, Failure> {
         let mut row = Self::new(name, key, seen);
-        if row.state == Kind::Foreign
+        if row.state == State::Foreign
             && matches!(seen, Seen::Foreign(record) if record.kind() == "hash")
-            && let Some(kind) = other_kind(client, name).await?
+            && let Some(state) = other_primitive_state(client, name).await?
         {
-            (row.state, row.owner) = (kind, None);
+            (row.state, row.owner) = (state, None);
         }
         Ok(row)
     }
@@ -103,19 +109,19 @@ impl Row {
         let mut row = Self::free(name, key);
         match seen {
             Seen::Held(hold) | Seen::Resting(hold) => {
-                row.state = if seen.held().is_some() { Kind::Held } else { Kind::Resting };
-                row.holder(hold.holder());
-                row.lasts(hold.remaining());
+                row.state = if seen.held().is_some() { State::Held } else { State::Resting };
+                row.set_holder(hold.holder());
+                row.set_remaining(hold.remaining());
                 row.renewed_ms_ago = hold.renewed_ago().map(millis);
                 row.waiters = hold.waiters();
             }
             Seen::Foreign(record) => {
-                row.state = if is_redisson(record) { Kind::Redisson } else { Kind::Foreign };
+                row.state = if is_redisson(record) { State::Redisson } else { State::Foreign };
                 row.owner = Some(match row.state {
-                    Kind::Redisson => record.value().split('=').next().unwrap_or_default().to_owned(),
+                    State::Redisson => record.value().split('=').next().unwrap_or_default().to_owned(),
                     _ => format!("{}: {}", record.kind(), record.value()),
                 });
-                row.lasts(record.remaining());
+                row.set_remaining(record.remaining());
                 row.waiters = record.waiters();
             }
             Seen::Free { waiters } => row.waiters = *waiters,
@@ -124,7 +130,7 @@ impl Row {
         row
     }
 
-    fn holder(&mut self, holder: &ClientHolder) {
+    fn set_holder(&mut self, holder: &ClientHolder) {
         self.owner = Some(holder.owner().to_owned());
         self.label = holder.label().map(str::to_owned);
         self.host = holder.host().map(str::to_owned);
@@ -135,40 +141,42 @@ impl Row {
         self.lease_ms = holder.lease().map(millis);
     }
 
-    fn lasts(&mut self, remaining: Remaining) {
+    fn set_remaining(&mut self, remaining: Remaining) {
         match remaining {
-            Remaining::For(span) => self.remaining_ms = Some(millis(span)),
+            Remaining::For(duration) => self.remaining_ms = Some(millis(duration)),
             Remaining::NoExpiry => self.no_expiry = true,
             _ => {}
         }
     }
 
-    /// Who has it, in a few words.
-    pub(crate) fn who(&self) -> String {
+    /// Returns a short description of the holder.
+    pub(crate) fn held_by(&self) -> String {
         let process = match (&self.host, self.process) {
             (Some(host), Some(process)) => format!("process {process} on {host}"),
             _ => String::new(),
         };
         match (self.state, &self.label) {
-            (Kind::Free, _) => "-".to_owned(),
-            (Kind::Resting, _) => "nobody, it rests".to_owned(),
-            (Kind::Held, Some(label)) if process.is_empty() => label.clone(),
-            (Kind::Held, Some(label)) => format!("{label} ({process})"),
-            (Kind::Held, None) if !process.is_empty() => process,
-            (Kind::Redisson, _) => format!("Redisson {}", self.owner.as_deref().unwrap_or_default()),
-            (Kind::Foreign, _) => format!("foreign {}", self.owner.as_deref().unwrap_or_default()),
-            (kind, _) => kind.other().map_or_else(|| self.owner.clone().unwrap_or_default(), str::to_owned),
+            (State::Free, _) => "-".to_owned(),
+            (State::Resting, _) => "none (minimum hold time)".to_owned(),
+            (State::Held, Some(label)) if process.is_empty() => label.clone(),
+            (State::Held, Some(label)) => format!("{label} ({process})"),
+            (State::Held, None) if !process.is_empty() => process,
+            (State::Redisson, _) => format!("Redisson {}", self.owner.as_deref().unwrap_or_default()),
+            (State::Foreign, _) => format!("foreign {}", self.owner.as_deref().unwrap_or_default()),
+            (state, _) => {
+                state.other_primitive().map_or_else(|| self.owner.clone().unwrap_or_default(), str::to_owned)
+            }
         }
     }
 
     pub(crate) fn held_for(&self) -> String {
-        self.held_ms.map_or_else(|| "-".to_owned(), |ms| span(Duration::from_millis(ms)))
+        self.held_ms.map_or_else(|| "-".to_owned(), |ms| format_duration(Duration::from_millis(ms)))
     }
 
     pub(crate) fn remaining(&self) -> String {
         match self.remaining_ms {
-            _ if self.no_expiry => "no end".to_owned(),
-            Some(ms) => span(Duration::from_millis(ms)),
+            _ if self.no_expiry => "no expiry".to_owned(),
+            Some(ms) => format_duration(Duration::from_millis(ms)),
             None => "-".to_owned(),
         }
     }
@@ -178,26 +186,28 @@ impl Row {
     }
 
     pub(crate) fn renewed(&self) -> String {
-        self.renewed_ms_ago
-            .map_or_else(|| "-".to_owned(), |ms| format!("{} ago", span(Duration::from_millis(ms))))
+        self.renewed_ms_ago.map_or_else(
+            || "-".to_owned(),
+            |ms| format!("{} ago", format_duration(Duration::from_millis(ms))),
+        )
     }
 }
 
-/// Which other kind of this library's has the name. Each is asked for, and knows its own: what a lock sees of a long
-/// hash does not tell.
-async fn other_kind(client: &Client, name: &str) -> Result<Option<Kind>, Failure> {
-    for kind in [Kind::Semaphore, Kind::RwLock, Kind::Latch] {
-        let looked = match kind {
-            Kind::Semaphore => client.semaphore(name, 1)?.inspect().await.map(|seen| seen.used()),
-            Kind::RwLock => client.rw_lock(name)?.inspect().await.map(|seen| seen.used()),
+/// Returns which other leasehold primitive uses `name`, if any. Each one is queried in turn, because a lock
+/// inspection returns too little of a large hash to identify it.
+async fn other_primitive_state(client: &Client, name: &str) -> Result<Option<State>, Failure> {
+    for state in [State::Semaphore, State::RwLock, State::Latch] {
+        let count = match state {
+            State::Semaphore => client.semaphore(name, 1)?.inspect().await.map(|seen| seen.used()),
+            State::RwLock => client.rw_lock(name)?.inspect().await.map(|seen| seen.used()),
             _ => client.latch(name)?.count().await,
         };
-        match looked {
-            // It is gone by now, whatever it was.
+        match count {
+            // The key has been deleted since it was inspected.
             Ok(0) => return Ok(None),
-            Ok(_) => return Ok(Some(kind)),
+            Ok(_) => return Ok(Some(state)),
             Err(error) if error.kind() == ErrorKind::WrongKind => {}
-            // Of none of them.
+            // It is not a leasehold primitive.
             Err(error) if error.kind() == ErrorKind::Foreign => return Ok(None),
             Err(error) => return Err(error.into()),
         }
@@ -205,23 +215,23 @@ async fn other_kind(client: &Client, name: &str) -> Result<Option<Kind>, Failure
     Ok(None)
 }
 
-/// A hash whose fields are all `<uuid>:<thread>`, with counts.
+/// Whether the record is a Redisson lock: a hash that maps `<uuid>:<thread>` fields to counts.
 fn is_redisson(record: &SeenForeign) -> bool {
     record.kind() == "hash"
         && record.value().split(' ').all(|pair| {
-            pair.split_once('=').is_some_and(|(field, count)| is_owner(field) && count.parse::<u64>().is_ok())
+            pair.split_once('=')
+                .is_some_and(|(field, count)| is_owner_id(field) && count.parse::<u64>().is_ok())
         })
 }
 
-/// Whether a field of a hash names the owner of a lock, as this library and Redisson write it.
-pub(crate) fn is_owner(field: &str) -> bool {
+/// Whether a hash field is an owner ID in the format of leasehold and Redisson.
+pub(crate) fn is_owner_id(field: &str) -> bool {
     let Some((uuid, thread)) = field.split_once(':') else { return false };
     let dashes = [8, 13, 18, 23];
     let is_uuid = uuid.len() == 36
-        && uuid
-            .bytes()
-            .enumerate()
-            .all(|(at, byte)| if dashes.contains(&at) { byte == b'-' } else { byte.is_ascii_hexdigit() });
+        && uuid.bytes().enumerate().all(|(index, byte)| {
+            if dashes.contains(&index) { byte == b'-' } else { byte.is_ascii_hexdigit() }
+        });
     is_uuid && thread.trim_end_matches(":write").parse::<u64>().is_ok()
 }
 
@@ -230,13 +240,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn owners_are_told_from_other_fields() {
+    fn recognises_owner_ids() {
         let uuid = "0b1c7e6e-0000-4000-8000-000000000001";
         for owner in [format!("{uuid}:7"), format!("{uuid}:7:write")] {
-            assert!(is_owner(&owner), "{owner}");
+            assert!(is_owner_id(&owner), "{owner}");
         }
         for other in ["owner", "mode", uuid, "a:7", "0b1c7e6e-0000-4000-8000-000000000001:x", ""] {
-            assert!(!is_owner(other), "{other}");
+            assert!(!is_owner_id(other), "{other}");
         }
     }
 }

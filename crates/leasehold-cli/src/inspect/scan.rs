@@ -1,4 +1,4 @@
-//! Finding locks among all keys, in steps so small that nobody else on the server notices.
+//! Finds lock keys with `SCAN`, in small steps that do not delay other clients.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -6,85 +6,88 @@ use std::collections::VecDeque;
 use fred::interfaces::ClientLike as _;
 use fred::types::{ClusterHash, CustomCommand, Value};
 
-use super::row::is_owner;
-use crate::connect::Server;
+use super::row::is_owner_id;
+use crate::connect::RawConnection;
 use crate::exit::Failure;
 
-/// Keys that the server looks at in one step: few, since it serves nobody else meanwhile.
-const STEP: &str = "500";
+/// The number of keys per `SCAN` step. It is small because the server blocks during a step.
+const SCAN_COUNT: &str = "500";
 
-/// Fields of this library's hashes besides the owners': a lock's, and from `kind` on those of the other kinds.
-const FACTS: [&str; 8] = ["owner", "f", "who", "resting", "kind", "used", "first", "born"];
+/// The fields of leasehold's hashes other than owner IDs. Those from `kind` on belong to primitives other
+/// than locks.
+const METADATA_FIELDS: [&str; 8] = ["owner", "f", "who", "resting", "kind", "used", "first", "born"];
 
 /// A hash with more fields is not a lock, though it may be a semaphore or a read-write lock.
 const MAX_LOCK_FIELDS: u64 = 16;
 
-/// No field name is fetched from a hash that takes more memory than this many bytes.
+/// The maximum memory usage of a hash whose field names are fetched.
 const MAX_LOCK_BYTES: u64 = 64 * 1024;
 
-/// One walk over all keys.
+/// One scan of the keyspace.
 pub(crate) struct Scan {
-    /// What is still to be walked over, the present one first.
+    /// The remaining passes, starting with the current one.
     passes: VecDeque<Pass>,
     cursor: String,
 }
 
 struct Pass {
     pattern: String,
-    /// Only keys of this type.
+    /// The `TYPE` filter.
     kind: Option<&'static str>,
 }
 
 impl Scan {
-    /// `pattern`: names as in file names; else all that looks like a lock.
+    /// Starts a scan for a glob pattern or, without one, for all keys that look like locks.
     pub(crate) fn new(prefix: &str, pattern: Option<&str>) -> Self {
-        let prefix = literal(prefix);
+        let prefix = escape_glob(prefix);
         let pass = |rest: &str, kind| Pass { pattern: format!("{prefix}{rest}"), kind };
         let passes = match pattern {
             Some(pattern) => VecDeque::from([pass(pattern, None)]),
-            // A value by `SET NX` is a lock by its name alone.
+            // A `SET NX` lock can only be recognised by its name.
             None => VecDeque::from([pass("*", Some("hash")), pass("*[lL][oO][cC][kK]*", Some("string"))]),
         };
         Self { passes, cursor: "0".to_owned() }
     }
 
-    /// The next step: keys that may be locks, maybe none, maybe one that was named before. `None`: all
-    /// were seen.
-    pub(crate) async fn step(&mut self, server: &Server) -> Result<Option<Vec<String>>, Failure> {
+    /// Runs one step and returns candidate keys, or `None` when the scan is complete. The list can be empty,
+    /// and can repeat keys from earlier steps.
+    pub(crate) async fn step(&mut self, connection: &RawConnection) -> Result<Option<Vec<String>>, Failure> {
         let Some(pass) = self.passes.front() else { return Ok(None) };
-        let mut words = vec!["SCAN", &self.cursor, "MATCH", &pass.pattern, "COUNT", STEP];
-        words.extend(pass.kind.into_iter().flat_map(|kind| ["TYPE", kind]));
-        let reply = server.call(&words).await?;
+        let mut command = vec!["SCAN", &self.cursor, "MATCH", &pass.pattern, "COUNT", SCAN_COUNT];
+        command.extend(pass.kind.into_iter().flat_map(|kind| ["TYPE", kind]));
+        let reply = connection.call(&command).await?;
         let is_hash = pass.kind == Some("hash");
         let [cursor, keys] = <[Value; 2]>::try_from(reply.into_array())
-            .map_err(|_| Failure::system("SCAN", "the answer was not understood"))?;
+            .map_err(|_| Failure::system("cannot scan keys", "unexpected reply to SCAN"))?;
         self.cursor = cursor.as_string().unwrap_or_else(|| "0".to_owned());
         if self.cursor == "0" {
             self.passes.pop_front();
         }
-        // A name that is not text cannot be a lock of this library.
+        // Skip keys that are not UTF-8, which cannot be leasehold locks.
         let keys = keys.into_array().into_iter().filter_map(|key| key.as_str().map(Cow::into_owned));
         let keys = keys.collect::<Vec<_>>();
-        Ok(Some(if is_hash { with_lock_fields(server, keys).await? } else { keys }))
+        Ok(Some(if is_hash { with_lock_fields(connection, keys).await? } else { keys }))
     }
 }
 
 /// Returns the hashes that may be locks, without copying a large value.
 ///
 /// One field name identifies a small hash, because a lock has no unknown fields. A large hash can only be a
-/// shared kind, which always has the field `used`. A hash that the user may not measure counts as small.
-async fn with_lock_fields(server: &Server, keys: Vec<String>) -> Result<Vec<String>, Failure> {
+/// semaphore or a read-write lock, which always has the field `used`. If the ACL denies measuring a hash, it
+/// counts as small.
+async fn with_lock_fields(connection: &RawConnection, keys: Vec<String>) -> Result<Vec<String>, Failure> {
     let within = |limit| move |reply: &Value| reply.as_u64().is_none_or(|size| size <= limit);
-    let (short, mut large) = partition(server, keys, &["HLEN"], &[], within(MAX_LOCK_FIELDS)).await?;
-    let (small, bulky) =
-        partition(server, short, &["MEMORY", "USAGE"], &["SAMPLES", "0"], within(MAX_LOCK_BYTES)).await?;
-    large.extend(bulky);
+    let (short, mut large) = partition(connection, keys, &["HLEN"], &[], within(MAX_LOCK_FIELDS)).await?;
+    let (small, oversized) =
+        partition(connection, short, &["MEMORY", "USAGE"], &["SAMPLES", "0"], within(MAX_LOCK_BYTES)).await?;
+    large.extend(oversized);
 
-    let is_lock_field =
-        |reply: &Value| reply.as_str().is_some_and(|field| is_owner(&field) || FACTS.contains(&&*field));
-    let (mut locks, _) = partition(server, small, &["HRANDFIELD"], &[], is_lock_field).await?;
+    let is_lock_field = |reply: &Value| {
+        reply.as_str().is_some_and(|field| is_owner_id(&field) || METADATA_FIELDS.contains(&&*field))
+    };
+    let (mut locks, _) = partition(connection, small, &["HRANDFIELD"], &[], is_lock_field).await?;
     let (shared, _) =
-        partition(server, large, &["HEXISTS"], &["used"], |reply| reply.as_u64() == Some(1)).await?;
+        partition(connection, large, &["HEXISTS"], &["used"], |reply| reply.as_u64() == Some(1)).await?;
     locks.extend(shared);
     Ok(locks)
 }
@@ -92,7 +95,7 @@ async fn with_lock_fields(server: &Server, keys: Vec<String>) -> Result<Vec<Stri
 /// Sends `command key arguments` for every key in one pipeline. Returns the keys whose reply passes `test`,
 /// and the others. An error reply is tested as null.
 async fn partition(
-    server: &Server,
+    connection: &RawConnection,
     keys: Vec<String>,
     command: &[&'static str],
     arguments: &[&str],
@@ -102,7 +105,7 @@ async fn partition(
     if keys.is_empty() {
         return Ok((passed, failed));
     }
-    let pipeline = server.client().pipeline();
+    let pipeline = connection.client().pipeline();
     for key in &keys {
         let name = CustomCommand::new_static(command[0], ClusterHash::Offset(command.len() - 1), false);
         let _: () = pipeline.custom(name, [&command[1..], &[key.as_str()], arguments].concat()).await?;
@@ -113,8 +116,8 @@ async fn partition(
     Ok((passed, failed))
 }
 
-/// A text that matches itself alone.
-fn literal(text: &str) -> String {
+/// Escapes the glob characters in `text`.
+fn escape_glob(text: &str) -> String {
     text.chars().flat_map(|c| r"*?[]\".contains(c).then_some('\\').into_iter().chain([c])).collect()
 }
 
@@ -123,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_prefix_matches_itself() {
-        assert_eq!(literal("app[1]*:"), r"app\[1\]\*:");
+    fn escapes_glob_characters() {
+        assert_eq!(escape_glob("app[1]*:"), r"app\[1\]\*:");
     }
 }

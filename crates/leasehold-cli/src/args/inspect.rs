@@ -1,0 +1,127 @@
+//! Arguments of the subcommands that inspect and repair locks.
+
+use std::time::Duration;
+
+use crate::text::parse_duration;
+
+#[derive(clap::Args)]
+pub(crate) struct Show {
+    /// The lock's name
+    pub(crate) name: String,
+
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// List locks.
+///
+/// Without a pattern, lists leasehold and Redisson locks, and strings whose key contains "lock". Keys are
+/// scanned in small batches, so the server is not blocked.
+#[derive(clap::Args)]
+pub(crate) struct List {
+    /// Glob pattern with * and ?. Every matching key is listed, even if it is not a lock [default: all keys
+    /// that look like locks]
+    pub(crate) pattern: Option<String>,
+
+    /// Print one line of JSON per lock
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Wait {
+    /// The lock's name
+    pub(crate) name: String,
+
+    /// Maximum time to wait for the lock and for an unreachable server [default: no limit for the lock, no
+    /// wait for the server]
+    #[arg(short, long, value_name = "TIME", value_parser = parse_duration)]
+    pub(crate) wait: Option<Duration>,
+}
+
+/// Print a line of JSON whenever a lock is acquired, is released or expires.
+///
+/// The server is polled, so a hold that begins and ends between two polls is missed.
+#[derive(clap::Args)]
+pub(crate) struct Watch {
+    /// A lock's name, or a glob pattern as for `list`
+    pub(crate) name: String,
+
+    /// Polling interval
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "500ms")]
+    pub(crate) every: Duration,
+}
+
+/// Show a live table of locks.
+///
+/// Keys: s sorts by the next column, r reverses the order, / filters, arrows scroll, q quits.
+#[derive(clap::Args)]
+pub(crate) struct Top {
+    /// Glob pattern, as for `list` [default: all keys that look like locks]
+    pub(crate) pattern: Option<String>,
+
+    /// Polling interval
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1s")]
+    pub(crate) every: Duration,
+}
+
+/// Release a lock that another client holds.
+///
+/// The lock passes to the next waiter. The previous holder may still be running, and only a store that checks
+/// fencing tokens rejects its writes.
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("which").required(true))]
+pub(crate) struct ForceRelease {
+    /// The lock's name
+    pub(crate) name: String,
+
+    /// Release only if the lock has this owner ID, as printed by `show`
+    #[arg(long, value_name = "ID", group = "which")]
+    pub(crate) if_holder: Option<String>,
+
+    /// Release only if the lock has this fencing token
+    #[arg(long, value_name = "N", group = "which")]
+    pub(crate) if_token: Option<u64>,
+
+    /// Release the current hold regardless of its owner; also deletes a value that is not a lock
+    #[arg(long, group = "which")]
+    pub(crate) seen: bool,
+
+    /// Reason to include in the log message [default: none]
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) reason: Option<String>,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Fence {
+    #[command(subcommand)]
+    pub(crate) command: FenceCommand,
+}
+
+#[derive(clap::Subcommand)]
+pub(crate) enum FenceCommand {
+    /// Print the last token issued, or exit with 1 if it is unknown
+    Show {
+        /// The lock's name
+        name: String,
+    },
+    /// Raise the counter, so that the next token exceeds any that a store has seen
+    Raise {
+        /// The lock's name
+        name: String,
+        /// Minimum value of the counter; it is never lowered
+        #[arg(long, value_name = "N")]
+        at_least: u64,
+    },
+}
+
+/// Check the server for settings that can break locks, and suggest fixes.
+///
+/// Exits with 1 if a check fails, and with 0 otherwise.
+#[derive(clap::Args)]
+pub(crate) struct Doctor {
+    /// Print one line of JSON per finding
+    #[arg(long)]
+    pub(crate) json: bool,
+}

@@ -1,0 +1,247 @@
+//! Evaluates the server's configuration. Performs no I/O.
+
+use super::finding::Finding;
+use super::server_info::{Offset, ServerInfo};
+
+/// The largest acceptable offset between the clocks of a replica and its primary.
+const REPLICA_TOLERANCE_MS: f64 = 100.0;
+
+/// The largest acceptable offset between the clocks of the server and this machine.
+const LOCAL_TOLERANCE_MS: f64 = 1_000.0;
+
+/// The default retention of fence counters. Setting a clock back by more can make tokens decrease.
+const KEEP_COUNTERS_MS: f64 = 60_000.0;
+
+pub(super) fn check_all(server_info: &ServerInfo) -> Vec<Finding> {
+    let mut findings =
+        vec![version(server_info), role(server_info), eviction(server_info), persistence(server_info)];
+    findings.extend(replicas(server_info));
+    findings.extend(clock(server_info));
+    findings.push(buffers(server_info));
+    findings
+}
+
+fn version(server_info: &ServerInfo) -> Finding {
+    const WHAT: &str = "version";
+    let (name, version, minimum) = match server_info.info("valkey_version") {
+        "" => ("Redis", server_info.info("redis_version"), (7, 0)),
+        version => ("Valkey", version, (7, 2)),
+    };
+    let mut parts = version.split('.').map_while(|part| part.parse::<u32>().ok());
+    let found = format!("{name} {version}");
+    match (parts.next(), parts.next()) {
+        (Some(major), Some(minor)) if (major, minor) < minimum => {
+            Finding::fail(WHAT, found, format!("locks need {name} {}.{} or later", minimum.0, minimum.1))
+        }
+        (Some(_), Some(_)) => Finding::ok(WHAT, found),
+        _ => Finding::warn(WHAT, found, "unknown version; locks need the features of Redis 7.0"),
+    }
+}
+
+fn role(server_info: &ServerInfo) -> Finding {
+    const WHAT: &str = "role";
+    match server_info.info("role") {
+        "master" if server_info.info("cluster_enabled") == "1" => {
+            Finding::fail(WHAT, "cluster node", "clusters are not supported yet: use a single server")
+        }
+        "master" => Finding::ok(WHAT, "primary"),
+        _ => Finding::fail(
+            WHAT,
+            "replica",
+            format!(
+                "connect to its primary: {}:{}",
+                server_info.info("master_host"),
+                server_info.info("master_port")
+            ),
+        ),
+    }
+}
+
+fn eviction(server_info: &ServerInfo) -> Finding {
+    const WHAT: &str = "eviction";
+    let policy = server_info.config("maxmemory-policy").unwrap_or(server_info.info("maxmemory_policy"));
+    let limit = server_info.info("maxmemory");
+    let found = match limit {
+        "0" => format!("{policy}, no memory limit"),
+        _ => format!("{policy}, memory limit of {limit} bytes"),
+    };
+    match (policy, limit) {
+        ("noeviction", _) => Finding::ok(WHAT, found),
+        ("", _) => Finding::warn(WHAT, "unknown", "check that maxmemory-policy is noeviction"),
+        (_, "0") => Finding::warn(
+            WHAT,
+            found,
+            "set maxmemory-policy noeviction before you set a memory limit, or held locks can be evicted",
+        ),
+        _ => Finding::fail(
+            WHAT,
+            found,
+            "a lock can be evicted while it is held: set maxmemory-policy noeviction, or use another server",
+        ),
+    }
+}
+
+fn persistence(server_info: &ServerInfo) -> Finding {
+    const WHAT: &str = "persistence";
+    let append_only = match server_info.config("appendonly") {
+        Some(append_only) => append_only == "yes",
+        None => server_info.info("aof_enabled") == "1",
+    };
+    match (append_only, server_info.config("appendfsync")) {
+        (true, Some("always")) => Finding::ok(WHAT, "append-only file, synced on every write"),
+        (true, Some("no")) => Finding::warn(
+            WHAT,
+            "append-only file, synced only by the operating system",
+            "a power failure can lose held locks: set appendfsync to everysec or always",
+        ),
+        (true, _) => {
+            Finding::ok(WHAT, "append-only file; a power failure can lose the last second of writes")
+        }
+        (false, _) => Finding::warn(
+            WHAT,
+            match server_info.config("save") {
+                Some("") => "none",
+                _ => "no append-only file",
+            },
+            "a restart loses held locks: set appendonly yes, or check fencing tokens in your stores",
+        ),
+    }
+}
+
+fn replicas(server_info: &ServerInfo) -> Vec<Finding> {
+    const WHAT: &str = "replicas";
+    if server_info.replicas.is_empty() {
+        return vec![Finding::ok(WHAT, "none, so no failover can lose a lock")];
+    }
+    let count = server_info.replicas.len();
+    let mut findings = vec![Finding::warn(
+        WHAT,
+        format!("{count}"),
+        "a failover can lose recently acquired locks: check fencing tokens in your stores",
+    )];
+    for (address, clock) in &server_info.replicas {
+        let Some(clock) = clock else {
+            findings.push(Finding::warn(
+                "its clock",
+                format!("cannot read the clock of {address}"),
+                "check that it matches the primary's clock: it determines lease expiry after a failover",
+            ));
+            continue;
+        };
+        let found = format!("{address} is {}", describe_offset(*clock));
+        findings.push(if clock.ms.abs() <= REPLICA_TOLERANCE_MS + clock.error_ms {
+            Finding::ok("its clock", found)
+        } else if clock.ms < -KEEP_COUNTERS_MS {
+            Finding::fail(
+                "its clock",
+                found,
+                "after a failover, leases expire late and fencing tokens can decrease: run NTP on both servers",
+            )
+        } else {
+            Finding::fail("its clock", found, "after a failover, leases expire early or late: run NTP on both servers")
+        });
+    }
+    findings
+}
+
+/// Compares the server's clock with this machine's. Locks do not depend on the local wall clock.
+fn clock(server_info: &ServerInfo) -> Option<Finding> {
+    let clock = server_info.clock?;
+    let found = format!("compared with this machine, the server is {}", describe_offset(clock));
+    Some(if clock.ms.abs() <= LOCAL_TOLERANCE_MS + clock.error_ms {
+        Finding::ok("clock", found)
+    } else if clock.ms > KEEP_COUNTERS_MS {
+        Finding::warn(
+            "clock",
+            found,
+            "if the server's clock is wrong, correct it gradually: fencing tokens can decrease when it is set \
+             back by more than keep_counters (1 min by default)",
+        )
+    } else {
+        Finding::warn("clock", found, "this does not affect locks, but makes logs hard to compare: run NTP")
+    })
+}
+
+fn describe_offset(clock: Offset) -> String {
+    let side = if clock.ms < 0.0 { "behind" } else { "ahead" };
+    format!("{:.1} ms {side} (\u{b1}{:.1})", clock.ms.abs(), clock.error_ms)
+}
+
+/// Checks the Pub/Sub output buffer limit. The setting looks like
+/// `normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60`.
+fn buffers(server_info: &ServerInfo) -> Finding {
+    const WHAT: &str = "push buffer";
+    /// A grant message is a few hundred bytes, and all waiters of a client share one connection.
+    const MINIMUM: u64 = 1 << 20;
+    let limits = server_info.config("client-output-buffer-limit").unwrap_or_default();
+    let pubsub_limit = limits.split("pubsub ").nth(1).and_then(|rest| rest.split(' ').next()?.parse().ok());
+    match pubsub_limit {
+        None => Finding::warn(
+            WHAT,
+            "unknown",
+            "check that client-output-buffer-limit for pubsub is at least 1 MiB",
+        ),
+        Some(0) => Finding::ok(WHAT, "no limit"),
+        Some(limit) if limit >= MINIMUM => Finding::ok(WHAT, format!("{} MiB", limit >> 20)),
+        Some(limit) => Finding::warn(
+            WHAT,
+            format!("{limit} bytes"),
+            "a short network stall can disconnect a waiter: set client-output-buffer-limit \"pubsub 32mb 8mb 60\"",
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::finding::Grade;
+    use super::*;
+
+    fn server_info(info: &[(&str, &str)], config: &[(&str, &str)]) -> ServerInfo {
+        let map = |pairs: &[(&str, &str)]| {
+            pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+        };
+        ServerInfo { info: map(info), config: map(config), ..ServerInfo::default() }
+    }
+
+    #[test]
+    fn grades_each_setting() {
+        use Grade::{Fail, Ok, Warn};
+        for (grade, finding) in [
+            (Ok, version(&server_info(&[("redis_version", "7.0.15")], &[]))),
+            (Fail, version(&server_info(&[("redis_version", "6.2.1")], &[]))),
+            (Ok, version(&server_info(&[("redis_version", "7.2.4"), ("valkey_version", "8.1.0")], &[]))),
+            (Ok, role(&server_info(&[("role", "master")], &[]))),
+            (Fail, role(&server_info(&[("role", "master"), ("cluster_enabled", "1")], &[]))),
+            (Fail, role(&server_info(&[("role", "slave")], &[]))),
+            (Ok, eviction(&server_info(&[("maxmemory", "5")], &[("maxmemory-policy", "noeviction")]))),
+            (Fail, eviction(&server_info(&[("maxmemory", "5"), ("maxmemory_policy", "volatile-ttl")], &[]))),
+            (Warn, eviction(&server_info(&[("maxmemory", "0"), ("maxmemory_policy", "allkeys-lru")], &[]))),
+            (Ok, persistence(&server_info(&[], &[("appendonly", "yes"), ("appendfsync", "everysec")]))),
+            (Warn, persistence(&server_info(&[], &[("appendonly", "yes"), ("appendfsync", "no")]))),
+            (Warn, persistence(&server_info(&[("aof_enabled", "0")], &[]))),
+            (
+                Ok,
+                buffers(&server_info(
+                    &[],
+                    &[("client-output-buffer-limit", "normal 0 0 0 pubsub 33554432 8388608 60")],
+                )),
+            ),
+            (Warn, buffers(&server_info(&[], &[("client-output-buffer-limit", "pubsub 100 100 60")]))),
+        ] {
+            assert_eq!(finding.grade, grade, "{finding:?}");
+            assert_eq!(finding.advice.is_some(), grade != Ok, "{finding:?}");
+        }
+    }
+
+    #[test]
+    fn replica_clock_fails_only_beyond_the_measurement_error() {
+        let grades = |ms, error_ms| {
+            let clock = Offset { ms, error_ms };
+            let server_info =
+                ServerInfo { replicas: vec![("r:1".to_owned(), Some(clock))], ..ServerInfo::default() };
+            replicas(&server_info).last().unwrap().grade
+        };
+        assert_eq!((grades(-20.0, 1.0), grades(-20_000.0, 1.0)), (Grade::Ok, Grade::Fail));
+        assert_eq!(grades(900.0, 1_000.0), Grade::Ok);
+    }
+}

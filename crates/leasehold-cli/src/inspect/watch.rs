@@ -1,0 +1,118 @@
+//! `watch`: prints the changes between polls as lines of JSON.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::Serialize;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::poller::Poller;
+use super::row::{Row, State};
+use crate::args::Watch;
+use crate::clock::{self, BootTime};
+use crate::exit::{self, ExitResult};
+use crate::settings::Settings;
+use crate::text::{json, print_line, wall_clock};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Change {
+    /// The lock was already held at the first poll.
+    Held,
+    Acquired,
+    Released,
+    /// The lock disappeared after its lease had run out.
+    Expired,
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    event: Change,
+    at: String,
+    #[serde(flatten)]
+    lock: &'a Row,
+}
+
+type Snapshot = BTreeMap<String, (BootTime, Row)>;
+
+pub(crate) async fn watch(settings: &Settings, watch: &Watch) -> ExitResult {
+    let mut poller = Poller::for_name_or_pattern(settings, &watch.name);
+    let mut before: Option<Snapshot> = None;
+    let mut disconnected = false;
+    loop {
+        match poller.poll().await {
+            Ok(()) => {
+                if std::mem::take(&mut disconnected) {
+                    info!("reconnected to the server");
+                }
+                let now = clock::now();
+                let held = poller.rows().filter(|row| row.state != State::Resting);
+                let after: Snapshot = held.map(|row| (row.key.clone(), (now, row.clone()))).collect();
+                for (event, lock) in changes(before.as_ref(), &after, now) {
+                    print_line(&json(&Line { event, at: wall_clock(), lock }))?;
+                }
+                before = Some(after);
+            }
+            // An unavailable server is fatal only at the first poll. Later outages may be temporary.
+            Err(failure) if before.is_none() || failure.code != exit::UNAVAILABLE => return Err(failure),
+            Err(failure) => {
+                if !std::mem::replace(&mut disconnected, true) {
+                    warn!("{}; retrying", failure.text);
+                }
+            }
+        }
+        sleep(watch.every).await;
+    }
+}
+
+/// Returns the changes since the previous poll. Ended holds come first, so that a hand-over appears as a
+/// release followed by an acquisition.
+fn changes<'a>(before: Option<&'a Snapshot>, after: &'a Snapshot, now: BootTime) -> Vec<(Change, &'a Row)> {
+    let Some(before) = before else { return after.values().map(|(_, row)| (Change::Held, row)).collect() };
+    let same = |a: &Row, b: &Row| (a.state, &a.owner, a.token) == (b.state, &b.owner, b.token);
+    let unchanged = |key: &str, row: &Row, other: &Snapshot| {
+        other.get(key).is_some_and(|(_, other_row)| same(row, other_row))
+    };
+    let ended =
+        before.iter().filter(|(key, (_, row))| !unchanged(key, row, after)).map(|(_, (polled_at, row))| {
+            let expired = row.remaining_ms.is_some_and(|ms| now >= *polled_at + Duration::from_millis(ms));
+            (if expired { Change::Expired } else { Change::Released }, row)
+        });
+    let acquired = after.iter().filter(|(key, (_, row))| !unchanged(key, row, before));
+    ended.chain(acquired.map(|(_, (_, row))| (Change::Acquired, row))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn snapshot(at: u64, rows: &[(&str, u64)]) -> Snapshot {
+        let row = |(name, token): &(&str, u64)| {
+            let mut row = Row::free(name, name);
+            (row.state, row.token, row.remaining_ms) = (State::Held, Some(*token), Some(10));
+            ((*name).to_owned(), (BootTime(at), row))
+        };
+        rows.iter().map(row).collect()
+    }
+
+    #[test]
+    fn reports_acquired_released_and_expired_locks() {
+        let (first, second) =
+            (snapshot(0, &[("a", 1), ("b", 1), ("c", 1)]), snapshot(5, &[("a", 1), ("c", 2)]));
+        let describe = |changes: Vec<(Change, &Row)>| {
+            let descriptions = changes.iter().map(|(change, row)| format!("{change:?} {}", row.name));
+            descriptions.collect::<Vec<_>>().join(", ")
+        };
+        assert_eq!(describe(changes(None, &first, BootTime(0))), "Held a, Held b, Held c");
+        assert_eq!(
+            describe(changes(Some(&first), &second, BootTime(5))),
+            "Released b, Released c, Acquired c"
+        );
+        assert_eq!(
+            describe(changes(Some(&first), &second, BootTime(10_000))),
+            "Expired b, Expired c, Acquired c"
+        );
+        assert_eq!(describe(changes(Some(&second), &second, BootTime(9))), "");
+    }
+}

@@ -1,0 +1,89 @@
+//! Kills and reaps all descendants of this process, whatever their process group or session.
+//!
+//! This process is a subreaper, so orphaned descendants become its children. Killing children until none
+//! remain therefore reaches every descendant. Only direct children are signalled by PID, because their PIDs
+//! cannot be reused until this process reaps them. For the same reason the job's main process is reaped last,
+//! which keeps its process group ID reserved.
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::unistd::{Pid, getpid};
+
+use super::ipc::Status;
+use super::sys;
+
+/// Returns the children of this process, including zombies.
+pub(super) fn children() -> Vec<Pid> {
+    let own_pid = getpid();
+    // Some kernels are built without this file.
+    match std::fs::read_to_string(format!("/proc/self/task/{own_pid}/children")) {
+        Ok(list) => {
+            list.split_ascii_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
+        }
+        Err(_) => children_from_proc(own_pid),
+    }
+}
+
+fn children_from_proc(parent: Pid) -> Vec<Pid> {
+    let Ok(processes) = std::fs::read_dir("/proc") else { return Vec::new() };
+    let processes = processes.flatten().filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
+    let is_child = |pid: &i32| {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        // The command name in parentheses can contain any character. "<state> <ppid> …" follows the last one.
+        let ppid = stat.rsplit_once(") ").and_then(|(_, rest)| rest.split(' ').nth(1)?.parse().ok());
+        ppid == Some(parent.as_raw())
+    };
+    processes.filter(is_child).map(Pid::from_raw).collect()
+}
+
+/// Sends `SIGKILL` to every child, and to `group` if given.
+pub(super) fn kill_all(group: Option<Pid>) {
+    if let Some(group) = group {
+        let _ = killpg(group, Signal::SIGKILL);
+    }
+    for child in children() {
+        let _ = kill(child, Signal::SIGKILL);
+    }
+}
+
+/// Returns the status of a child that has exited, without reaping it.
+pub(super) fn exit_status(child: Pid) -> Option<Status> {
+    match sys::exit_status(child)? {
+        (libc::CLD_EXITED, code) => Some(Status::Code(code)),
+        (_, signal) => Some(Status::Signal(signal)),
+    }
+}
+
+/// Reaps all exited children other than `except`. Returns how many of the others are still running.
+pub(super) fn reap_except(except: Pid) -> usize {
+    let is_alive = |child: &Pid| waitpid(*child, Some(WaitPidFlag::WNOHANG)) == Ok(WaitStatus::StillAlive);
+    children().into_iter().filter(|child| *child != except).filter(is_alive).count()
+}
+
+/// Reaps all exited children. Returns `true` if no children remain.
+pub(super) fn reap_all() -> bool {
+    loop {
+        match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+            Ok(WaitStatus::StillAlive) => return false,
+            Err(Errno::ECHILD) => return true,
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_children_by_scanning_proc() {
+        let mut child = std::process::Command::new("sleep").arg("60").spawn().unwrap();
+        let pid = Pid::from_raw(i32::try_from(child.id()).unwrap());
+        assert!(children_from_proc(getpid()).contains(&pid));
+        assert_eq!(exit_status(pid), None);
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+}

@@ -1,0 +1,58 @@
+//! The result of `run`: its exit code and the JSON for `--summary-fd`.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::os::fd::OwnedFd;
+
+use serde::Serialize;
+
+use super::deadlines::Cause;
+use super::ipc::Status;
+use crate::args::Run;
+use crate::exit;
+use crate::text::json;
+
+/// The JSON output of `--summary-fd`. Fields may be added but never removed.
+#[derive(Debug, Default, Serialize)]
+pub(super) struct Summary {
+    pub(super) lock: String,
+    pub(super) obtained: bool,
+    /// A description of the holder, if the lock was busy.
+    pub(super) busy: Option<String>,
+    pub(super) token: Option<String>,
+    pub(super) waited_ms: u128,
+    pub(super) held_ms: u128,
+    pub(super) renewals: u32,
+    /// Why the lock was lost, if it was.
+    pub(super) lost: Option<String>,
+    /// The exit status of the job's main process.
+    pub(super) job: Option<Status>,
+    pub(super) exit_code: u8,
+    pub(super) error: Option<String>,
+}
+
+impl Summary {
+    pub(super) fn write(&self, fd: Option<OwnedFd>) {
+        if let Some(fd) = fd {
+            // A reader that has closed the descriptor must not affect the exit code.
+            let _ = File::from(fd).write_all(format!("{}\n", json(self)).as_bytes());
+        }
+    }
+}
+
+/// Returns the exit code after the job has run. A lost lock or `--max-hold` overrides the job's own code.
+pub(super) fn exit_code(run: &Run, status: Status, lost: bool, cause: Option<Cause>) -> u8 {
+    match status {
+        _ if run.preserve_status => job_exit_code(status),
+        _ if lost => run.lost_exit_code,
+        _ if cause == Some(Cause::MaxHold) => exit::TIMED_OUT,
+        _ => job_exit_code(status),
+    }
+}
+
+fn job_exit_code(status: Status) -> u8 {
+    match status {
+        Status::Code(code) => u8::try_from(code & 0xff).unwrap_or(exit::INTERNAL),
+        Status::Signal(signal) => exit::signalled(signal),
+    }
+}
