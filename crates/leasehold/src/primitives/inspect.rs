@@ -161,7 +161,7 @@ pub enum Evicted {
     /// What was seen stood there still, and is gone.
     Freed,
     /// Something else, or nothing, stood there by now (or in what was seen). Nothing was changed.
-    ChangeReply,
+    Changed,
 }
 
 pub(crate) async fn look(context: &Arc<Context>, keys: &Keys) -> Result<Seen, Error> {
@@ -185,7 +185,7 @@ pub(crate) async fn look(context: &Arc<Context>, keys: &Keys) -> Result<Seen, Er
 pub(crate) async fn evict(context: &Arc<Context>, keys: &Keys, seen: &Seen) -> Result<Evicted, Error> {
     let target = match seen {
         // A rest is nobody's hold: what it is for would be lost.
-        Seen::Free { .. } | Seen::Resting(_) => return Ok(Evicted::ChangeReply),
+        Seen::Free { .. } | Seen::Resting(_) => return Ok(Evicted::Changed),
         Seen::Held(hold) => return evict_hold(context, keys, hold).await,
         Seen::Foreign(record) => Target::Foreign { kind: &record.kind, print: &record.print },
     };
@@ -234,6 +234,6 @@ async fn force(context: &Arc<Context>, keys: &Keys, target: Target<'_>) -> Resul
                 clock::now().since(sent),
             ))
         }
-        ReleaseReply::NotHeld { .. } => Ok(Evicted::ChangeReply),
+        ReleaseReply::NotHeld { .. } => Ok(Evicted::Changed),
     }
 }
