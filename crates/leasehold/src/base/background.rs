@@ -3,10 +3,11 @@
 //! It runs everything that must not wait for the caller's runtime: renewals, claims, deadline timers, push
 //! messages and cleanup. The first client starts it, and it exits when the last [`Background`] is dropped.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Weak, mpsc};
 use std::time::Duration;
 use std::{fmt, io};
 
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -35,7 +36,7 @@ struct Thread {
 impl Background {
     /// Returns a handle to the thread, starting it if it is not running.
     pub(crate) fn start() -> io::Result<Self> {
-        let mut running = THREAD.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut running = THREAD.lock();
         let thread = match running.upgrade() {
             Some(thread) if thread.process_id == std::process::id() => thread,
             _ => Arc::new(Thread::spawn()?),

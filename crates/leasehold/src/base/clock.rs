@@ -1,12 +1,12 @@
-//! The one clock that decides: monotonic, and counting the time that the machine was suspended.
+//! The clock for all lease decisions. It is monotonic and keeps running while the machine is suspended.
 
 use std::ops::Add;
 use std::time::Duration;
 
-/// A reading of the client's clock: microseconds since it started. Never compared with a server's.
+/// A reading of the client's clock, in microseconds. It is never compared with a server's clock.
 ///
-/// `std::time::Instant` stops while a laptop or a guest sleeps (`CLOCK_MONOTONIC`), and a lease that
-/// ended in the meantime would look alive. A wall clock can be set. So: `CLOCK_BOOTTIME`.
+/// `std::time::Instant` (`CLOCK_MONOTONIC`) stops while a machine is suspended, so a lease that expired meanwhile
+/// would still look valid. A wall clock can be set. This clock therefore uses `CLOCK_BOOTTIME`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) struct Moment(u64);
 
@@ -22,7 +22,7 @@ impl Moment {
         self.0
     }
 
-    /// The time from `earlier` to here; zero if it is not earlier.
+    /// Returns the time since `earlier`, or zero if `earlier` is later.
     pub(crate) fn since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }
@@ -31,13 +31,13 @@ impl Moment {
 impl Add<Duration> for Moment {
     type Output = Self;
 
-    fn add(self, span: Duration) -> Self {
-        Self(self.0.saturating_add(micros(span)))
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(micros(duration)))
     }
 }
 
-pub(crate) fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
+pub(crate) fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Reads the clock.
@@ -49,18 +49,17 @@ pub(crate) fn now() -> Moment {
     Moment(seconds * 1_000_000 + nanos / 1_000)
 }
 
-/// Reads the clock. Off Linux it is `Instant`, which counts suspend on Windows and not on macOS.
+/// Reads the clock. Outside Linux this is `Instant`, which counts a suspend on Windows but not on macOS.
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn now() -> Moment {
     static START: std::sync::LazyLock<std::time::Instant> = std::sync::LazyLock::new(std::time::Instant::now);
     Moment(micros(START.elapsed()))
 }
 
-/// The longest time without a look at the clock: so late is a sleeper after the machine was suspended. A renewal that
-/// waited for the rest of its time instead could find its lease over.
-const LOOK: Duration = Duration::from_secs(1);
+/// The longest sleep between two readings of the clock, and so the longest delay after a suspend.
+const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// Sleeps until `at`. The runtime's timers stand still while the machine is suspended, and this clock does not.
+/// Sleeps until `at`. tokio's timers stop during a suspend, so this sleeps in steps and rereads the clock.
 pub(crate) async fn sleep_until(at: Moment) {
     if at == Moment::NEVER {
         return std::future::pending().await;
@@ -69,8 +68,8 @@ pub(crate) async fn sleep_until(at: Moment) {
 }
 
 async fn sleep_by(at: Moment, now: impl Fn() -> Moment) {
-    while at.since(now()) > LOOK {
-        tokio::time::sleep(LOOK).await;
+    while at.since(now()) > MAX_SLEEP {
+        tokio::time::sleep(MAX_SLEEP).await;
     }
     tokio::time::sleep(at.since(now())).await;
 }
@@ -83,17 +82,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_sleeper_notices_that_the_machine_was_suspended() {
+    async fn sleep_ends_soon_after_a_suspend() {
         let hour = Duration::from_secs(3_600);
-        let looks = AtomicU32::new(0);
-        let clock = || Moment::default() + hour * looks.fetch_add(1, Ordering::Relaxed);
+        let reads = AtomicU32::new(0);
+        let clock = || Moment::default() + hour * reads.fetch_add(1, Ordering::Relaxed);
         let slept = tokio::time::timeout(hour / 60, sleep_by(Moment::default() + hour, clock));
         assert!(slept.await.is_ok());
     }
 
-    /// The client's wall clock may be set as anybody likes.
     #[test]
-    fn case_x33_no_wall_clock_is_read() {
+    fn the_crate_never_reads_the_wall_clock() {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
         let (mut folders, mut files) = (vec![source], 0);
         while let Some(folder) = folders.pop() {
@@ -104,7 +102,7 @@ mod tests {
                     continue;
                 }
                 let text = std::fs::read_to_string(&path).unwrap();
-                // Spelt in two parts, or this file would be found.
+                // Split in two so that this file does not match.
                 assert!(!text.contains(concat!("SystemTime", "::now")), "{}", path.display());
                 files += 1;
             }

@@ -1,5 +1,5 @@
-//! What stands in the place of `metrics.rs` without the feature: the same functions, empty.
-#![allow(clippy::needless_pass_by_value, clippy::unused_self, reason = "as those with a body")]
+//! Replaces `metrics.rs` without the `metrics` feature: the same functions, doing nothing.
+#![allow(clippy::needless_pass_by_value, clippy::unused_self, reason = "the signatures match metrics.rs")]
 
 use std::marker::PhantomData;
 

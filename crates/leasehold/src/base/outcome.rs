@@ -1,29 +1,38 @@
-//! How a hold stands and how it ends.
+//! The states of a hold, and the ways in which it ends.
 
 use std::fmt;
 use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// Why a hold ended before its release.
+/// The reason why a hold ended before it was released.
+///
+/// ```no_run
+/// # async fn doc(guard: leasehold::Guard) {
+/// match guard.lost().await {
+///     leasehold::LostReason::MaxHold => eprintln!("the job took too long"),
+///     reason => eprintln!("lock lost: {reason}"),
+/// }
+/// # }
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum LostReason {
-    /// Its time was over: a fixed lease ran out, or the process slept past a renewed one's end.
+    /// A fixed lease ran out, or the process was paused past the end of a renewed one.
     Expired,
-    /// Its time was over while renewals failed: the server could not be reached in time.
+    /// The lease ran out because the server could not be reached to renew it.
     Unreachable,
-    /// Somebody else holds the lock, or a push said that it was released by force.
+    /// Another owner holds the lock, or the server reported a forced release.
     Taken,
-    /// The record is gone: deleted by others, evicted, lost by the server; or released by force, where
-    /// only the next renewal tells.
+    /// The lock's key was deleted, evicted or lost by the server. A forced release that is only noticed at the
+    /// next renewal is also reported this way.
     Gone,
-    /// The lock's `max_hold` was reached.
+    /// The hold reached its [`max_hold`](crate::Lock::max_hold).
     MaxHold,
     /// The client was closed.
     Closed,
-    /// Its guard was released, dropped or handed off while a [view](crate::Held) of it was still worked under. Only
-    /// [`Held::timeout`](crate::Held::timeout) answers this: to all others such a hold was not lost.
+    /// The guard was released, dropped or handed off while work was running under
+    /// [`Held::timeout`](crate::Held::timeout). Other async methods do not report a release as a loss.
     Released,
 }
 
@@ -34,7 +43,7 @@ impl fmt::Display for LostReason {
             Self::Unreachable => "the lease ended while the server could not be reached",
             Self::Taken => "the lock was taken, or released by force",
             Self::Gone => "the lock's record is gone from the server",
-            Self::MaxHold => "the longest time that this lock may be held is over",
+            Self::MaxHold => "the maximum hold time was reached",
             Self::Closed => "the client was closed",
             Self::Released => "the hold was released",
         })
@@ -43,41 +52,58 @@ impl fmt::Display for LostReason {
 
 impl std::error::Error for LostReason {}
 
-/// How safe a hold is. Loss is a slope that the holder sees coming.
+/// The state of a hold, from [`Held::state`](crate::Held::state).
+///
+/// ```no_run
+/// # fn doc(guard: leasehold::Guard) {
+/// if guard.state().is_at_risk() {
+///     println!("renewal is failing; not starting another batch");
+/// }
+/// # }
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum HoldState {
-    /// The last renewal went well, or none was due yet.
+    /// The last renewal succeeded, or none has been due yet.
     Safe,
-    /// A renewal failed and is being retried. Start nothing new.
+    /// A renewal failed and is being retried. Do not start new work.
     AtRisk {
-        /// What remains until the hold counts as lost, when this state was entered.
+        /// The time from entering this state until the hold counts as lost.
         remaining: Duration,
     },
-    /// Over, for ever, even if a late renewal should succeed.
+    /// The hold is lost. This is final, even if a late renewal succeeds.
     Lost(LostReason),
-    /// Over by its release, or handed off to another process.
+    /// The hold was released, or handed off to another process.
     Released,
 }
 
 impl HoldState {
-    /// Whether a renewal failed and time remains.
+    /// Returns `true` if a renewal has failed and the lease has not run out yet.
     #[must_use]
     pub fn is_at_risk(&self) -> bool {
         matches!(self, Self::AtRisk { .. })
     }
 
-    /// Whether the hold is over.
+    /// Returns `true` if the hold is lost.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         matches!(self, Self::Lost(_))
     }
 }
 
-/// What becomes of a hold, from [`Held::states`](crate::Held::states).
+/// Watches the state of a hold. Created by [`Held::states`](crate::Held::states).
 ///
-/// It hands out copies. With a reference, as `tokio::sync::watch` has it, whoever held one would keep the client from
-/// telling anybody, and from renewing meanwhile.
+/// Unlike [`tokio::sync::watch::Receiver`], it returns copies: a borrowed state would block the thread that
+/// publishes states and renews leases.
+///
+/// ```no_run
+/// # async fn doc(guard: leasehold::Guard) {
+/// let mut states = guard.states();
+/// while let Some(state) = states.changed().await {
+///     println!("{state:?}");
+/// }
+/// # }
+/// ```
 #[derive(Debug, Clone)]
 pub struct States(watch::Receiver<HoldState>);
 
@@ -86,28 +112,30 @@ impl States {
         Self(states)
     }
 
-    /// The state that was published last.
+    /// Returns the latest state.
     #[must_use]
     pub fn get(&self) -> HoldState {
         *self.0.borrow()
     }
 
-    /// Whether there was a change that [`changed`](Self::changed) has not told of.
+    /// Returns `true` if [`changed`](Self::changed) has a change to report.
     #[must_use]
     pub fn has_changed(&self) -> bool {
-        // Its own `has_changed` fails when the hold is gone, whatever was missed.
+        // `Receiver::has_changed` fails once the sender is dropped, even if a change is unseen.
         self.0.borrow().has_changed()
     }
 
-    /// Waits for the next change, and tells what the state is now. `None` when the hold is over and that was told, here or
-    /// by [`get`](Self::get) when the watch began.
+    /// Waits for the next change and returns the new state.
+    ///
+    /// Returns `None` once the end of the hold has been reported, or if the hold had already ended when this
+    /// watcher was created.
     ///
     /// # Cancel safety
     ///
-    /// Safe: the next call tells of what this one has missed.
+    /// This method is cancel safe. The next call reports the change that a cancelled one missed.
     pub async fn changed(&mut self) -> Option<HoldState> {
-        let over = matches!(self.get(), HoldState::Lost(_) | HoldState::Released);
-        if over && !self.has_changed() {
+        let ended = matches!(self.get(), HoldState::Lost(_) | HoldState::Released);
+        if ended && !self.has_changed() {
             return None;
         }
         self.0.changed().await.ok()?;
@@ -115,19 +143,26 @@ impl States {
     }
 }
 
-/// How a release ended.
+/// The result of [`Guard::release`](crate::Guard::release).
+///
+/// ```no_run
+/// # async fn doc(guard: leasehold::Guard) -> Result<(), leasehold::Error> {
+/// if let leasehold::Outcome::Lost(reason) = guard.release().await? {
+///     eprintln!("the work may have overlapped with another holder's: {reason}");
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-#[must_use = "`Lost` means that the protected work may have overlapped with somebody else's"]
+#[must_use = "`Lost` means that the protected work may have overlapped with another holder's"]
 pub enum Outcome {
-    /// The lock was held until now and is free, or somebody else's turn; or it
-    /// [rests](crate::Lock::min_hold).
+    /// The lock was held until now. It is free, handed over to the next waiter, or reserved for the rest of its
+    /// [`min_hold`](crate::Lock::min_hold).
     Released,
-    /// The hold was over before: the protected work may have overlapped with another holder's.
+    /// The hold had already ended, so the protected work may have overlapped with another holder's.
     Lost(LostReason),
-    /// The server's answer never came. The lock may still be taken; its lease ends it, and the
-    /// release goes on being tried in the background.
+    /// The server did not reply. The release is retried in the background; at the latest, the lease expires.
     Unknown,
-    /// This was one of several guards of one hold (re-entry), or the hold was handed off: others keep it.
+    /// Nothing was released, because the hold has other guards (re-entry) or was handed off.
     StillHeld,
 }

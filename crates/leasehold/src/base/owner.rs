@@ -1,11 +1,11 @@
-//! Owner ids: fresh for every acquisition, good for one hold.
+//! Owner IDs. Each acquisition uses a new one, which is valid for a single hold.
 
 use std::fmt;
 use std::str::FromStr;
 
 use uuid::Uuid;
 
-/// `<client uuid>:<counter>`. Never a thread or a task: a hold belongs to whoever has the guard.
+/// `<client UUID>:<counter>`. A hold belongs to its guard, not to a thread or task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct OwnerId {
     pub(crate) client: Uuid,
@@ -13,8 +13,8 @@ pub(crate) struct OwnerId {
 }
 
 impl OwnerId {
-    /// The sixteen bytes that a token carries: the client's uuid with the counter added to its low
-    /// half, modulo 2^64. Two owners of one client differ, and a store needs no text column.
+    /// Returns the 16 bytes that identify this owner in a token: the client's UUID, with the counter added to its
+    /// low half (wrapping). A store can keep them without a text column.
     pub(crate) fn holder(self) -> [u8; 16] {
         let (high, low) = self.client.as_u64_pair();
         Uuid::from_u64_pair(high, low.wrapping_add(self.count)).into_bytes()
@@ -27,19 +27,19 @@ impl fmt::Display for OwnerId {
     }
 }
 
-/// The text is not one of this library's owners.
+/// The string is not an owner ID of this library.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not an owner id")]
-pub(crate) struct NotAnOwner;
+#[error("invalid owner ID")]
+pub(crate) struct ParseOwnerError;
 
 impl FromStr for OwnerId {
-    type Err = NotAnOwner;
+    type Err = ParseOwnerError;
 
-    fn from_str(text: &str) -> Result<Self, NotAnOwner> {
-        let (client, count) = text.split_once(':').ok_or(NotAnOwner)?;
+    fn from_str(text: &str) -> Result<Self, ParseOwnerError> {
+        let (client, count) = text.split_once(':').ok_or(ParseOwnerError)?;
         Ok(Self {
-            client: Uuid::try_parse(client).map_err(|_| NotAnOwner)?,
-            count: count.parse().map_err(|_| NotAnOwner)?,
+            client: Uuid::try_parse(client).map_err(|_| ParseOwnerError)?,
+            count: count.parse().map_err(|_| ParseOwnerError)?,
         })
     }
 }
@@ -56,8 +56,8 @@ mod tests {
         assert_ne!(a.holder(), b.holder());
         assert_eq!(b.holder()[8..], [0; 8], "the low half wraps");
         assert_eq!(a.to_string().parse(), Ok(a));
-        for bad in ["", ":", "x:1", "0b1c7e6e-0000-4000-8000-000000000001:", "1"] {
-            assert_eq!(bad.parse::<OwnerId>(), Err(NotAnOwner), "{bad}");
+        for malformed in ["", ":", "x:1", "0b1c7e6e-0000-4000-8000-000000000001:", "1"] {
+            assert_eq!(malformed.parse::<OwnerId>(), Err(ParseOwnerError), "{malformed}");
         }
     }
 }

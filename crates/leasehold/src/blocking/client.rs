@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{AllLocks, Barrier, Guard, Latch, Lock, RwLock, Semaphore};
+use super::guard::Guard;
+use super::multi::AllLocks;
+use super::primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
 use crate::base::background::Background;
 use crate::{ClientBuilder, Error, HandOff};
 
@@ -58,51 +60,6 @@ impl Client {
         crate::Client::builder_from_fred(client).cast()
     }
 
-    /// Returns a handle to the lock `name`. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`Client::lock`](crate::Client::lock).
-    pub fn lock(&self, name: &str) -> Result<Lock, Error> {
-        Ok(Lock { inner: self.inner.lock(name)?, background: self.background.clone() })
-    }
-
-    /// Returns a handle to the read-write lock `name`. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`Client::rw_lock`](crate::Client::rw_lock).
-    pub fn rw_lock(&self, name: &str) -> Result<RwLock, Error> {
-        Ok(RwLock { inner: self.inner.rw_lock(name)?, background: self.background.clone() })
-    }
-
-    /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`Client::semaphore`](crate::Client::semaphore).
-    pub fn semaphore(&self, name: &str, size: u32) -> Result<Semaphore, Error> {
-        Ok(Semaphore { inner: self.inner.semaphore(name, size)?, background: self.background.clone() })
-    }
-
-    /// Returns a handle to the latch `name`. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`Client::latch`](crate::Client::latch).
-    pub fn latch(&self, name: &str) -> Result<Latch, Error> {
-        Ok(Latch { inner: self.inner.latch(name)?, background: self.background.clone() })
-    }
-
-    /// Returns a handle to the barrier `name`, which lets `parties` through together. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`Client::barrier`](crate::Client::barrier).
-    pub fn barrier(&self, name: &str, parties: u32) -> Result<Barrier, Error> {
-        Ok(Barrier { inner: self.inner.barrier(name, parties)?, background: self.background.clone() })
-    }
-
     /// Returns a handle to several locks that are held together or not at all. Sends nothing.
     ///
     /// # Errors
@@ -113,8 +70,18 @@ impl Client {
     }
 
     forward! { Client:
+        /// Returns a handle to the lock `name`. Sends nothing.
+        handle fn lock(name: &str) -> Lock;
+        /// Returns a handle to the read-write lock `name`. Sends nothing.
+        handle fn rw_lock(name: &str) -> RwLock;
+        /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
+        handle fn semaphore(name: &str, size: u32) -> Semaphore;
+        /// Returns a handle to the latch `name`. Sends nothing.
+        handle fn latch(name: &str) -> Latch;
+        /// Returns a handle to the barrier `name`, which lets `parties` through together. Sends nothing.
+        handle fn barrier(name: &str, parties: u32) -> Barrier;
         /// Takes over a hold that another process has handed off.
-        wait fn adopt(given: &HandOff) -> Guard;
+        wait fn adopt(hand_off: &HandOff) -> Guard;
         /// Returns the server's host and port, or its socket's path.
         get fn address() -> &str;
     }
@@ -168,16 +135,9 @@ impl QuorumClient {
         crate::QuorumClient::builder(urls).cast()
     }
 
-    /// Returns a handle to the lock `name`. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`Client::lock`](crate::Client::lock).
-    pub fn lock(&self, name: &str) -> Result<Lock, Error> {
-        Ok(Lock { inner: self.inner.lock(name)?, background: self.background.clone() })
-    }
-
     forward! { QuorumClient:
+        /// Returns a handle to the lock `name`. Sends nothing.
+        handle fn lock(name: &str) -> Lock;
         /// Returns the servers' hosts and ports.
         get fn addresses() -> &str;
     }

@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::base::background::Background;
 use crate::engine::{Driver, SHUTDOWN_WAIT};
-use crate::guard::scope;
+use crate::guard::attempt::attempt_accessors;
+use crate::guard::held::{SCOPE, scope_with};
 use crate::{Busy, Error, HandOff, HoldState, LostReason, Outcome, Owner, Token};
 
 /// The result of a try. See [`Attempt`](crate::Attempt).
@@ -23,22 +24,7 @@ pub enum Attempt {
     Busy(Busy),
 }
 
-impl Attempt {
-    /// Returns the guard, if the lock was acquired.
-    #[must_use]
-    pub fn acquired(self) -> Option<Guard> {
-        match self {
-            Self::Acquired(guard) => Some(guard),
-            Self::Busy(_) => None,
-        }
-    }
-
-    /// Returns `true` if the lock has another holder.
-    #[must_use]
-    pub fn is_busy(&self) -> bool {
-        matches!(self, Self::Busy(_))
-    }
-}
+attempt_accessors!(Attempt, Guard);
 
 impl From<crate::Attempt> for Attempt {
     fn from(attempt: crate::Attempt) -> Self {
@@ -98,7 +84,7 @@ impl Held {
     /// Runs `work`, in which this client re-enters the hold instead of waiting for its lock. The scope covers
     /// the calling thread only. See [`Held::scope`](crate::Held::scope).
     pub fn scope<T>(&self, work: impl FnOnce() -> T) -> T {
-        scope::within_sync(std::slice::from_ref(&self.inner), work)
+        SCOPE.sync_scope(scope_with(std::slice::from_ref(&self.inner)), work)
     }
 
     /// Returns the async view of this hold, for example to repair its token with

@@ -35,7 +35,8 @@
 /// Defines methods that forward to the async type `$async`, which the wrapper holds in its field `inner`.
 ///
 /// `get` methods are not async there either. `option` methods consume and return the handle, and `checked` ones
-/// can also fail. `wait` methods block on the future and convert its output with `Into`.
+/// can also fail. `handle` methods wrap the async handle that they return. `wait` methods block on the future and
+/// convert its output with `Into`.
 macro_rules! forward {
     ($async:ident: $($(#[$meta:meta])* $how:ident fn $name:ident($($arg:ident: $type:ty),*) $(-> $out:ty)?;)*) => {
         $(forward!(
@@ -69,6 +70,14 @@ macro_rules! forward {
         pub fn $name(mut self, $($arg: $type),*) -> Result<Self, crate::Error> {
             self.inner = self.inner.$name($($arg),*)?;
             Ok(self)
+        }
+    };
+    (@handle $link:expr, $(#[$meta:meta])* $name:ident($($arg:ident: $type:ty),*) $out:ty) => {
+        $(#[$meta])*
+        #[doc = concat!("\n# Errors\n\nSee ", $link, ".")]
+        pub fn $name(&self, $($arg: $type),*) -> Result<$out, crate::Error> {
+            type Handle = $out;
+            Ok(Handle { inner: self.inner.$name($($arg),*)?, background: self.background.clone() })
         }
     };
     (@wait $link:expr, $(#[$meta:meta])* $name:ident($($arg:ident: $type:ty),*) $out:ty) => {

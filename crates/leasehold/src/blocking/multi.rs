@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::select_all;
 
-use super::guard::{AwaitRelease, ended};
-use super::primitives::hold_options;
-use super::{Held, Lock};
+use super::guard::{AwaitRelease, Held, ended};
+use super::primitives::{Lock, hold_options};
 use crate::base::background::Background;
-use crate::guard::scope;
+use crate::guard::attempt::attempt_accessors;
+use crate::guard::held::{SCOPE, scope_with};
 use crate::{Busy, Done, Error, HoldState, LostReason, Outcome, Token};
 
 /// Several locks that are held together or not at all. Cheap to clone. See [`AllLocks`](crate::AllLocks).
@@ -79,22 +79,7 @@ pub enum AllAttempt {
     Busy(Busy),
 }
 
-impl AllAttempt {
-    /// Returns the guard, if the locks were acquired.
-    #[must_use]
-    pub fn acquired(self) -> Option<AllGuard> {
-        match self {
-            Self::Acquired(guard) => Some(guard),
-            Self::Busy(_) => None,
-        }
-    }
-
-    /// Returns `true` if one of the locks has another holder.
-    #[must_use]
-    pub fn is_busy(&self) -> bool {
-        matches!(self, Self::Busy(_))
-    }
-}
+attempt_accessors!(AllAttempt, AllGuard);
 
 impl From<crate::AllAttempt> for AllAttempt {
     fn from(attempt: crate::AllAttempt) -> Self {
@@ -139,7 +124,7 @@ impl AllHeld {
 
     /// Runs `work`, in which this client re-enters any of these holds. See [`Held::scope`].
     pub fn scope<T>(&self, work: impl FnOnce() -> T) -> T {
-        scope::within_sync(&self.inner.holds().cloned().collect::<Vec<_>>(), work)
+        SCOPE.sync_scope(scope_with(&self.inner.holds().cloned().collect::<Vec<_>>()), work)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Attempt, Guard, Held};
+use super::guard::{Attempt, Guard, Held};
 use crate::base::background::Background;
 use crate::{Busy, Done, Error, Evicted, HandOff, Owner, Seen, SeenHold, SeenShares};
 
@@ -68,8 +68,8 @@ impl Lock {
     named_lock!(Lock);
 
     forward! { Lock:
-        /// Keeps the lock taken for at least `shortest`, even if it is released earlier.
-        checked fn min_hold(shortest: Duration);
+        /// Keeps the lock taken for at least `minimum`, even if it is released earlier.
+        checked fn min_hold(minimum: Duration);
         /// Makes a waiter confirm its full lease with the server before it gets the guard.
         option fn confirm_first();
         /// Hides the holder's process, host and label from other clients.
@@ -81,8 +81,8 @@ impl Lock {
         /// Waits for the lock for at most `within`. Zero makes one try.
         wait fn acquire_within(within: Duration) -> Attempt;
         /// Takes over a hold that another process has handed off.
-        wait fn adopt(given: &HandOff) -> Guard;
-        /// Waits until the current holder and all earlier waiters have had the lock.
+        wait fn adopt(hand_off: &HandOff) -> Guard;
+        /// Waits until the current holder and all earlier waiters are done.
         wait fn wait_until_free() -> ();
         /// Reads who holds the lock and how many wait for it.
         wait fn inspect() -> Seen;

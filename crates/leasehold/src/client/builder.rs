@@ -1,4 +1,4 @@
-//! The options of a client.
+//! The builder of both clients.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -14,20 +14,26 @@ use crate::backend::{BadEndpoint, Connector, Endpoint, NodeConfig, Quorum};
 use crate::base::background::Background;
 use crate::base::backoff::{Backoff, Rng};
 use crate::base::clock::{self, Moment};
-use crate::base::holder_info;
 use crate::client::quorum::QuorumClient;
 use crate::client::single::{Client, Defaults};
 use crate::engine::{Driver, Settings};
 use crate::types::error::{Error, Phase};
 use crate::types::limits;
 
-/// Options of a [`Client`], from [`Client::builder`]; or of a [`QuorumClient`], from [`QuorumClient::builder`]. All are
-/// checked by `connect`, before anything is sent.
+/// Configures a [`Client`] or a [`QuorumClient`]. Created by [`Client::builder`] or [`QuorumClient::builder`].
 ///
-/// A URL is `redis://[user:password@]host[:port][/database]`, `rediss://…` for TLS (feature `tls`), or
-/// `redis+unix:///path` for a Unix socket (feature `unix-sockets`). The parameters `db` and `ssl` are honoured;
-/// unsupported or contradictory parameters are errors. See [`ConnectionInfo`](crate::ConnectionInfo) for the
-/// full syntax.
+/// `connect` validates all options before it sends anything. See [`ConnectionInfo`](crate::ConnectionInfo) for the URL
+/// syntax.
+///
+/// ```no_run
+/// # async fn doc() -> Result<(), leasehold::Error> {
+/// let client = leasehold::Client::builder("redis://127.0.0.1")
+///     .prefix("app:")
+///     .lease(std::time::Duration::from_secs(10))
+///     .connect()
+///     .await?;
+/// # Ok(()) }
+/// ```
 #[must_use = "options do nothing until `connect`"]
 pub struct ClientBuilder<C = Client> {
     options: Options,
@@ -41,17 +47,17 @@ struct Options {
     label: String,
     lease: Duration,
     margin: Duration,
-    /// `None`: the default, which allows for a slow link.
+    /// `None` selects the default, which allows for a slow link.
     connect_timeout: Option<Duration>,
     command_timeout: Duration,
     /// The command timeout is the default, which grows with the round trip.
     adaptive: bool,
     wait_for_server: Duration,
     retry: Backoff,
-    /// `None`: plain numbering.
+    /// `None` selects plain tokens, whose counters never expire.
     keep_counters: Option<Duration>,
     push: bool,
-    /// Of a quorum: how long a server without data has no vote.
+    /// Only used by a quorum.
     settle: Duration,
 }
 
@@ -64,25 +70,24 @@ impl ClientBuilder {
         Self::new(vec![Endpoint::from_client(client)])
     }
 
-    /// Connects. Must be called within a tokio runtime.
+    /// Connects to the server. Must be called within a tokio runtime.
     ///
     /// The client opens one connection on that runtime and one on the background thread, and works as long as
     /// either is open. It can be used from any runtime, also after this one has shut down.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) names the option that is out of bounds;
-    /// nothing was sent. Otherwise the server cannot be reached, does not answer in time, or refuses
-    /// the login.
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL or an option is invalid. It also fails if the
+    /// server cannot be reached, does not reply in time, or refuses the login.
     ///
     /// # Cancel safety
     ///
-    /// Safe: a dropped future leaves nothing behind.
+    /// This method is cancel safe.
     pub async fn connect(mut self) -> Result<Client, Error> {
-        let endpoint = self.checked()?.remove(0);
-        let (connector, began) = (self.connector()?, clock::now());
+        let endpoint = self.take_endpoints()?.remove(0);
+        let (connector, started) = (self.connector()?, clock::now());
         let connected = self.retrying(|| connector.connect(&endpoint)).await;
-        self.start(connector, connected.map(|node| node as _), endpoint.address(), began)
+        self.start(connector, connected.map(|node| node as _), endpoint.address(), started)
     }
 
     /// Creates the client without waiting for the server, and connects in the background. Needs no runtime, so it
@@ -104,66 +109,64 @@ impl ClientBuilder {
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) names the option that is out of bounds.
     pub fn connect_lazy(mut self) -> Result<Client, Error> {
-        let endpoint = self.checked()?.remove(0);
+        let endpoint = self.take_endpoints()?.remove(0);
         let connector = self.connector()?;
-        let server = connector.connect_lazy(&endpoint);
-        self.start(connector, server.map(|node| node as _), endpoint.address(), clock::now())
+        let connected = connector.connect_lazy(&endpoint);
+        self.start(connector, connected.map(|node| node as _), endpoint.address(), clock::now())
     }
 }
 
 impl ClientBuilder<QuorumClient> {
-    pub(crate) fn of_many<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> Self {
+    pub(crate) fn from_urls<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> Self {
         let endpoints = urls.into_iter().map(|url| Endpoint::from_url(url.as_ref())).collect();
-        // A server that does not answer holds up every ballot that has no majority without it.
+        // Shorter than for one server, because a silent server delays every vote that has no majority without it.
         let mut builder = Self::new(endpoints);
         builder.options.command_timeout = Duration::from_millis(300);
         builder
     }
 
-    /// How long a server that is new, was restarted or has lost its data counts as a no: what it may have forgotten
-    /// must be over by then. At least the longest lease of any client. Zero, once, for servers that have never been
-    /// used: nothing can be held there. Default: 30 s, or the [lease](Self::lease) if that is longer.
+    /// Sets how long a server that is new, restarted or empty has no vote, so that the holds it has forgotten can expire.
+    ///
+    /// It must cover the longest lease of any client. Zero is safe only for servers that have never been used.
+    /// Default: 30 s, or the [lease](Self::lease) if that is longer.
     pub fn settle(mut self, settle: Duration) -> Self {
         self.options.settle = settle;
         self
     }
 
-    /// Connects to the servers. A minority of them can be out of reach: they are tried again in the background. Must
-    /// be called within a tokio runtime.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for fewer than three servers, one that comes twice, or an
-    /// option that is out of bounds; nothing was sent. Otherwise a majority cannot be reached, does not answer in
-    /// time, or refuses the login: the message counts them.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: a dropped future leaves nothing behind.
+    /// Connects to the servers. Must be called within a tokio runtime. A minority may be unreachable, and is retried
+    /// in the background.
+    #[doc = behaves_like!("QuorumClient::connect")]
     pub async fn connect(mut self) -> Result<QuorumClient, Error> {
-        let endpoints = self.checked()?;
+        let endpoints = self.take_endpoints()?;
         let mut addresses: Vec<&str> = endpoints.iter().map(Endpoint::address).collect();
         addresses.sort_unstable();
-        if let Some([twice, _]) = addresses.windows(2).find(|pair| pair[0] == pair[1]) {
-            return Err(Error::invalid(format!("{twice} comes twice: it has one vote")));
+        if let Some([duplicate, _]) = addresses.windows(2).find(|pair| pair[0] == pair[1]) {
+            return Err(Error::invalid(format!(
+                "{duplicate} is listed twice; a quorum needs distinct servers"
+            )));
         } else if !(3..=64).contains(&addresses.len()) {
-            let text = "a quorum needs 3 to 64 servers; with fewer, the loss of one ends everything";
-            return Err(Error::invalid(text));
+            return Err(Error::invalid(format!(
+                "a quorum needs 3 to 64 servers, but has {}",
+                addresses.len()
+            )));
         } else if addresses.len().is_multiple_of(2) {
+            let servers = addresses.len();
             warn!(
-                servers = addresses.len(),
-                "an even number of servers bears the loss of no more than one fewer does"
+                servers,
+                "{servers} servers tolerate no more failures than {}; use an odd number",
+                servers - 1
             );
         }
         let address = addresses.join(", ");
-        let (connector, began) = (self.connector()?, clock::now());
+        let (connector, started) = (self.connector()?, clock::now());
         let settle = if self.options.settle.is_zero() {
             self.options.settle
         } else {
             self.options.settle.max(self.options.lease)
         };
         let connected = self.retrying(|| Quorum::connect(endpoints.clone(), &connector, settle)).await;
-        self.start(connector, connected, &address, began).map(QuorumClient::new)
+        self.start(connector, connected, &address, started).map(QuorumClient::new)
     }
 }
 
@@ -191,56 +194,57 @@ impl<C> ClientBuilder<C> {
         Self { options, client: PhantomData }
     }
 
-    /// The same options for another type of client.
+    /// Keeps the options and changes the type of client.
     #[cfg(feature = "blocking")]
     pub(crate) fn cast<D>(self) -> ClientBuilder<D> {
         ClientBuilder { options: self.options, client: PhantomData }
     }
 
-    /// User and password, instead of those of the URL. An empty user is the server's default user.
+    /// Sets the user and password, overriding those in the URL. An empty `user` selects the server's default user.
     pub fn credentials(self, user: &str, password: &str) -> Self {
         let user = (!user.is_empty()).then(|| user.to_owned());
-        self.each(|endpoint| Ok(endpoint.with_credentials(user.clone(), password.to_owned())))
+        self.map_endpoints(|endpoint| Ok(endpoint.with_credentials(user.clone(), password.to_owned())))
     }
 
-    /// Trusts these authorities (PEM) instead of those of the system.
+    /// Trusts the certificate authorities in `pem` instead of those of the system.
     #[cfg(feature = "tls")]
     #[cfg_attr(docsrs, doc(cfg(feature = "tls")))]
     pub fn authorities(self, pem: &[u8]) -> Self {
-        self.each(|endpoint| endpoint.with_ca(pem))
+        self.map_endpoints(|endpoint| endpoint.with_ca(pem))
     }
 
-    /// What every key and the push channel begin with. An ACL needs two key patterns and a channel:
-    /// `~app:* ~{app:* &app:push:*`. Default: none.
+    /// Sets the prefix of every key and of the push channel. Default: none.
+    ///
+    /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`.
     pub fn prefix(mut self, prefix: &str) -> Self {
         prefix.clone_into(&mut self.options.prefix);
         self
     }
 
-    /// A few words for others to see beside this client's holds, and in `CLIENT LIST`. At most 32
-    /// bytes. Default: none.
+    /// Sets the label that appears with this client's holds and in `CLIENT LIST`. At most 32 bytes. Default: none.
     pub fn label(mut self, label: &str) -> Self {
         label.clone_into(&mut self.options.label);
         self
     }
 
-    /// The lease of locks that are not told another. 200 ms to 24 h. Default: 30 s.
+    /// Sets the default lease of locks. 200 ms to 24 h. Default: 30 s.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.options.lease = lease;
         self
     }
 
-    /// What is taken off every deadline at least, for work that needs a moment to stop; more when
-    /// timers are seen to run late, and never more than a tenth of the lease. A tenth is taken off
-    /// besides, for clocks that run at different rates. At most 10 s. Default: 50 ms.
+    /// Sets how much earlier a hold counts as lost, to give the work time to stop. At most 10 s. Default: 50 ms.
+    ///
+    /// The margin grows if timers run late, and never exceeds a tenth of the lease. Another tenth is always subtracted
+    /// for clock drift.
     pub fn margin(mut self, margin: Duration) -> Self {
         self.options.margin = margin;
         self
     }
 
-    /// The limit for one attempt to connect, which takes five round trips, or seven with TLS. 10 ms to 60 s.
+    /// Limits one connection attempt, which takes five round trips, or seven with TLS. 10 ms to 60 s.
     ///
-    /// By default an attempt may take 10 s, and another one starts beside it every 2 s.
+    /// By default an attempt may take 10 s, and another one starts in parallel every 2 s.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.options.connect_timeout = Some(timeout);
         self
@@ -254,17 +258,17 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    /// The limit for the reply to one command. 10 ms to 60 s. Renewals are not bound by it: a late reply to one
-    /// still counts while the hold lasts.
+    /// Limits the wait for the reply to one command. 10 ms to 60 s. A late reply to a renewal still counts while
+    /// the hold lasts.
     ///
-    /// Default: 1 s (300 ms for a quorum) plus twice the measured round trip. A value set here is used as it is.
+    /// Default: 1 s (300 ms for a quorum) plus twice the measured round trip. A value set here is used unchanged.
     pub fn command_timeout(mut self, timeout: Duration) -> Self {
         (self.options.command_timeout, self.options.adaptive) = (timeout, false);
         self
     }
 
-    /// The delay before the first retry, of a command or a connection; doubled for each further one
-    /// up to `cap`; with up to `jitter` added. Zero is allowed. Default: 20 ms, 1 s, 20 ms.
+    /// Sets the backoff for commands and connections: `delay` doubles with each retry up to `cap`, with up to
+    /// `jitter` added. Zero is allowed. Default: 20 ms, 1 s, 20 ms.
     pub fn retry(mut self, delay: Duration, cap: Duration, jitter: Duration) -> Self {
         self.options.retry = Backoff { first: delay, cap, jitter };
         self
@@ -283,37 +287,38 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    /// Tokens are 1, 2, 3 … for each lock, for stores that keep small numbers. Their counters never expire,
-    /// and a counter that is lost begins again: the stores then refuse its tokens until it is raised (see
-    /// `claim_repairing` in `leasehold-fencing`). All clients of a lock should agree. Default: the server's
-    /// clock in microseconds, or one more than the last token if that is larger.
+    /// Numbers each lock's tokens 1, 2, 3 and so on, for stores that need small numbers.
+    ///
+    /// The counters never expire. If the server loses one, it restarts at 1, and stores reject its tokens until
+    /// [`claim_repairing`](leasehold_fencing::claim_repairing) raises it. All clients of a lock should use the same
+    /// setting. By default a token is the server's clock in microseconds, or the last token plus one if that is larger.
     pub fn plain_tokens(mut self) -> Self {
         self.options.keep_counters = None;
         self
     }
 
-    /// Subscribes to nothing: for proxies and servers without pub/sub. Whoever waits is served in the same order,
-    /// and later: its client looks at the lock at intervals, one for all its waiters there, of 1.3 to 1.7 s with
-    /// the default lease and down to 50 ms with short ones. A hold that somebody deletes is told so at its next
-    /// renewal, and not at once. A client whose subscription is refused does so by
-    /// itself, after a warning.
+    /// Disables pub/sub, for proxies and servers that lack it. A client whose subscription is refused logs a warning
+    /// and falls back to this mode.
+    ///
+    /// Waiters are served in the same order, but later: the client polls each lock every 1.3 to 1.7 s with the default
+    /// lease, and down to every 50 ms with short leases. A deleted lock is only noticed at its next renewal.
     pub fn without_push(mut self) -> Self {
         self.options.push = false;
         self
     }
 
-    fn each(mut self, change: impl Fn(Endpoint) -> Result<Endpoint, BadEndpoint>) -> Self {
+    fn map_endpoints(mut self, change: impl Fn(Endpoint) -> Result<Endpoint, BadEndpoint>) -> Self {
         let endpoints = std::mem::take(&mut self.options.endpoints);
         self.options.endpoints = endpoints.into_iter().map(|endpoint| endpoint.and_then(&change)).collect();
         self
     }
 
-    /// The addresses, if every option is within bounds.
-    fn checked(&mut self) -> Result<Vec<Endpoint>, Error> {
-        self.check().map_err(Error::invalid)?;
+    /// Validates all options and returns the servers.
+    fn take_endpoints(&mut self) -> Result<Vec<Endpoint>, Error> {
+        self.validate().map_err(Error::invalid)?;
         let endpoints =
             std::mem::take(&mut self.options.endpoints).into_iter().collect::<Result<Vec<_>, _>>();
-        endpoints.map_err(|bad| Error::invalid(bad.to_string()))
+        endpoints.map_err(|error| Error::invalid(error.to_string()))
     }
 
     fn connector(&self) -> Result<Connector, Error> {
@@ -322,7 +327,7 @@ impl<C> ClientBuilder<C> {
         let foreground =
             Handle::try_current().ok().filter(|current| current.id() != background.runtime().id());
         Ok(Connector {
-            tuning: self.tuning(),
+            tuning: self.node_config(),
             client: Uuid::new_v4(),
             prefix: self.options.prefix.clone(),
             pushes: PushHandler::default(),
@@ -337,13 +342,13 @@ impl<C> ClientBuilder<C> {
         attempt: impl Fn() -> F,
     ) -> Result<T, BackendError> {
         let end = clock::now() + self.options.wait_for_server;
-        let chance = Rng::new(Uuid::new_v4().as_u64_pair().1);
+        let rng = Rng::new(Uuid::new_v4().as_u64_pair().1);
         let mut retry = 0_u32;
         loop {
             match attempt().await {
-                Err(fault) if fault.is_temporary() && clock::now() < end => {
-                    debug!(%fault, "waiting for the server");
-                    let delay = self.options.retry.delay(retry, &chance).max(Duration::from_millis(1));
+                Err(error) if error.is_temporary() && clock::now() < end => {
+                    debug!(%error, "waiting for the server");
+                    let delay = self.options.retry.delay(retry, &rng).max(Duration::from_millis(1));
                     tokio::time::sleep(delay.min(end.since(clock::now()))).await;
                     retry = retry.saturating_add(1);
                 }
@@ -352,7 +357,7 @@ impl<C> ClientBuilder<C> {
         }
     }
 
-    fn tuning(&self) -> NodeConfig {
+    fn node_config(&self) -> NodeConfig {
         NodeConfig {
             connect_timeout: self.options.connect_timeout.unwrap_or(Duration::from_secs(2)),
             slow_connect_timeout: self.options.connect_timeout.is_none().then_some(Duration::from_secs(10)),
@@ -373,33 +378,33 @@ impl<C> ClientBuilder<C> {
         connector: Connector,
         connected: Result<Arc<dyn Backend>, BackendError>,
         address: &str,
-        began: Moment,
+        started: Moment,
     ) -> Result<Client, Error> {
-        let server = connected
-            .map_err(|fault| Error::from(fault).at(Phase::Connect, address, clock::now().since(began)))?;
+        let backend = connected
+            .map_err(|error| Error::from(error).at(Phase::Connect, address, clock::now().since(started)))?;
         let settings = Settings {
             command_timeout: self.options.command_timeout,
             backoff: self.options.retry,
             margin: self.options.margin,
         };
         let driver =
-            Driver::start(server, &connector.pushes, connector.client, settings, connector.background);
+            Driver::start(backend, &connector.pushes, connector.client, settings, connector.background);
         Ok(Client::new(
             driver,
             Defaults { prefix: self.options.prefix, label: self.options.label, lease: self.options.lease },
         ))
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), String> {
         limits::check_lease(self.options.lease)?;
         limits::check_margin(self.options.margin)?;
         self.options
             .connect_timeout
-            .map_or(Ok(()), |timeout| limits::check_timeout("connect time-out", timeout))?;
-        limits::check_timeout("command time-out", self.options.command_timeout)?;
+            .map_or(Ok(()), |timeout| limits::check_timeout("connect_timeout", timeout))?;
+        limits::check_timeout("command_timeout", self.options.command_timeout)?;
         limits::check_retry(self.options.retry.first, self.options.retry.cap, self.options.retry.jitter)?;
-        self.options.keep_counters.map_or(Ok(()), limits::check_keep)?;
-        holder_info::check_label(&self.options.label)
+        self.options.keep_counters.map_or(Ok(()), limits::check_keep_counters)?;
+        limits::check_label(&self.options.label)
     }
 }
 

@@ -1,4 +1,4 @@
-//! A client of many independent servers.
+//! The client of a quorum of independent servers.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,17 +11,17 @@ use crate::types::error::Error;
 /// A client whose locks are held on a majority of independent servers: the Redlock algorithm, with a queue, renewal
 /// and fencing tokens. Cheap to clone.
 ///
-/// The lock survives the loss of any minority of the servers, and of their data: that is all it has over a
-/// [`Client`] of one server, and it costs a command for each of them. Whether you need it, what it promises and what
-/// not: `docs/quorum.md`. Its locks and guards are those of the other client, but for
-/// [`hand_off`](crate::Guard::hand_off).
+/// A lock survives the failure or data loss of any minority of the servers, at the cost of a command to each of them.
+/// It offers exclusive locks only, without [`hand_off`](crate::Guard::hand_off). `docs/quorum.md` explains when to
+/// use it and what it guarantees.
 ///
 /// ```no_run
 /// # async fn doc() -> Result<(), leasehold::Error> {
 /// let client = leasehold::QuorumClient::connect(["redis://a", "redis://b", "redis://c"]).await?;
-/// let guard = client.lock("lock:daily-report")?.acquire().await?;
-/// # drop(guard); Ok(()) }
+/// let guard = client.lock("daily-report")?.acquire().await?;
+/// # Ok(()) }
 /// ```
+#[doc(alias("Redlock", "RedissonRedLock"))]
 #[derive(Clone)]
 pub struct QuorumClient(Client);
 
@@ -30,45 +30,47 @@ impl QuorumClient {
         Self(client)
     }
 
-    /// Connects with the default options. See [`QuorumClient::builder`].
+    /// Connects with the default options. See [`builder`](Self::builder) for how to choose the servers.
     ///
     /// # Errors
     ///
-    /// As `connect` of [`QuorumClient::builder`].
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for an invalid or duplicate URL, or fewer than three. It also
+    /// fails if no majority can be reached and accepts the login.
     ///
     /// # Cancel safety
     ///
-    /// Safe: a dropped future leaves nothing behind.
+    /// This method is cancel safe.
     pub async fn connect<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> Result<Self, Error> {
         Self::builder(urls).connect().await
     }
 
-    /// Options for a client of these servers: three or more, better an odd number, and none a replica of another.
-    /// All clients of a lock must name the same ones.
+    /// Returns a builder for a client of three or more servers, preferably an odd number.
+    ///
+    /// No server may be a replica of another, and all clients of a lock must use the same servers.
     pub fn builder<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> ClientBuilder<Self> {
-        ClientBuilder::of_many(urls)
+        ClientBuilder::from_urls(urls)
     }
 
-    /// A handle on the lock `name`, behind the client's prefix. Sends nothing.
+    /// Returns a handle to the lock `name`, with the prefix prepended. Sends nothing.
     ///
     /// # Errors
     ///
-    /// As [`Client::lock`].
+    /// See [`Client::lock`].
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
         self.0.lock(name)
     }
 
-    /// The servers' hosts and ports.
+    /// Returns the servers' hosts and ports.
     #[must_use]
     pub fn addresses(&self) -> &str {
         self.0.address()
     }
 
-    /// Closes the client. As [`Client::close_within`].
+    /// Cancels all waits, releases all holds and disconnects, taking at most `within`.
     ///
     /// # Cancel safety
     ///
-    /// As [`Client::close_within`].
+    /// See [`Client::close_within`].
     pub async fn close_within(&self, within: Duration) {
         self.0.close_within(within).await;
     }

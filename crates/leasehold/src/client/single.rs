@@ -1,4 +1,4 @@
-//! The client, from which all locks are made.
+//! The client of a single server.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,7 +8,8 @@ use crate::base::key::{Keys, Kind};
 use crate::client::builder::ClientBuilder;
 use crate::engine::{self, Driver};
 use crate::guard::single::Guard;
-use crate::primitives::latch::{Barrier, Latch};
+use crate::primitives::barrier::Barrier;
+use crate::primitives::latch::Latch;
 use crate::primitives::lock::Lock;
 use crate::primitives::multi::AllLocks;
 use crate::primitives::rw_lock::RwLock;
@@ -24,13 +25,21 @@ use crate::types::hand_off::HandOff;
 ///
 /// When the last clone, lock and guard is dropped, pending releases are sent in the background and the connections
 /// are closed. To wait for that, call [`close_within`](Self::close_within).
+///
+/// ```no_run
+/// # async fn doc() -> Result<(), leasehold::Error> {
+/// let client = leasehold::Client::connect("redis://127.0.0.1").await?;
+/// let guard = client.lock("daily-report")?.acquire().await?;
+/// # Ok(()) }
+/// ```
+#[doc(alias("RedissonClient", "LockManager"))]
 #[derive(Clone)]
 pub struct Client {
     driver: Arc<Driver>,
     defaults: Arc<Defaults>,
 }
 
-/// What locks begin with.
+/// The initial options of a new lock handle.
 #[derive(Debug)]
 pub(crate) struct Defaults {
     pub(crate) prefix: String,
@@ -43,136 +52,129 @@ impl Client {
         Self { driver, defaults: Arc::new(defaults) }
     }
 
-    /// Connects with the default options. See [`ClientBuilder`] for what a URL can be.
+    /// Connects with the default options. See [`ConnectionInfo`](crate::ConnectionInfo) for the URL syntax.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for a URL that is not understood or not
-    /// supported; otherwise the server cannot be reached, does not answer, or refuses the login.
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL is malformed or unsupported. It also fails if the
+    /// server cannot be reached, does not reply in time, or refuses the login.
     ///
     /// # Cancel safety
     ///
-    /// Safe: a dropped future leaves nothing behind.
+    /// This method is cancel safe.
     pub async fn connect(url: &str) -> Result<Self, Error> {
         Self::builder(url).connect().await
     }
 
-    /// Options for a client of the server at `url`.
+    /// Returns a builder for a client of the server at `url`.
     pub fn builder(url: &str) -> ClientBuilder {
         ClientBuilder::from_url(url)
     }
 
-    /// Options for a client of the server that a user's own fred client is configured for: its
-    /// address, login, TLS and database are read, and nothing else. The connections are this
-    /// library's own, so that neither delays the other; the given client need not be connected.
+    /// Returns a builder that copies the address, login, database and TLS settings of a fred client.
+    ///
+    /// The new client opens its own connections, so neither delays the other, and `client` need not be connected.
     pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
         ClientBuilder::from_fred(client)
     }
 
-    /// A handle on the lock `name`, behind the client's prefix. Sends nothing.
+    /// Returns a handle to the lock `name`, with the prefix prepended. Sends nothing.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for a name that is empty, longer than 512
-    /// bytes with its prefix, has unbalanced or empty braces, is wholly a hash tag (`{a}`), or is a
-    /// side key of another lock (`{a}:queue`).
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the name is empty, exceeds 512 bytes with its prefix, has
+    /// unbalanced or empty braces, is only a hash tag (`{a}`), or is one of another lock's keys (`{a}:queue`).
+    #[doc(alias("getLock"))]
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
-        self.named(name, Kind::Lock)
+        self.handle(name, Kind::Lock)
     }
 
-    fn named(&self, name: &str, kind: Kind) -> Result<Lock, Error> {
+    fn handle(&self, name: &str, kind: Kind) -> Result<Lock, Error> {
         let Defaults { prefix, label, lease } = &*self.defaults;
-        let keys = Keys::new(prefix, name).map_err(|bad| Error::invalid(bad.to_string()).with_lock(name))?;
+        let keys =
+            Keys::new(prefix, name).map_err(|error| Error::invalid(error.to_string()).with_lock(name))?;
         Ok(Lock::new(self.driver.clone(), keys.of_kind(kind), *lease, label))
     }
 
-    /// A handle on the read-write lock `name`: many readers, or one writer. Sends nothing.
+    /// Returns a handle to the read-write lock `name`. Sends nothing.
     ///
     /// # Errors
     ///
-    /// As [`lock`](Self::lock).
+    /// See [`lock`](Self::lock).
     pub fn rw_lock(&self, name: &str) -> Result<RwLock, Error> {
-        Ok(RwLock::new(&self.named(name, Kind::RwLock)?))
+        Ok(RwLock::new(&self.handle(name, Kind::RwLock)?))
     }
 
-    /// A handle on the semaphore `name` with `size` permits. Sends nothing.
+    /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
     ///
     /// # Errors
     ///
-    /// As [`lock`](Self::lock); and [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for a size of zero.
+    /// See [`lock`](Self::lock). It also fails if `size` is zero.
     pub fn semaphore(&self, name: &str, size: u32) -> Result<Semaphore, Error> {
-        Semaphore::new(&self.named(name, Kind::Semaphore)?, size)
+        Semaphore::new(&self.handle(name, Kind::Semaphore)?, size)
     }
 
-    /// A handle on the latch `name`. Sends nothing.
+    /// Returns a handle to the latch `name`. Sends nothing.
     ///
     /// # Errors
     ///
-    /// As [`lock`](Self::lock).
+    /// See [`lock`](Self::lock).
     pub fn latch(&self, name: &str) -> Result<Latch, Error> {
-        Ok(Latch::new(&self.named(name, Kind::Latch)?))
+        Ok(Latch::new(&self.handle(name, Kind::Latch)?))
     }
 
-    /// A handle on the barrier `name`, which lets `parties` through together. Sends nothing.
+    /// Returns a handle to the barrier `name`, which lets `parties` through together. Sends nothing.
     ///
     /// # Errors
     ///
-    /// As [`lock`](Self::lock); and [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for no parties.
+    /// See [`lock`](Self::lock). It also fails if `parties` is zero.
     pub fn barrier(&self, name: &str, parties: u32) -> Result<Barrier, Error> {
-        Barrier::new(&self.named(name, Kind::Barrier)?, parties)
+        Barrier::new(&self.handle(name, Kind::Barrier)?, parties)
     }
 
-    /// Several locks as one: all of them are held, or none. Sends nothing.
-    ///
-    /// The order of the names does not matter: whoever takes some of the same never waits for somebody who waits
-    /// for him.
+    /// Returns a handle to several locks that are held together or not at all, listed in any order. Sends nothing.
     ///
     /// # Errors
     ///
-    /// As [`lock`](Self::lock); and [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for no name, more than 64, or
-    /// one that comes twice.
+    /// See [`lock`](Self::lock). It also fails for no names, more than 64, or a duplicate.
+    #[doc(alias("multi_lock", "getMultiLock"))]
     pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
         let locks: Result<Vec<Lock>, Error> =
-            names.into_iter().map(|name| self.named(name.as_ref(), Kind::Lock)).collect();
+            names.into_iter().map(|name| self.handle(name.as_ref(), Kind::Lock)).collect();
         AllLocks::new(locks?)
     }
 
-    /// Takes over a hold that another process [handed off](crate::Guard::hand_off), with this client's
-    /// options. The lock is the hand-off's, whatever this client's prefix. For other options:
-    /// [`Lock::adopt`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::adopt`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::adopt`].
-    pub async fn adopt(&self, given: &HandOff) -> Result<Guard, Error> {
+    /// Takes over a hold that another process has [handed off](Guard::hand_off), with this client's default options.
+    /// The key comes from the hand-off, so this client's prefix is not applied.
+    #[doc = behaves_like!("Lock::adopt")]
+    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
         let Defaults { label, lease, .. } = &*self.defaults;
-        Lock::new(self.driver.clone(), given.keys().clone(), *lease, label).adopt(given).await
+        Lock::new(self.driver.clone(), hand_off.keys().clone(), *lease, label).adopt(hand_off).await
     }
 
-    /// The server's host and port, or its socket's path.
+    /// Returns the server's host and port, or its socket's path.
     #[must_use]
     pub fn address(&self) -> &str {
         self.driver.context.backend.address()
     }
 
-    /// Closes the client: refuses new acquisitions, takes its waiters out of their queues, releases
-    /// its holds, gives back grants that still arrive, and ends its connections and tasks. Waits end
-    /// with [`ErrorKind::Closed`](crate::ErrorKind::Closed), live guards are lost with
-    /// [`LostReason::Closed`](crate::LostReason::Closed).
+    /// Cancels all waits, releases all holds and disconnects, taking at most `within`. This closes every clone.
     ///
-    /// Takes `within` at the most; leases end what could not be released by then. Every clone is
-    /// closed with it.
+    /// Waits fail with [`ErrorKind::Closed`](crate::ErrorKind::Closed), and live guards are lost with
+    /// [`LostReason::Closed`](crate::LostReason::Closed). Holds that cannot be released in time expire with their leases.
     ///
-    /// On `SIGTERM`: stop taking new work, let running work finish or cancel it, then call this with
-    /// what is left of the grace period.
+    /// On `SIGTERM`, first finish or cancel running work, then call this with the rest of the grace period.
+    ///
+    /// ```no_run
+    /// # async fn doc(client: leasehold::Client) {
+    /// client.close_within(std::time::Duration::from_secs(5)).await;
+    /// # }
+    /// ```
     ///
     /// # Cancel safety
     ///
-    /// The client is closed to new acquisitions from the first poll on. Call it again to finish.
+    /// The client refuses new acquisitions from the first poll. Call this again to finish closing.
+    #[doc(alias("shutdown"))]
     pub async fn close_within(&self, within: Duration) {
         engine::close(&self.driver, within).await;
     }

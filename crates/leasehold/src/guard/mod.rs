@@ -1,7 +1,7 @@
 //! Guards: the values that represent a held lock.
 
 pub(crate) mod attempt;
-pub(crate) mod fencing;
+mod fencing;
+pub(crate) mod held;
 pub(crate) mod multi;
-pub(crate) mod scope;
 pub(crate) mod single;

@@ -1,29 +1,32 @@
-//! Waiting for others: until so much was counted down, or so many have come.
+//! The countdown latch.
 
 use std::fmt;
 use std::time::Duration;
 
+use super::inspect;
+use super::lock::Lock;
 use crate::backend::api::{ChangeOp, ChangeReply, Share};
 use crate::engine;
-use crate::primitives::lock::Lock;
 use crate::types::error::Error;
+use crate::types::limits;
 
-/// A latch: closed with a count, it opens when that was counted down. Cheap to clone; no command is sent when it is
-/// made. From [`Client::latch`](crate::Client::latch).
+/// A distributed countdown latch, which opens when its count reaches zero. Created by
+/// [`Client::latch`](crate::Client::latch). Cheap to clone.
 ///
-/// A latch that nobody has closed is open, and one that is deleted opens. It can be closed again: whoever waited for
-/// it before is let go all the same.
+/// A latch is open until it is closed, and opens if its key is deleted. It can be closed again; earlier waiters are
+/// still released.
 ///
 /// ```no_run
 /// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
 /// let ready = client.latch("ready")?;
 /// ready.close(3).await?;
-/// // In each of three services, when it is up:
+/// // In each of three services, once it has started:
 /// ready.count_down().await?;
-/// // Wherever all three are needed:
+/// // In the code that needs all three:
 /// ready.wait().await?;
 /// # Ok(()) }
 /// ```
+#[doc(alias("RCountDownLatch", "CountDownLatch"))]
 #[derive(Clone)]
 pub struct Latch {
     lock: Lock,
@@ -35,61 +38,46 @@ impl Latch {
         Self { lock: lock.for_share(Share::NOTHING), life: None }
     }
 
-    /// The key, prefix included.
+    /// Returns the key, including the prefix.
     #[must_use]
     pub fn name(&self) -> &str {
         self.lock.name()
     }
 
-    /// It opens by itself so long after it was [closed](Self::close) by this handle: whoever should have counted may
-    /// have died. Default: it stays closed for as long as it takes.
+    /// Makes the latch open `life` after this handle [closes](Self::close) it, in case a process crashes before it
+    /// counts down. By default there is no limit.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for less than a millisecond.
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `life` is below 1 ms.
     pub fn opens_after(self, life: Duration) -> Result<Self, Error> {
-        if life < Duration::from_millis(1) {
-            return Err(self.lock.invalid(format!("a latch that opens after {life:?} is never closed")));
-        }
+        limits::check_opens_after(life).map_err(|message| self.lock.invalid(message))?;
         Ok(Self { life: Some(life), ..self })
     }
 
-    /// Closes it until `count` was counted down. `false`, and nothing changes, if it is closed already. With a count
-    /// of zero it stays open.
+    /// Closes the latch with `count`. Returns `false`, and changes nothing, if it is already closed. A count of zero
+    /// leaves it open.
     ///
     /// # Errors
     ///
-    /// When the server cannot be asked after three tries, or refuses.
+    /// Fails if the server refuses, or cannot be reached in three attempts.
     ///
     /// # Cancel safety
     ///
-    /// It may or may not be closed by this call.
+    /// After cancellation the change may or may not have been applied. It is never applied twice.
+    #[doc(alias("trySetCount"))]
     pub async fn close(&self, count: u32) -> Result<bool, Error> {
         Ok(matches!(self.change(ChangeOp::Close(count.into(), self.life)).await?, ChangeReply::Yes(_)))
     }
 
-    /// Counts down by one. What is left to count: zero when it is open. An open latch stays open.
-    ///
-    /// # Errors
-    ///
-    /// When the server cannot be asked after three tries, or refuses. However often it was sent, it counts once.
-    ///
-    /// # Cancel safety
-    ///
-    /// It may or may not have counted.
+    /// Counts down by one, and returns the remaining count. An open latch stays open.
+    #[doc = behaves_like!("Latch::close")]
     pub async fn count_down(&self) -> Result<u64, Error> {
         self.count_down_by(1).await
     }
 
-    /// As [`count_down`](Self::count_down), by more than one. By `u32::MAX` it opens it.
-    ///
-    /// # Errors
-    ///
-    /// As [`count_down`](Self::count_down).
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`count_down`](Self::count_down).
+    /// Counts down by `count`, and returns the remaining count. `u32::MAX` always opens the latch.
+    #[doc = behaves_like!("Latch::close")]
     pub async fn count_down_by(&self, count: u32) -> Result<u64, Error> {
         match self.change(ChangeOp::Down(count.into())).await? {
             ChangeReply::Yes(left) => Ok(left),
@@ -97,53 +85,38 @@ impl Latch {
         }
     }
 
-    /// What is left to count: zero when it is open.
-    ///
-    /// # Errors
-    ///
-    /// When the server cannot be asked after three tries, or refuses.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: it changes nothing.
+    /// Returns the remaining count, which is zero if the latch is open.
+    #[doc = behaves_like!("Lock::inspect")]
     pub async fn count(&self) -> Result<u64, Error> {
-        Ok(crate::primitives::shares::look(&self.lock).await?.used())
+        Ok(inspect::inspect_shared(&self.lock.driver.context, &self.lock.spec.keys).await?.used())
     }
 
-    /// Waits until it is open. It is told by a push: while it waits, this client looks every 30 s, for all its
-    /// waiters together.
+    /// Waits until the latch is open. The server notifies the client, which also checks every 30 s.
     ///
     /// # Errors
     ///
-    /// When the server refuses for good, the name is in use by another kind, or the client is closed. A server that
-    /// cannot be reached is tried again for ever.
+    /// Fails if the server refuses permanently, another primitive uses the name, or the client is closed. While the
+    /// server is unreachable, it keeps retrying.
     ///
     /// # Cancel safety
     ///
-    /// Safe: it leaves nothing closed.
+    /// This method is cancel safe.
     pub async fn wait(&self) -> Result<(), Error> {
-        wait(&self.lock, None).await.map(drop)
+        self.lock.wait_for_turn(None).await.map(drop)
     }
 
-    /// As [`wait`](Self::wait), but `within` this time at the most: `false` when it is closed still.
+    /// Waits for at most `within`, and returns whether the latch is open.
     ///
-    /// At the end of that time it looks once more, which takes as long as the server does. With
+    /// It checks once more at the deadline, which adds a round trip and fails if the server is unreachable. With
     /// [`Duration::ZERO`] it only checks once.
-    ///
-    /// # Errors
-    ///
-    /// As [`wait`](Self::wait); and when the server could not be asked when the time was over.
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`wait`](Self::wait).
+    #[doc = behaves_like!("Latch::wait")]
     pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
-        wait(&self.lock, Some(within)).await
+        self.lock.wait_for_turn(Some(within)).await
     }
 
-    async fn change(&self, what: ChangeOp) -> Result<ChangeReply, Error> {
+    async fn change(&self, operation: ChangeOp) -> Result<ChangeReply, Error> {
         let context = &self.lock.driver.context;
-        engine::change(context, &self.lock.spec.keys, context.fresh_owner(), what).await
+        engine::change(context, &self.lock.spec.keys, context.fresh_owner(), operation).await
     }
 }
 
@@ -151,67 +124,4 @@ impl fmt::Debug for Latch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Latch").field("name", &self.name()).field("life", &self.life).finish_non_exhaustive()
     }
-}
-
-/// A barrier: whoever comes waits until all have come, and all go on together. Then it begins anew. Cheap to clone;
-/// no command is sent when it is made. From [`Client::barrier`](crate::Client::barrier).
-///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
-/// let start = client.barrier("start", 3)?;
-/// start.wait().await?; // in each of three processes
-/// # Ok(()) }
-/// ```
-#[derive(Clone, Debug)]
-pub struct Barrier {
-    lock: Lock,
-}
-
-impl Barrier {
-    pub(crate) fn new(lock: &Lock, parties: u32) -> Result<Self, Error> {
-        if parties == 0 {
-            return Err(lock.invalid("a barrier for nobody".to_owned()));
-        }
-        Ok(Self { lock: lock.for_share(Share { count: 0, of: parties.into() }) })
-    }
-
-    /// The key, prefix included.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        self.lock.name()
-    }
-
-    /// Comes, and waits for the others. Told by a push, as [`Latch::wait`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Latch::wait`].
-    ///
-    /// # Cancel safety
-    ///
-    /// Whoever leaves before all have come was not there: the others wait for somebody else. So it is with one whose
-    /// process died.
-    pub async fn wait(&self) -> Result<(), Error> {
-        wait(&self.lock, None).await.map(drop)
-    }
-
-    /// As [`wait`](Self::wait), but `within` this time at the most: `false` when somebody is missing still.
-    ///
-    /// At the end of that time it looks once more, which takes as long as the server does. Who comes behind that look may
-    /// still have counted this waiter, and left. With [`Duration::ZERO`] it passes only if it is the last party to arrive.
-    ///
-    /// # Errors
-    ///
-    /// As [`Latch::wait_within`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`wait`](Self::wait).
-    pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
-        wait(&self.lock, Some(within)).await
-    }
-}
-
-async fn wait(lock: &Lock, within: Option<Duration>) -> Result<bool, Error> {
-    engine::until_free(&lock.driver.context, &lock.spec, within).await
 }

@@ -1,28 +1,39 @@
-//! The exclusive lock: a name plus options.
+//! The exclusive lock.
 
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::level_filters::LevelFilter;
-use tracing::{Instrument as _, Level, Span};
-
+use super::inspect;
 use crate::backend::api::Share;
 use crate::base::holder_info;
 use crate::base::key::Keys;
 use crate::base::metrics::AcquireTimer;
 use crate::engine::{self, Driver, OnWait, Spec, TryOutcome, WaitOutcome};
 use crate::guard::attempt::Attempt;
-use crate::guard::scope;
+use crate::guard::held::{Held, while_held};
 use crate::guard::single::{Guard, Owner};
-use crate::primitives::inspect::{Evicted, Seen};
+use crate::types::done::Done;
 use crate::types::error::{Error, ErrorKind};
 use crate::types::hand_off::HandOff;
+use crate::types::snapshot::{Evicted, Seen};
 
-/// A lock: a name plus options. Cheap to clone; no command is sent when it is made.
+/// A distributed exclusive lock. Created by [`Client::lock`](crate::Client::lock). Cheap to clone.
 ///
-/// From [`Client::lock`](crate::Client::lock). Options return a changed handle, so that a client can
-/// share one and vary it.
+/// A `Lock` is only a name and options; creating it sends nothing. Options that can be invalid return a `Result`, so
+/// that a mistake is reported where it is made.
+///
+/// ```no_run
+/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// use std::time::Duration;
+///
+/// let lock = client.lock("daily-report")?.renewed(Duration::from_secs(10))?.label("web-1")?;
+/// let guard = lock.acquire().await?;
+/// println!("working with token {}", guard.token());
+/// let outcome = guard.release().await?;
+/// # Ok(()) }
+/// ```
+#[doc(alias("RLock", "RFencedLock", "FairLock", "Mutex"))]
 #[derive(Clone)]
 pub struct Lock {
     pub(crate) driver: Arc<Driver>,
@@ -32,15 +43,15 @@ pub struct Lock {
 
 impl Lock {
     pub(crate) fn new(driver: Arc<Driver>, keys: Keys, lease: Duration, label: &str) -> Self {
-        Self { driver, spec: Arc::new(Spec::new(keys, lease, holder_info::text(label))), on_wait: None }
+        Self { driver, spec: Arc::new(Spec::new(keys, lease, holder_info::encode(label))), on_wait: None }
     }
 
-    /// The same handle, for another share of the name: what every other kind is made of.
+    /// Returns a handle that requests `share`. The other primitives are built from such handles.
     pub(crate) fn for_share(&self, share: Share) -> Self {
         self.clone().with(|spec| spec.share = share)
     }
 
-    /// The lock's key, prefix included.
+    /// Returns the lock's key, including the prefix.
     #[must_use]
     pub fn name(&self) -> &str {
         self.spec.keys.name()
@@ -52,228 +63,262 @@ impl Lock {
         Self { driver: self.driver, spec: Arc::new(spec), on_wait: self.on_wait }
     }
 
-    pub(crate) fn invalid(&self, text: String) -> Error {
-        Error::invalid(text).with_lock(self.name())
+    pub(crate) fn invalid(&self, message: String) -> Error {
+        Error::invalid(message).with_lock(self.name())
     }
 
-    // Acquiring.
-
-    /// Takes the lock if it is free and nobody's turn, and says who has it otherwise. One command.
+    /// Acquires the lock if it is free and has no waiters, and reports its holder otherwise. Sends one command.
+    ///
+    /// ```no_run
+    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// use leasehold::Attempt;
+    ///
+    /// match lock.try_acquire().await? {
+    ///     Attempt::Acquired(guard) => println!("running with token {}", guard.token()),
+    ///     Attempt::Busy(busy) => println!("skipped: {busy}"),
+    /// }
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
-    /// When the server cannot be asked after three tries, or refuses. A server that does not answer
-    /// is an error, never an answer: what it may have done is undone in the background.
+    /// Fails if the server refuses, or cannot be reached in three attempts. A missing reply is never reported as
+    /// busy, and anything that the request may have written is removed in the background.
     ///
     /// # Cancel safety
     ///
-    /// A dropped future leaves neither lock nor queue entry once the server has answered; what a
-    /// request still on the wire can do is bounded by one lease and never renewed.
+    /// This method is cancel safe. If the server granted the lock, it is released in the background. If that
+    /// fails too, the lock expires within one lease.
+    #[doc(alias("try_lock", "tryLock"))]
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn try_acquire(&self) -> Result<Attempt, Error> {
-        if is_traced() {
-            let span = tracing::debug_span!("try_acquire", lock = self.name());
-            Box::pin(self.enter_or_try().instrument(span)).await
-        } else {
-            self.enter_or_try().await
-        }
+        self.try_once().await
     }
 
-    async fn enter_or_try(&self) -> Result<Attempt, Error> {
-        if let Some(entered) = scope::enter(&self.driver, &self.spec) {
+    async fn try_once(&self) -> Result<Attempt, Error> {
+        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec) {
             return entered.map(Attempt::Acquired);
         }
-        let counted = AcquireTimer::begin(&self.spec.class);
-        let ended = engine::attempt(&self.driver.context, &self.spec).await.map(|tried| match tried {
+        let timer = AcquireTimer::begin(&self.spec.class);
+        let result = engine::attempt(&self.driver.context, &self.spec).await.map(|outcome| match outcome {
             TryOutcome::Held(record) => Attempt::Acquired(Guard::new(self.driver.clone(), record)),
             TryOutcome::Busy(busy) => Attempt::Busy(busy),
         });
-        counted.end(outcome(&ended));
-        ended
+        timer.end(outcome_label(&result));
+        result
     }
 
-    /// Waits for the lock: first come, first served, without polling.
+    /// Waits for the lock. Waiters are served in order of arrival, without polling.
     ///
-    /// While the server cannot be reached it goes on trying, with growing delays.
+    /// While the server is unreachable, it keeps retrying with backoff. See [`Lock`] for an example.
     ///
     /// # Errors
     ///
-    /// When the server refuses for good, the name holds something that is no lock, the queue is as long as
-    /// [`max_waiters`](Self::max_waiters) allows, or the client is closed.
+    /// Fails if the server refuses permanently, the key holds a value that is not a lock, the queue has reached
+    /// [`max_waiters`](Self::max_waiters), or the client is closed.
     ///
     /// # Cancel safety
     ///
-    /// As [`try_acquire`](Self::try_acquire). The place in the queue is given up.
+    /// Like [`try_acquire`](Self::try_acquire). Cancelling also gives up the position in the queue.
+    #[doc(alias("lock"))]
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn acquire(&self) -> Result<Guard, Error> {
-        // Not boxed where it is traced, unlike a try: there may be 100,000 who wait, and each would keep room for both.
-        let span =
-            if is_traced() { tracing::debug_span!("acquire", lock = self.name()) } else { Span::none() };
-        self.enter_or_wait().instrument(span).await
-    }
-
-    async fn enter_or_wait(&self) -> Result<Guard, Error> {
-        if let Some(entered) = scope::enter(&self.driver, &self.spec) {
-            return entered;
-        }
         match self.wait(None).await? {
             Attempt::Acquired(guard) => Ok(guard),
             Attempt::Busy(busy) => Err(Error::timed_out(busy.to_string()).with_lock(self.name())),
         }
     }
 
-    /// Waits for the lock as [`acquire`](Self::acquire) does, but `within` this time at the most.
-    /// [`Busy`](crate::Busy) says who had it, and which place in the queue had been reached, when the server was last
-    /// asked for this waiter: where others of this client stand before it, that may be when it came.
+    /// Waits for the lock for at most `within`. [`Duration::ZERO`] behaves like [`try_acquire`](Self::try_acquire).
     ///
-    /// With [`Duration::ZERO`] it makes one try, like [`try_acquire`](Self::try_acquire).
+    /// [`Busy`](crate::Busy) describes the last reply for this waiter. Behind other waiters of the same client, that can
+    /// be the reply from when it joined the queue.
+    ///
+    /// ```no_run
+    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// let timeout = std::time::Duration::from_secs(5);
+    /// if let Some(guard) = lock.acquire_within(timeout).await?.acquired() {
+    ///     println!("running with token {}", guard.token());
+    /// }
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
-    /// As [`acquire`](Self::acquire); and when the server could not be asked when the time was over,
-    /// with the phase that the time-out struck in.
+    /// See [`acquire`](Self::acquire). It also fails if the server is unreachable at the deadline.
     ///
     /// # Cancel safety
     ///
-    /// As [`acquire`](Self::acquire).
+    /// See [`acquire`](Self::acquire).
+    #[doc(alias("try_lock_for", "lock_timeout"))]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), ?within))]
     pub async fn acquire_within(&self, within: Duration) -> Result<Attempt, Error> {
         if within.is_zero() {
-            return self.enter_or_try().await;
-        }
-        if let Some(entered) = scope::enter(&self.driver, &self.spec) {
-            return entered.map(Attempt::Acquired);
+            return self.try_once().await;
         }
         self.wait(Some(within)).await
     }
 
     async fn wait(&self, within: Option<Duration>) -> Result<Attempt, Error> {
-        let counted = AcquireTimer::begin(&self.spec.class);
+        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec) {
+            return entered.map(Attempt::Acquired);
+        }
+        let timer = AcquireTimer::begin(&self.spec.class);
         let waited = engine::wait(&self.driver.context, &self.spec, within, self.on_wait.as_deref()).await;
-        let ended = waited.map(|waited| match waited {
+        let result = waited.map(|outcome| match outcome {
             WaitOutcome::Held(record) => Attempt::Acquired(Guard::new(self.driver.clone(), record)),
             WaitOutcome::Busy(busy) => Attempt::Busy(busy),
         });
-        counted.end(outcome(&ended));
-        ended
+        timer.end(outcome_label(&result));
+        result
     }
 
-    /// Enters a hold again: one more guard, the same token, no command. The owner handle comes from
-    /// [`Guard::owner`].
+    /// Waits for the lock, runs `work`, and releases the lock, also if `work` panics.
+    ///
+    /// If the lock is lost, `work` is dropped at its next await. It is never polled after the hold's deadline, even if
+    /// a timer is late. Tasks and threads that it has spawned keep running, so give them
+    /// [`Held::cancellation_token`], and send the [`token`](Held::token) with every write.
+    ///
+    /// ```no_run
+    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// let done = lock.run(|held| async move { format!("ran with token {}", held.token()) }).await?;
+    /// println!("{}", done.output);
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) when the owner's hold is lost, and
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) when it was released, or is of another lock:
-    /// an owner is good for one hold.
-    pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
-        if owner.is_of(&self.spec.keys) {
-            owner.enter()
-        } else {
-            Err(self.invalid(format!("this owner holds {:?}", owner.lock())))
-        }
-    }
-
-    /// Takes over a hold that another process [handed off](Guard::hand_off), by one command. It was
-    /// never free in between, and from now on it is this handle's: with its lease from now on (or the
-    /// old end, if that is later), with its kind, its label, and a larger fencing token. The giver's late
-    /// writes are refused wherever the new token was seen.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) when the hold is over, or somebody else has adopted it;
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) when it is of another lock. Otherwise the server
-    /// could not be asked after three tries, or refuses. If it cannot have changed, the hold can still be
-    /// adopted; if it may have, the lock is released in the background.
+    /// See [`acquire`](Self::acquire). It also fails with [`ErrorKind::Lost`] if the lock is lost before `work`
+    /// completes.
     ///
     /// # Cancel safety
     ///
-    /// As [`try_acquire`](Self::try_acquire): if the future is dropped when the server had done it, the lock
-    /// is released.
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
-    pub async fn adopt(&self, given: &HandOff) -> Result<Guard, Error> {
-        if given.lock() != self.name() {
-            return Err(self.invalid(format!("this hand-off is of {:?}", given.lock())));
+    /// Cancelling drops `work` and releases the lock in the background.
+    #[doc(alias("with_lock", "using"))]
+    pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(Held) -> W,
+        W: Future,
+    {
+        let guard = self.acquire().await?;
+        match while_held(work(guard.held()), || guard.state(), guard.lost()).await {
+            Ok(output) => Ok(Done { output, release: guard.release().await }),
+            Err(reason) => Err(Error::lost(reason).with_lock(self.name())),
         }
-        let counted = AcquireTimer::begin(&self.spec.class);
-        let adopted = engine::adopt(&self.driver.context, &self.spec, given).await;
-        counted.end(if adopted.is_ok() { "acquired" } else { "failed" });
+    }
+
+    /// Re-enters the hold of `owner`, with the same token, without a command. See [`Owner`] for an example.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`] if the hold is lost, and [`ErrorKind::Invalid`] if it was released or belongs to
+    /// another lock.
+    pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
+        if owner.0.record.keys == self.spec.keys {
+            Guard::from_held(owner.0.clone())
+        } else {
+            Err(self.invalid(format!("the owner holds another lock, {:?}", owner.lock())))
+        }
+    }
+
+    /// Takes over a hold that another process has [handed off](Guard::hand_off). See [`HandOff`] for an example.
+    ///
+    /// The lock stays held throughout. The hold gets this handle's options and a larger fencing token, and its
+    /// expiry is never moved earlier.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`] if the hold has ended or was already adopted, and [`ErrorKind::Invalid`] if it belongs to
+    /// another lock. It also fails if the server refuses, or cannot be reached in three attempts. The hold can then
+    /// still be adopted, unless the error [may have changed the server](Error::may_have_changed_server), in which
+    /// case the lock is released in the background.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the server had already transferred the hold, cancelling releases the lock.
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
+    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
+        if hand_off.lock() != self.name() {
+            return Err(self.invalid(format!("the hand-off is for another lock, {:?}", hand_off.lock())));
+        }
+        let timer = AcquireTimer::begin(&self.spec.class);
+        let adopted = engine::adopt(&self.driver.context, &self.spec, hand_off).await;
+        timer.end(if adopted.is_ok() { "acquired" } else { "failed" });
         Ok(Guard::new(self.driver.clone(), adopted?))
     }
 
-    /// Waits until this waiter's turn comes, and passes it on at once.
+    /// Waits until the current holder and all earlier waiters are done, without keeping the lock.
     ///
-    /// It says that everyone who held or waited before has had the lock; not that nobody holds it
-    /// now.
-    ///
-    /// # Errors
-    ///
-    /// As [`acquire`](Self::acquire); and [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) within a
-    /// [scope](crate::Held::scope) of the lock.
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`acquire`](Self::acquire).
+    /// Another client may hold the lock by the time this returns. In a [scope](Held::scope) of this lock it would
+    /// deadlock, so it fails with [`ErrorKind::Invalid`].
+    #[doc = behaves_like!("Lock::acquire")]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn wait_until_free(&self) -> Result<(), Error> {
-        if scope::enter(&self.driver, &self.spec).is_some() {
-            return Err(self.invalid("it is held by the scope that would wait for it".to_owned()));
+        if Guard::from_scope(&self.driver, &self.spec).is_some() {
+            return Err(self
+                .invalid("waiting would deadlock, because the enclosing scope holds this lock".to_owned()));
         }
-        engine::until_free(&self.driver.context, &self.spec, None).await.map(drop)
+        self.wait_for_turn(None).await.map(drop)
     }
 
-    // Looking in from outside.
+    /// Waits in the queue without keeping the lock. Returns `false` if `within` elapses first.
+    pub(crate) async fn wait_for_turn(&self, within: Option<Duration>) -> Result<bool, Error> {
+        engine::until_free(&self.driver.context, &self.spec, within).await
+    }
 
-    /// Who holds the lock, since when, until when, and how many wait. One command; changes nothing.
+    /// Reads the holder and the length of the queue. Sends one command. See [`Seen`] for an example.
     ///
     /// # Errors
     ///
-    /// When the server cannot be asked after three tries, or refuses: never mistaken for a free lock.
+    /// Fails if the server refuses, or cannot be reached in three attempts.
     ///
     /// # Cancel safety
     ///
-    /// Safe: it changes nothing.
+    /// This method is cancel safe. It changes nothing.
+    #[doc(alias("is_locked", "isLocked"))]
     pub async fn inspect(&self) -> Result<Seen, Error> {
-        crate::primitives::inspect::look(&self.driver.context, &self.spec.keys).await
+        inspect::inspect(&self.driver.context, &self.spec.keys).await
     }
 
-    /// Ends exactly the hold, or removes exactly the foreign record, that was seen; if it is another
-    /// by now, nothing changes. The next waiter is served. The holder that is evicted is told at once if its hold is
-    /// older than a second, or its client has waited in the last minute; else, and where the server cannot tell, at its
-    /// next renewal. A foreign value is deleted, whatever it is; [`SeenForeign`](crate::SeenForeign) says how a
-    /// large one is compared.
+    /// Ends the hold in `seen` and serves the next waiter. Does nothing if the lock has changed hands since.
     ///
-    /// The evicted holder's work may still be running: only a fencing token stops its writes.
+    /// The evicted holder is notified at once if its hold is older than a second or its client has waited in the last
+    /// minute, and otherwise at its next renewal. Its work may still be running, and only a fencing token stops its
+    /// writes. A [foreign value](crate::SeenForeign) is deleted, whatever it is.
+    ///
+    /// ```no_run
+    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// let seen = lock.inspect().await?;
+    /// if lock.force_release(&seen).await? == leasehold::Evicted::Freed {
+    ///     println!("evicted {seen:?}");
+    /// }
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
-    /// When the server cannot be asked after three tries, or refuses. When an answer was lost and the hold is over by
-    /// now, which this may have done or not. With many servers, when no majority of them says that it is over: the
-    /// holder may have it still. [`ErrorKind::WrongKind`](crate::ErrorKind::WrongKind) when the name is a semaphore's or
-    /// another kind's, whose holds are left alone.
+    /// Fails if the server refuses or cannot be reached in three attempts, if a lost reply leaves the result unknown,
+    /// or if no majority of a quorum confirms the release. Fails with [`ErrorKind::WrongKind`] if another primitive
+    /// uses the name.
     ///
     /// # Cancel safety
     ///
-    /// The hold that was seen may or may not be over; no other is touched.
+    /// After cancellation the inspected hold may or may not have ended. No other hold is affected.
+    #[doc(alias("force_unlock", "forceUnlock"))]
     pub async fn force_release(&self, seen: &Seen) -> Result<Evicted, Error> {
-        crate::primitives::inspect::evict(&self.driver.context, &self.spec.keys, seen).await
+        inspect::evict(&self.driver.context, &self.spec.keys, seen).await
     }
 }
 
-/// What an acquisition counts as.
-fn outcome(ended: &Result<Attempt, Error>) -> &'static str {
-    match ended {
+/// Returns the `outcome` label for the metrics.
+fn outcome_label(result: &Result<Attempt, Error>) -> &'static str {
+    match result {
         Ok(Attempt::Acquired(_)) => "acquired",
         Ok(Attempt::Busy(busy)) if busy.is_queue_full() => "queue_full",
         Ok(Attempt::Busy(_)) => "busy",
         Err(error) if error.kind() == ErrorKind::QueueFull => "queue_full",
         Err(_) => "failed",
     }
-}
-
-/// Whether anybody may want the span of an acquisition. Not `#[instrument]`: it copies the whole future and keeps room for two
-/// spans, also where nobody listens. And a span that is disabled still looks for a logger at every poll.
-#[inline]
-fn is_traced() -> bool {
-    Level::DEBUG <= LevelFilter::current()
 }
 
 impl fmt::Debug for Lock {

@@ -1,39 +1,39 @@
-//! The semaphore: so many at a time.
+//! The semaphore: a limit on concurrent holders.
 
 use std::fmt;
 use std::time::Duration;
 
+use super::inspect;
+use super::lock::Lock;
+use super::shared_options::shared_options;
 use crate::backend::api::{ChangeOp, Share};
 use crate::engine;
 use crate::guard::attempt::Attempt;
-use crate::guard::single::{Guard, Held};
-use crate::primitives::inspect::{Evicted, SeenHold};
-use crate::primitives::lock::Lock;
-use crate::primitives::run::Done;
-use crate::primitives::shares::{self, SeenShares};
+use crate::guard::held::Held;
+use crate::guard::single::{Guard, Owner};
+use crate::types::done::Done;
 use crate::types::error::Error;
-use crate::types::limits::as_lock;
+use crate::types::snapshot::{Evicted, SeenHold, SeenShares};
 
-/// A semaphore: `size` permits, and as many users at a time. Cheap to clone; no command is sent when it is made.
-/// From [`Client::semaphore`](crate::Client::semaphore).
+/// A distributed semaphore. Created by [`Client::semaphore`](crate::Client::semaphore). Cheap to clone.
 ///
-/// A permit is held as a lock is, by a [`Guard`], with a lease that is renewed while the guard lives: what a
-/// crashed process had comes back when its lease is over. Permits are given out in the order in which they were
-/// asked for, so that small requests do not starve a big one.
+/// Permits are held by a [`Guard`] with a renewed lease, so the permits of a crashed process return when its lease
+/// expires. Requests are served in order of arrival, so small requests do not starve a large one.
 ///
-/// The size is what each handle says, and counts for its own requests; [`resize`](Self::resize) sets one for
-/// everyone.
+/// Each handle applies its own size to its requests, which lets a rolling deployment change the size.
+/// [`resize`](Self::resize) overrides the size for all clients.
 ///
 /// ```no_run
 /// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
 /// let scrapers = client.semaphore("scrapers", 10)?;
 /// let one = scrapers.acquire().await?;
-/// let three = scrapers.acquire_many(3).await?; // all at once or none
-/// # drop((one, three)); Ok(()) }
+/// let three = scrapers.acquire_many(3).await?; // all at once
+/// # Ok(()) }
 /// ```
+#[doc(alias("RSemaphore", "RPermitExpirableSemaphore"))]
 #[derive(Clone)]
 pub struct Semaphore {
-    /// For one permit.
+    /// Requests one permit.
     lock: Lock,
     size: u32,
 }
@@ -42,124 +42,90 @@ impl Semaphore {
     pub(crate) fn new(lock: &Lock, size: u32) -> Result<Self, Error> {
         if size == 0 {
             return Err(
-                lock.invalid("a semaphore of no permits lets nobody in; `resize(0)` pauses one".to_owned())
+                lock.invalid("a semaphore needs at least 1 permit; use `resize(0)` to pause one".to_owned())
             );
         }
         Ok(Self { lock: lock.for_share(Share { count: 1, of: size.into() }), size })
     }
 
-    fn many(&self, count: u32) -> Result<Lock, Error> {
+    fn lock_for(&self, count: u32) -> Result<Lock, Error> {
         if count == 0 || count > self.size {
-            let text = format!(
-                "{count} permits cannot be had at a time by a handle of {}; make another after a `resize`",
+            let message = format!(
+                "cannot acquire {count} permits: the count must be from 1 to this handle's size, {}",
                 self.size
             );
-            return Err(self.lock.invalid(text));
+            return Err(self.lock.invalid(message));
         }
         Ok(self.lock.for_share(Share { count: count.into(), of: self.size.into() }))
     }
 
-    /// How many permits there are, as this handle was told.
+    /// Returns the number of permits that this handle was created with.
     #[must_use]
     pub fn size(&self) -> u32 {
         self.size
     }
 
-    // Options.
+    fn try_map_locks<E>(self, change: impl Fn(Lock) -> Result<Lock, E>) -> Result<Self, E> {
+        Ok(Self { lock: change(self.lock)?, ..self })
+    }
 
-    as_lock!();
+    shared_options!();
 
-    // Acquiring.
+    /// Returns the key, including the prefix.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.lock.name()
+    }
 
-    /// Waits for a permit: first come, first served.
+    /// Re-enters the hold of `owner`, with the same share and token, without a command.
     ///
     /// # Errors
     ///
-    /// As [`Lock::acquire`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::acquire`].
+    /// See [`Lock::acquire_as`].
+    pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
+        self.lock.acquire_as(owner)
+    }
+
+    /// Waits for one permit.
+    #[doc = behaves_like!("Lock::acquire")]
     pub async fn acquire(&self) -> Result<Guard, Error> {
         self.lock.acquire().await
     }
 
-    /// Waits for `count` permits, all at once. They are one hold, and are released together.
+    /// Waits for `count` permits, which are acquired and released together.
     ///
-    /// # Errors
-    ///
-    /// As [`Lock::acquire`]; and [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for none, or for more than there
-    /// are.
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::acquire`].
+    /// Fails with [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `count` is zero or exceeds this handle's size.
+    #[doc = behaves_like!("Lock::acquire")]
     pub async fn acquire_many(&self, count: u32) -> Result<Guard, Error> {
-        self.many(count)?.acquire().await
+        self.lock_for(count)?.acquire().await
     }
 
-    /// Takes a permit if there is one left and nobody waits for it, and says who has one otherwise.
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::try_acquire`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::try_acquire`].
+    /// Acquires one permit if one is free and no earlier request is waiting.
+    #[doc = behaves_like!("Lock::try_acquire")]
     pub async fn try_acquire(&self) -> Result<Attempt, Error> {
         self.lock.try_acquire().await
     }
 
-    /// The same for `count` permits, all or none.
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::try_acquire`]; and [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for none, or for more than
-    /// there are.
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::try_acquire`].
+    /// Acquires `count` permits if that needs no wait. See [`acquire_many`](Self::acquire_many) for valid counts.
+    #[doc = behaves_like!("Lock::try_acquire")]
     pub async fn try_acquire_many(&self, count: u32) -> Result<Attempt, Error> {
-        self.many(count)?.try_acquire().await
+        self.lock_for(count)?.try_acquire().await
     }
 
-    /// As [`acquire`](Self::acquire), but `within` this time at the most.
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::acquire_within`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::acquire`].
+    /// Waits for one permit for at most `within`.
+    #[doc = behaves_like!("Lock::acquire_within")]
     pub async fn acquire_within(&self, within: Duration) -> Result<Attempt, Error> {
         self.lock.acquire_within(within).await
     }
 
-    /// As [`acquire_many`](Self::acquire_many), but `within` this time at the most.
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::acquire_within`] and [`acquire_many`](Self::acquire_many).
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::acquire`].
+    /// Waits for `count` permits for at most `within`. See [`acquire_many`](Self::acquire_many) for valid counts.
+    #[doc = behaves_like!("Lock::acquire_within")]
     pub async fn acquire_many_within(&self, count: u32, within: Duration) -> Result<Attempt, Error> {
-        self.many(count)?.acquire_within(within).await
+        self.lock_for(count)?.acquire_within(within).await
     }
 
-    /// Runs `work` with a permit. As [`Lock::run`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::run`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::run`].
+    /// Runs `work` with one permit.
+    #[doc = behaves_like!("Lock::run")]
     pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where
         F: FnOnce(Held) -> W,
@@ -168,102 +134,71 @@ impl Semaphore {
         self.lock.run(work).await
     }
 
-    /// Runs `work` with `count` permits. As [`Lock::run`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::run`] and [`acquire_many`](Self::acquire_many).
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::run`].
+    /// Runs `work` with `count` permits. See [`acquire_many`](Self::acquire_many) for valid counts.
+    #[doc = behaves_like!("Lock::run")]
     pub async fn run_many<F, W>(&self, count: u32, work: F) -> Result<Done<W::Output>, Error>
     where
         F: FnOnce(Held) -> W,
         W: Future,
     {
-        self.many(count)?.run(work).await
+        self.lock_for(count)?.run(work).await
     }
 
-    // What there is.
-
-    /// Sets the size for everyone, whatever their handles say, until [`unset_size`](Self::unset_size). It stays on
-    /// the server, also while nobody uses the semaphore.
+    /// Sets the size for all clients until [`unset_size`](Self::unset_size) is called. The setting never expires.
     ///
-    /// Larger, it lets waiters in at once. Smaller, it takes nothing away: whoever comes next waits until enough was
-    /// released. `0` pauses the semaphore. Who asks for more than there is now waits, and is in nobody's way.
+    /// Growing admits waiters at once. Shrinking revokes no permits; new requests wait until enough are released.
+    /// `0` pauses the semaphore. A request for more than the current size waits without blocking others.
+    ///
+    /// ```no_run
+    /// # async fn doc(scrapers: leasehold::Semaphore) -> Result<(), leasehold::Error> {
+    /// scrapers.resize(0).await?; // pause during an incident
+    /// scrapers.unset_size().await?;
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///
-    /// When the server cannot be asked after three tries, or refuses.
+    /// Fails if the server refuses, or cannot be reached in three attempts.
     ///
     /// # Cancel safety
     ///
-    /// The size may or may not have changed.
+    /// After cancellation the size may or may not have changed.
     pub async fn resize(&self, size: u32) -> Result<(), Error> {
-        self.set(Some(size.into())).await
+        self.store_size(Some(size.into())).await
     }
 
-    /// Ends what [`resize`](Self::resize) set: each handle's own size counts again.
-    ///
-    /// # Errors
-    ///
-    /// As [`resize`](Self::resize).
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`resize`](Self::resize).
+    /// Undoes [`resize`](Self::resize), so that each handle's own size applies again.
+    #[doc = behaves_like!("Semaphore::resize")]
     pub async fn unset_size(&self) -> Result<(), Error> {
-        self.set(None).await
+        self.store_size(None).await
     }
 
-    async fn set(&self, size: Option<u64>) -> Result<(), Error> {
+    async fn store_size(&self, size: Option<u64>) -> Result<(), Error> {
         let context = &self.lock.driver.context;
         engine::change(context, &self.lock.spec.keys, context.fresh_owner(), ChangeOp::Size(size))
             .await
             .map(drop)
     }
 
-    /// How many permits nobody has: none, while more are in use than there are since a [`resize`](Self::resize).
-    /// Out of date when it is read; [`try_acquire`](Self::try_acquire) asks and takes in one.
-    ///
-    /// # Errors
-    ///
-    /// As [`inspect`](Self::inspect).
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: it changes nothing.
+    /// Returns the number of free permits. It can be outdated at once, so use
+    /// [`try_acquire`](Self::try_acquire) to act on it.
+    #[doc = behaves_like!("Lock::inspect")]
     pub async fn available(&self) -> Result<u64, Error> {
         let seen = self.inspect().await?;
         Ok(seen.size().unwrap_or(self.size.into()).saturating_sub(seen.used()))
     }
 
-    /// Who has how many permits, and how many wait. One command; changes nothing.
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::inspect`]; and [`ErrorKind::WrongKind`](crate::ErrorKind::WrongKind) when the name is in use by
-    /// another kind.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: it changes nothing.
+    /// Reads the holders and the length of the queue. Fails with
+    /// [`ErrorKind::WrongKind`](crate::ErrorKind::WrongKind) if another primitive uses the name.
+    #[doc = behaves_like!("Lock::inspect")]
     pub async fn inspect(&self) -> Result<SeenShares, Error> {
-        shares::look(&self.lock).await
+        inspect::inspect_shared(&self.lock.driver.context, &self.lock.spec.keys).await
     }
 
-    /// Takes back exactly the permits of the hold that was seen. As [`Lock::force_release`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Lock::force_release`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Lock::force_release`].
+    /// Revokes the permits of one inspected hold.
+    #[doc = behaves_like!("Lock::force_release")]
     pub async fn force_release(&self, seen: &SeenHold) -> Result<Evicted, Error> {
-        shares::evict(&self.lock, seen).await
+        inspect::evict_hold(&self.lock.driver.context, &self.lock.spec.keys, seen).await
     }
 }
 

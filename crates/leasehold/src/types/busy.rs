@@ -1,14 +1,25 @@
-//! Busy: who is in the way, and for how long.
+//! Describes the current holder of a lock that could not be acquired.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::backend::api;
-use crate::backend::api::{Contention, ServerTime};
+use crate::backend::api::{self, Contention, ServerTime};
+use crate::base::holder_info;
 
-/// Who holds the lock, since when, for how long still; and one's place, if one waited.
+/// Describes why a lock was not acquired: its holder, the remaining lease, and the position in the queue.
 ///
-/// A picture of the moment at which the server was last asked, of use to people and logs.
+/// This is a snapshot from the last reply of the server, intended for logs and messages.
+///
+/// ```no_run
+/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// if let leasehold::Attempt::Busy(busy) = lock.try_acquire().await? {
+///     println!("skipped: {busy}");
+///     if let Some(holder) = busy.holder().and_then(leasehold::Holder::client) {
+///         println!("host {:?}, {}", holder.host(), busy.remaining());
+///     }
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone)]
 pub struct Busy {
     pub(crate) holder: Option<Holder>,
@@ -18,36 +29,35 @@ pub struct Busy {
 }
 
 impl Busy {
-    pub(crate) fn new(seen: Contention, at: ServerTime, place: Option<u64>) -> Self {
+    pub(crate) fn new(contention: Contention, at: ServerTime, place: Option<u64>) -> Self {
         Self {
-            holder: seen.holder.map(|holder| Holder::new(holder, at)),
-            remaining: seen.remaining.into(),
+            holder: contention.holder.map(|holder| Holder::new(holder, at)),
+            remaining: contention.remaining.into(),
             place,
             queue_full: false,
         }
     }
 
-    /// Who holds it. `None` when nobody does, but another waiter's turn is about to come.
+    /// Returns the holder, or `None` if the lock is about to be handed over to another waiter.
     #[must_use]
     pub fn holder(&self) -> Option<&Holder> {
         self.holder.as_ref()
     }
 
-    /// How long the present lease lasts. A renewed hold may go on for much longer.
+    /// Returns what is left of the current lease. A renewed hold can last much longer.
     #[must_use]
     pub fn remaining(&self) -> Remaining {
         self.remaining
     }
 
-    /// The place in the queue when it was last asked: 1 is next. `None` after a try that did not
-    /// wait.
+    /// Returns the last known position in the queue, where 1 is next, or `None` if the call did not wait.
     #[must_use]
     pub fn place(&self) -> Option<u64> {
         self.place
     }
 
-    /// Whether the queue was as long as [`Lock::max_waiters`](crate::Lock::max_waiters) allows, so that
-    /// there was no waiting.
+    /// Returns `true` if the call did not wait because the queue had reached
+    /// [`max_waiters`](crate::Lock::max_waiters).
     #[must_use]
     pub fn is_queue_full(&self) -> bool {
         self.queue_full
@@ -57,14 +67,18 @@ impl Busy {
 impl fmt::Display for Busy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.holder, self.remaining) {
-            (Some(Holder::Resting(last)), Remaining::For(span)) => {
-                write!(f, "resting for another {:.1} s, last held by {last}", span.as_secs_f64())?;
+            (Some(Holder::Resting(last)), Remaining::For(duration)) => {
+                write!(
+                    f,
+                    "reserved for another {:.1} s by its minimum hold time, last held by {last}",
+                    duration.as_secs_f64()
+                )?;
             }
             (Some(holder), remaining) => write!(f, "held by {holder}, {remaining}")?,
-            (None, remaining) => write!(f, "about to pass to a waiter, {remaining}")?,
+            (None, remaining) => write!(f, "being handed over to a waiter, {remaining}")?,
         }
         if let Some(place) = self.place {
-            write!(f, "; place {place} in the queue")?;
+            write!(f, "; position {place} in the queue")?;
         }
         if self.queue_full {
             f.write_str("; the queue is full")?;
@@ -73,22 +87,22 @@ impl fmt::Display for Busy {
     }
 }
 
-/// Until when a record lives.
+/// The remaining lease of another client's hold. See [`Busy`] for an example.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Remaining {
-    /// This long, unless it is renewed.
+    /// The hold expires after this time unless it is renewed.
     For(Duration),
-    /// For ever: somebody took the record's expiry away, or never gave it one.
+    /// The key has no expiry.
     NoExpiry,
-    /// The lock is free; who gets it is not decided yet.
+    /// The lock is free, and the next holder has not been chosen yet.
     Undecided,
 }
 
 impl From<api::Remaining> for Remaining {
     fn from(remaining: api::Remaining) -> Self {
         match remaining {
-            api::Remaining::For(span) => Self::For(span),
+            api::Remaining::For(duration) => Self::For(duration),
             api::Remaining::NoExpiry => Self::NoExpiry,
             api::Remaining::Undecided => Self::Undecided,
         }
@@ -98,28 +112,28 @@ impl From<api::Remaining> for Remaining {
 impl fmt::Display for Remaining {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::For(span) => write!(f, "for another {:.1} s unless renewed", span.as_secs_f64()),
-            Self::NoExpiry => f.write_str("without an end"),
-            Self::Undecided => f.write_str("not decided yet"),
+            Self::For(duration) => write!(f, "expires in {:.1} s unless renewed", duration.as_secs_f64()),
+            Self::NoExpiry => f.write_str("never expires"),
+            Self::Undecided => f.write_str("next holder not chosen yet"),
         }
     }
 }
 
-/// A holder, as others see it.
+/// The holder of a lock, as other clients see it. See [`Busy`] for an example.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Holder {
-    /// A client of this library, of this release or another.
+    /// A client of any version of this library.
     Client(ClientHolder),
-    /// Nobody any more: this client released it, and nobody may follow before its
-    /// [shortest hold](crate::Lock::min_hold) is over.
+    /// This client has released the lock, which stays reserved until its [`min_hold`](crate::Lock::min_hold) has
+    /// passed.
     Resting(ClientHolder),
-    /// Another library's record, Redisson's for one. `kind` is the server's name of its type.
+    /// Another library, such as Redisson.
     Foreign {
-        /// `hash`, `string` and so on.
+        /// The Redis type of the key, such as `hash` or `string`.
         kind: String,
     },
-    /// More holders of shares than are told here.
+    /// Several clients share the read-write lock or semaphore.
     Several,
 }
 
@@ -127,8 +141,9 @@ impl Holder {
     pub(crate) fn new(holder: api::Holder, at: ServerTime) -> Self {
         match holder {
             api::Holder::Ours { owner, token, since, lease, who, resting } => {
-                let (process, host, label) = crate::base::holder_info::parse(&who);
-                let client = ClientHolder { owner, token, since, lease, seen: at, process, host, label };
+                let (process, host, label) = holder_info::parse(&who);
+                let client =
+                    ClientHolder { owner, token, since, lease, observed_at: at, process, host, label };
                 if resting { Self::Resting(client) } else { Self::Client(client) }
             }
             api::Holder::Foreign { kind, .. } => Self::Foreign { kind },
@@ -136,7 +151,7 @@ impl Holder {
         }
     }
 
-    /// The holder's facts, if it is a client of this library.
+    /// Returns the holder's details, if it is a client of this library.
     #[must_use]
     pub fn client(&self) -> Option<&ClientHolder> {
         match self {
@@ -150,72 +165,73 @@ impl fmt::Display for Holder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Client(client) => write!(f, "{client}"),
-            Self::Resting(client) => write!(f, "nobody; last {client}"),
-            Self::Foreign { kind } => write!(f, "another library's record (a {kind})"),
-            Self::Several => f.write_str("several"),
+            Self::Resting(client) => write!(f, "no client (last held by {client})"),
+            Self::Foreign { kind } => write!(f, "another library (the key is a {kind})"),
+            Self::Several => f.write_str("several clients"),
         }
     }
 }
 
-/// Facts that a client of this library writes beside its hold. Any of them can be absent: a hold
-/// that was handed over has no label, host or process until it is claimed, and an
-/// [anonymous](crate::Lock::anonymous) one never.
+/// The details that a client of this library stores with its hold. See [`Busy`] for an example.
+///
+/// The label, host and process are missing until a grant is claimed, and for [anonymous](crate::Lock::anonymous)
+/// holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientHolder {
     owner: String,
     token: u64,
     since: Option<ServerTime>,
     lease: Option<Duration>,
-    seen: ServerTime,
+    observed_at: ServerTime,
     process: Option<u32>,
     host: Option<String>,
     label: Option<String>,
 }
 
 impl ClientHolder {
-    /// The owner id: the client's uuid and a number, fresh for every acquisition.
+    /// Returns the owner ID, which consists of the client's UUID and a number that is new for each acquisition.
     #[must_use]
     pub fn owner(&self) -> &str {
         &self.owner
     }
 
-    /// The number of its fencing token.
+    /// Returns the sequence number of the fencing token.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.token
     }
 
-    /// How long it has held the lock, by the server's clock.
+    /// Returns how long the lock has been held, by the server's clock.
     #[must_use]
     pub fn held_for(&self) -> Option<Duration> {
-        self.since.map(|since| Duration::from_micros(self.seen.0.saturating_sub(since.0)))
+        self.since.map(|since| Duration::from_micros(self.observed_at.0.saturating_sub(since.0)))
     }
 
-    /// When it got the lock, by the server's wall clock. For people.
+    /// Returns when the lock was acquired, by the server's wall clock. Use it for display only.
     #[must_use]
     pub fn since(&self) -> Option<SystemTime> {
         self.since.and_then(|since| UNIX_EPOCH.checked_add(Duration::from_micros(since.0)))
     }
 
-    /// The lease it asked for.
+    /// Returns the lease that the holder requested.
     #[must_use]
     pub fn lease(&self) -> Option<Duration> {
         self.lease
     }
 
-    /// The label that its client or lock handle was given.
+    /// Returns the label of the holder's client or lock handle.
     #[must_use]
     pub fn label(&self) -> Option<&str> {
         self.label.as_deref()
     }
 
-    /// Its host's name, shortened.
+    /// Returns the holder's host name, which may be truncated.
     #[must_use]
     pub fn host(&self) -> Option<&str> {
         self.host.as_deref()
     }
 
-    /// Its process id.
+    /// Returns the holder's process ID.
     #[must_use]
     pub fn process(&self) -> Option<u32> {
         self.process
@@ -230,8 +246,8 @@ impl fmt::Display for ClientHolder {
             (Some(label), ..) => f.write_str(label)?,
             _ => write!(f, "owner {}", self.owner)?,
         }
-        if let Some(span) = self.held_for() {
-            write!(f, " since {:.1} s", span.as_secs_f64())?;
+        if let Some(duration) = self.held_for() {
+            write!(f, " for {:.1} s", duration.as_secs_f64())?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Errors: what the caller should do, where it happened, and whether the server may have changed.
+//! The public error type.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,66 +6,64 @@ use std::time::Duration;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::outcome::LostReason;
 
-/// What to do about an [`Error`].
+/// The category of an [`Error`], which determines how to handle it. See [`Error`] for an example.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// The call breaks a rule that the message names, and nothing was sent; or the address is of a
-    /// server that cannot be used: a cluster's node, a Sentinel, a database that is not there; or a
-    /// store's mark is broken. Fix what the message names.
+    /// An argument, option or URL is invalid, the server is of an unsupported type, or a store's fencing mark is
+    /// impossibly high. Retrying does not help.
     Invalid,
-    /// The server cannot be reached, or it refuses for now. Try again later.
+    /// The server cannot be reached or is temporarily refusing commands. Retry later.
     Unavailable,
-    /// The server did not answer in time. Try again later.
+    /// The server did not reply in time. Retry later.
     TimedOut,
-    /// The user lacks a permission, which the message names, or the credentials are wrong.
+    /// The credentials are wrong, or the user lacks the permission that the message names.
     Denied,
-    /// The name is in use by another kind (a lock, a read-write lock, a semaphore, a latch), which the message
-    /// names; or a side key of it holds something else. Nothing was written. Use another name.
+    /// The name is in use by another primitive, or one of the lock's keys has the wrong type. Nothing was written.
+    /// Use another name.
     WrongKind,
-    /// The name holds something that no lock library wrote, or a record without an end. Waiting
-    /// would not help: use another name, or have a person look at it.
+    /// The key holds a value that is not a lock, or a lock that never expires. Waiting does not help: use another
+    /// name or remove the key.
     Foreign,
     /// The server is out of memory. Nothing was written.
     ServerFull,
-    /// As many wait for the lock as its handle allows. Nothing was written: do something else, or try again
-    /// later.
+    /// The queue has reached [`max_waiters`](crate::Lock::max_waiters). Nothing was written.
     QueueFull,
     /// The client was closed.
     Closed,
-    /// The hold is lost: stop the protected work.
+    /// The hold is lost. Stop the protected work.
     Lost,
-    /// The server answered something that this release does not understand.
+    /// The server sent a reply that this version does not understand.
     Protocol,
 }
 
-/// Where in the life of a hold an error struck.
+/// The operation that failed, from [`Error::phase`]. See [`Error`] for an example.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Phase {
     /// Connecting to the server.
     Connect,
-    /// Opening the push channel, before the first wait.
+    /// Subscribing to push messages before the first wait.
     Subscribe,
-    /// Trying to take the lock, or to enter its queue.
+    /// Acquiring the lock or joining its queue.
     Acquire,
-    /// Queued behind a holder.
+    /// Waiting in the queue.
     Wait,
-    /// Claiming a hold that was handed over, or adopting one that was handed off.
+    /// Claiming a grant, or adopting a hand-off.
     Claim,
-    /// Asking the server about a hold, or lengthening it.
+    /// Confirming or extending a hold.
     Renew,
-    /// Giving a hold another share, or changing what there is to share.
+    /// Upgrading, downgrading, resizing a semaphore or changing a latch.
     Change,
-    /// Releasing.
+    /// Releasing a hold.
     Release,
-    /// Looking in from outside.
+    /// Inspecting a lock or releasing it by force.
     Inspect,
 }
 
-impl Phase {
-    fn noun(self) -> &'static str {
-        match self {
+impl fmt::Display for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
             Self::Connect => "connect",
             Self::Subscribe => "subscribe",
             Self::Acquire => "acquire",
@@ -75,25 +73,34 @@ impl Phase {
             Self::Change => "change",
             Self::Release => "release",
             Self::Inspect => "inspect",
-        }
+        })
     }
 }
 
-impl fmt::Display for Phase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.noun())
-    }
-}
-
-/// An error of this library. Its message names the lock, what happened, the server (never a
-/// password), the phase, and whether the server may have changed.
+/// An error from this library.
+///
+/// The message names the lock and the cause, and never contains a password. Its wording can change between
+/// versions, so match on [`kind`](Self::kind) instead.
+///
+/// ```no_run
+/// # async fn doc(lock: leasehold::Lock) {
+/// use leasehold::ErrorKind;
+///
+/// if let Err(error) = lock.try_acquire().await {
+///     match error.kind() {
+///         ErrorKind::Unavailable | ErrorKind::TimedOut => eprintln!("will retry: {error}"),
+///         _ => eprintln!("giving up in phase {:?}: {error}", error.phase()),
+///     }
+/// }
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Error(Box<Inner>);
 
 #[derive(Debug, Clone)]
 struct Inner {
     kind: ErrorKind,
-    text: String,
+    message: String,
     lock: Option<String>,
     context: Option<Context>,
     lost: Option<LostReason>,
@@ -108,61 +115,68 @@ struct Context {
 }
 
 impl Error {
-    /// What to do.
+    /// Returns the category of the error.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
     }
 
-    /// The lock's key, prefix included, where there is one.
+    /// Returns the lock's key, including the prefix, if the error concerns a lock.
     #[must_use]
     pub fn lock(&self) -> Option<&str> {
         self.0.lock.as_deref()
     }
 
-    /// Where it struck; `None` for an error found before anything was sent.
+    /// Returns the operation that failed, or `None` if the error occurred before anything was sent.
     #[must_use]
     pub fn phase(&self) -> Option<Phase> {
         self.0.context.as_ref().map(|context| context.phase)
     }
 
-    /// The server's host and port, or its socket's path. Never a password.
+    /// Returns the server's host and port, or its socket's path.
     #[must_use]
     pub fn address(&self) -> Option<&str> {
         self.0.context.as_ref().map(|context| &*context.address)
     }
 
-    /// How long the call had run.
+    /// Returns how long the call had been running.
     #[must_use]
     pub fn elapsed(&self) -> Option<Duration> {
         self.0.context.as_ref().map(|context| context.elapsed)
     }
 
-    /// Why the hold was lost, for [`ErrorKind::Lost`].
+    /// Returns why the hold was lost, if the kind is [`ErrorKind::Lost`].
     #[must_use]
     pub fn lost_reason(&self) -> Option<LostReason> {
         self.0.lost
     }
 
-    /// Whether the server may have done what was asked all the same. `false` only when it is
-    /// certain that it did not. What a failed acquire may have left is cleaned up in the background
-    /// and ends by itself within one lease.
+    /// Returns `false` only if the request certainly had no effect on the server.
+    ///
+    /// Whatever a failed acquisition may have written is removed in the background, or expires within one lease.
     #[must_use]
     pub fn may_have_changed_server(&self) -> bool {
-        self.0.cause.as_ref().is_some_and(|fault| fault.may_have_run)
+        self.0.cause.as_ref().is_some_and(|cause| cause.may_have_run)
     }
 
-    /// Whether the same call may succeed later without anybody's doing.
+    /// Returns `true` if a retry may succeed without intervention.
     pub(crate) fn is_temporary(&self) -> bool {
         self.0.cause.as_ref().is_some_and(BackendError::is_temporary)
     }
 
-    fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
-        Self(Box::new(Inner { kind, text: text.into(), lock: None, context: None, lost: None, cause: None }))
+    fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        Self(Box::new(Inner {
+            kind,
+            message: message.into(),
+            lock: None,
+            context: None,
+            lost: None,
+            cause: None,
+        }))
     }
 
-    pub(crate) fn invalid(text: impl Into<String>) -> Self {
-        Self::new(ErrorKind::Invalid, text)
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Invalid, message)
     }
 
     pub(crate) fn closed() -> Self {
@@ -173,20 +187,20 @@ impl Error {
         Self::new(ErrorKind::Unavailable, format!("cannot start the background thread: {cause}"))
     }
 
-    pub(crate) fn foreign(text: impl Into<String>) -> Self {
-        Self::new(ErrorKind::Foreign, text)
+    pub(crate) fn foreign(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Foreign, message)
     }
 
-    pub(crate) fn timed_out(text: impl Into<String>) -> Self {
-        Self::new(ErrorKind::TimedOut, text)
+    pub(crate) fn timed_out(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::TimedOut, message)
     }
 
-    pub(crate) fn queue_full(text: impl Into<String>) -> Self {
-        Self::new(ErrorKind::QueueFull, text)
+    pub(crate) fn queue_full(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::QueueFull, message)
     }
 
     pub(crate) fn lost(reason: LostReason) -> Self {
-        let mut error = Self::new(ErrorKind::Lost, format!("the hold is lost: {reason}"));
+        let mut error = Self::new(ErrorKind::Lost, format!("the lock was lost: {reason}"));
         error.0.lost = Some(reason);
         error
     }
@@ -203,8 +217,8 @@ impl Error {
 }
 
 impl From<BackendError> for Error {
-    fn from(fault: BackendError) -> Self {
-        let kind = match fault.kind {
+    fn from(cause: BackendError) -> Self {
+        let kind = match cause.kind {
             BackendErrorKind::Unavailable | BackendErrorKind::Refusing => ErrorKind::Unavailable,
             BackendErrorKind::TimedOut => ErrorKind::TimedOut,
             BackendErrorKind::Full => ErrorKind::ServerFull,
@@ -217,8 +231,8 @@ impl From<BackendError> for Error {
             BackendErrorKind::Closed => ErrorKind::Closed,
             BackendErrorKind::Protocol => ErrorKind::Protocol,
         };
-        let mut error = Self::new(kind, fault.text.clone());
-        error.0.cause = Some(fault);
+        let mut error = Self::new(kind, cause.text.clone());
+        error.0.cause = Some(cause);
         error
     }
 }
@@ -235,13 +249,9 @@ impl fmt::Display for Error {
         if let Some(lock) = &inner.lock {
             write!(f, "lock {lock:?}: ")?;
         }
-        f.write_str(&inner.text)?;
-        if let Some(Context { phase, address, elapsed }) = &inner.context {
-            write!(f, ", after {:.1} s at {address} (phase: {phase})", elapsed.as_secs_f64())?;
-            if let Some(fault) = &inner.cause {
-                let may = if fault.may_have_run { "may have" } else { "has not" };
-                write!(f, "; the server {may} changed")?;
-            }
+        f.write_str(&inner.message)?;
+        if self.may_have_changed_server() {
+            f.write_str("; the request may have been applied")?;
         }
         Ok(())
     }
@@ -264,24 +274,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_says_it_all() {
-        let fault = BackendError {
-            kind: BackendErrorKind::TimedOut,
-            text: "timed out waiting for the reply to take".to_owned(),
-            may_have_run: true,
+    fn mentions_a_possible_change_only_if_the_request_may_have_run() {
+        let error = |may_have_run| {
+            let cause =
+                BackendError { kind: BackendErrorKind::TimedOut, text: "no reply".to_owned(), may_have_run };
+            Error::from(cause).with_lock("orders:42").at(Phase::Acquire, "redis:6379", Duration::from_secs(1))
         };
-        let error = Error::from(fault).with_lock("orders:42").at(
-            Phase::Acquire,
-            "redis.internal:6379",
-            Duration::from_millis(1_040),
-        );
+        assert_eq!(error(false).to_string(), "lock \"orders:42\": no reply");
         assert_eq!(
-            error.to_string(),
-            "lock \"orders:42\": timed out waiting for the reply to take, after 1.0 s at \
-             redis.internal:6379 (phase: acquire); the server may have changed"
+            error(true).to_string(),
+            "lock \"orders:42\": no reply; the request may have been applied"
         );
-        assert!(error.may_have_changed_server());
-        assert_eq!(error.kind(), ErrorKind::TimedOut);
+        assert!(error(true).may_have_changed_server());
+        assert_eq!((error(true).kind(), error(true).phase()), (ErrorKind::TimedOut, Some(Phase::Acquire)));
         assert!(!Error::invalid("x").may_have_changed_server());
         assert_eq!(Error::lost(LostReason::Gone).lost_reason(), Some(LostReason::Gone));
     }

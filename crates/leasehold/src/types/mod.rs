@@ -1,8 +1,10 @@
 //! Public data types and argument limits.
 
 pub(crate) mod busy;
+pub(crate) mod done;
 pub(crate) mod error;
 pub(crate) mod hand_off;
 pub(crate) mod limits;
 #[cfg(feature = "serde")]
 mod serde;
+pub(crate) mod snapshot;

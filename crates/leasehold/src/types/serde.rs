@@ -1,8 +1,8 @@
-//! A hand-off in serde formats: its text.
+//! Serializes a hand-off as its string form.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::HandOff;
+use super::hand_off::HandOff;
 
 impl Serialize for HandOff {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -21,14 +21,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_has_it_as_its_text() {
+    fn round_trips_as_a_json_string() {
         let client = uuid::Uuid::from_u128(7 << 64);
         let text = format!("a@1796102523062959:{}+{client}:0+26950", client.simple());
-        let given: HandOff = text.parse().unwrap();
-        let json = serde_json::to_string(&given).unwrap();
+        let hand_off: HandOff = text.parse().unwrap();
+        let json = serde_json::to_string(&hand_off).unwrap();
         assert_eq!(json, format!("\"{text}\""));
-        assert_eq!(serde_json::from_str::<HandOff>(&json).unwrap(), given);
-        let wrong = serde_json::from_str::<HandOff>("\"a\"").unwrap_err().to_string();
-        assert!(wrong.contains("malformed hand-off"), "{wrong}");
+        assert_eq!(serde_json::from_str::<HandOff>(&json).unwrap(), hand_off);
+        let error = serde_json::from_str::<HandOff>("\"a\"").unwrap_err().to_string();
+        assert!(error.contains("malformed hand-off"), "{error}");
     }
 }

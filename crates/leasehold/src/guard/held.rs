@@ -1,0 +1,232 @@
+//! A view of a hold that does not keep it alive.
+
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use leasehold_fencing::Token;
+use tokio_util::sync::CancellationToken;
+
+use crate::base::clock;
+use crate::base::outcome::{HoldState, LostReason, States};
+use crate::engine::{self, Driver, Record};
+use crate::types::error::Error;
+
+tokio::task_local! {
+    /// The holds that the current task re-enters instead of waiting for their locks, innermost last.
+    pub(crate) static SCOPE: Vec<Held>;
+}
+
+/// A view of a hold, for reading its token and watching its state from any task. It does not keep the lock held.
+///
+/// [`Guard`](crate::Guard) dereferences to it, and [`Lock::run`](crate::Lock::run) passes one to the work.
+///
+/// ```no_run
+/// # async fn doc(guard: leasehold::Guard) {
+/// let held = guard.held();
+/// tokio::spawn(async move { eprintln!("lost {}: {}", held.lock(), held.lost().await) });
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct Held {
+    pub(crate) driver: Arc<Driver>,
+    pub(crate) record: Arc<Record>,
+}
+
+impl Held {
+    /// Returns the lock's key, including the prefix.
+    #[must_use]
+    pub fn lock(&self) -> &str {
+        self.record.keys.name()
+    }
+
+    /// Returns the owner ID that other clients see in [`Lock::inspect`](crate::Lock::inspect).
+    #[must_use]
+    pub fn owner_id(&self) -> String {
+        self.record.owner.to_string()
+    }
+
+    /// Returns the fencing token, which is larger than that of every earlier holder.
+    ///
+    /// Send it with each write to a store that rejects smaller tokens. It stays the same for the whole hold, unless
+    /// [`claim_repairing`](leasehold_fencing::claim_repairing) replaces it.
+    ///
+    /// ```no_run
+    /// # fn doc(guard: leasehold::Guard) {
+    /// let header = ("Fencing-Token", guard.token().to_string());
+    /// # }
+    /// ```
+    #[doc(alias("fencing_token"))]
+    #[must_use]
+    pub fn token(&self) -> Token {
+        self.record.token()
+    }
+
+    /// Returns `true` while the lock is certain to be held. Sends nothing. Once it is `false`, it stays `false`.
+    ///
+    /// ```no_run
+    /// # fn doc(guard: leasehold::Guard, batches: Vec<u32>) {
+    /// for batch in batches.iter().take_while(|_| guard.is_held()) {
+    ///     println!("processing {batch}");
+    /// }
+    /// # }
+    /// ```
+    #[doc(alias("isHeldByCurrentThread"))]
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        matches!(self.state(), HoldState::Safe | HoldState::AtRisk { .. })
+    }
+
+    /// Returns how long the hold is certain to last if it is not renewed, or zero if it has ended.
+    ///
+    /// Margins for clock drift and late timers are already subtracted. The result never exceeds what is left of
+    /// [`max_hold`](crate::Lock::max_hold).
+    #[doc(alias("ttl"))]
+    #[must_use]
+    pub fn remaining(&self) -> Duration {
+        if self.is_held() { self.record.remaining(clock::now()) } else { Duration::ZERO }
+    }
+
+    /// Returns the current state of the hold.
+    #[must_use]
+    pub fn state(&self) -> HoldState {
+        self.driver.context.stand(&self.record)
+    }
+
+    /// Returns a watcher that reports each change of [`state`](Self::state).
+    #[must_use]
+    pub fn states(&self) -> States {
+        // Reading the state records an expiry whose timer has not fired yet.
+        let _ = self.state();
+        States::new(self.record.states(clock::now()))
+    }
+
+    /// Returns a token that is cancelled when the hold is lost. A release does not cancel it.
+    #[must_use]
+    pub fn cancellation_token(&self) -> CancellationToken {
+        let _ = self.state();
+        self.record.cancellation_token()
+    }
+
+    /// Waits until the hold is lost, and returns the reason. Never completes if the hold is released first.
+    ///
+    /// Expiry is reported before another client can acquire the lock. Deletion, eviction, failover and forced release
+    /// are reported afterwards, by a push message or at the next renewal (at most a third of the lease later). The
+    /// background thread detects the loss, so a blocked runtime delays only the task that awaits this future.
+    ///
+    /// ```no_run
+    /// # async fn doc(guard: leasehold::Guard, work: impl Future<Output = ()>) {
+    /// tokio::select! {
+    ///     () = work => println!("finished"),
+    ///     reason = guard.lost() => eprintln!("stopped: {reason}"),
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The next call reports a loss that a cancelled one missed.
+    pub async fn lost(&self) -> LostReason {
+        let _ = self.state();
+        self.record.lost().await
+    }
+
+    /// Checks with the server that the lock is still held, and returns the [remaining](Self::remaining) time.
+    ///
+    /// This also renews the lease, unless the lease is fixed.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended. Any other error leaves the hold unchanged.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The lease may have been renewed.
+    pub async fn confirm(&self) -> Result<Duration, Error> {
+        engine::confirm(&self.driver.context, &self.record, None).await
+    }
+
+    /// Runs `work` for as long as the hold lasts, including renewals.
+    ///
+    /// `work` is never polled after the hold's deadline, even if a timer is late. This does not stop a request that
+    /// has already reached another server; use the fencing token for that.
+    ///
+    /// ```no_run
+    /// # async fn doc(guard: leasehold::Guard, query: impl Future<Output = u64>) -> Result<(), leasehold::Error> {
+    /// let rows = guard.timeout(query).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason if the hold is lost or released first. `work` is dropped.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe if `work` is.
+    pub async fn timeout<F: Future>(&self, work: F) -> Result<F::Output, LostReason> {
+        while_held(work, || self.state(), self.lost()).await
+    }
+
+    /// Runs `work` in a scope where this client re-enters the hold instead of waiting for its lock.
+    ///
+    /// Use this for nested code that acquires the lock itself and would otherwise deadlock. The nested handle's options
+    /// are ignored. If the hold is lost, an acquisition in the scope fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost).
+    ///
+    /// The scope covers the current task only. Pass an [`Owner`](crate::Owner) to tasks that `work` spawns.
+    ///
+    /// ```no_run
+    /// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+    /// let guard = client.lock("stock")?.acquire().await?;
+    /// let nested = guard.scope(async { client.lock("stock")?.acquire().await }).await?;
+    /// assert_eq!(nested.token(), guard.token());
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe if `work` is.
+    #[doc(alias("reentrant"))]
+    pub async fn scope<F: Future>(&self, work: F) -> F::Output {
+        SCOPE.scope(scope_with(std::slice::from_ref(self)), work).await
+    }
+}
+
+impl fmt::Debug for Held {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Held")
+            .field("lock", &self.lock())
+            .field("token", &self.record.sequence())
+            .field("state", &self.record.state(clock::now()))
+            .finish_non_exhaustive()
+    }
+}
+
+/// Returns the holds of the current scope, followed by `holds`.
+pub(crate) fn scope_with(holds: &[Held]) -> Vec<Held> {
+    let mut scope = SCOPE.try_with(Clone::clone).unwrap_or_default();
+    scope.extend_from_slice(holds);
+    scope
+}
+
+/// Polls `work` until it completes, or drops it when the hold ends.
+pub(crate) async fn while_held<W: Future>(
+    work: W,
+    state: impl Fn() -> HoldState,
+    lost: impl Future<Output = LostReason>,
+) -> Result<W::Output, LostReason> {
+    let (mut work, mut lost) = (pin!(work), pin!(lost));
+    poll_fn(|context| {
+        // `lost` only registers the waker. The state is read from the clock, because timers can be late.
+        let _ = lost.as_mut().poll(context);
+        match state() {
+            HoldState::Lost(reason) => Poll::Ready(Err(reason)),
+            HoldState::Released => Poll::Ready(Err(LostReason::Released)),
+            HoldState::Safe | HoldState::AtRisk { .. } => work.as_mut().poll(context).map(Ok),
+        }
+    })
+    .await
+}

@@ -1,0 +1,59 @@
+//! The barrier.
+
+use std::time::Duration;
+
+use super::lock::Lock;
+use crate::backend::api::Share;
+use crate::types::error::Error;
+
+/// A distributed barrier, which releases all parties together once they have all reached it. It can then be reused.
+/// Created by [`Client::barrier`](crate::Client::barrier). Cheap to clone.
+///
+/// ```no_run
+/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// let start = client.barrier("start", 3)?;
+/// start.wait().await?; // in each of three processes
+/// # Ok(()) }
+/// ```
+#[doc(alias("CyclicBarrier"))]
+#[derive(Clone, Debug)]
+pub struct Barrier {
+    lock: Lock,
+}
+
+impl Barrier {
+    pub(crate) fn new(lock: &Lock, parties: u32) -> Result<Self, Error> {
+        if parties == 0 {
+            return Err(lock.invalid("a barrier needs at least 1 party".to_owned()));
+        }
+        Ok(Self { lock: lock.for_share(Share { count: 0, of: parties.into() }) })
+    }
+
+    /// Returns the key, including the prefix.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.lock.name()
+    }
+
+    /// Waits until all parties reach the barrier.
+    ///
+    /// # Errors
+    ///
+    /// See [`Latch::wait`](crate::Latch::wait).
+    ///
+    /// # Cancel safety
+    ///
+    /// A party that cancels or crashes before the barrier opens no longer counts, and the others keep waiting.
+    pub async fn wait(&self) -> Result<(), Error> {
+        self.lock.wait_for_turn(None).await.map(drop)
+    }
+
+    /// Waits for at most `within`, and returns whether all parties have reached the barrier.
+    ///
+    /// It checks once more at the deadline, which adds a round trip. A party that arrives just after that check may
+    /// still count this one. With [`Duration::ZERO`] it succeeds only for the last party.
+    #[doc = behaves_like!("Barrier::wait")]
+    pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
+        self.lock.wait_for_turn(Some(within)).await
+    }
+}

@@ -1,0 +1,22 @@
+//! The result of work that ran under a lock.
+
+use super::error::Error;
+use crate::base::outcome::Outcome;
+
+/// The result of [`Lock::run`](crate::Lock::run): the output of the work, and the outcome of the release.
+///
+/// ```no_run
+/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// let done = lock.run(|_held| async { 6 * 7 }).await?;
+/// assert_eq!(done.output, 42);
+/// println!("release: {:?}", done.release);
+/// # Ok(()) }
+/// ```
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Done<T> {
+    /// The value that the work returned.
+    pub output: T,
+    /// The outcome of the release. It is separate so that a failed release does not hide the output.
+    pub release: Result<Outcome, Error>,
+}

@@ -1,0 +1,217 @@
+//! The results of inspecting a lock and of releasing it by force.
+
+use std::time::Duration;
+
+use super::busy::{ClientHolder, Remaining};
+use crate::backend::api::Share;
+
+/// A snapshot of an exclusive lock, from [`Lock::inspect`](crate::Lock::inspect).
+///
+/// ```no_run
+/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// use leasehold::Seen;
+///
+/// match lock.inspect().await? {
+///     Seen::Held(hold) => println!("held by {}, {} waiting", hold.holder(), hold.waiters()),
+///     Seen::Foreign(value) => println!("the key is another library's {}", value.kind()),
+///     _ => println!("not held"),
+/// }
+/// # Ok(()) }
+/// ```
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum Seen {
+    /// The lock has no holder. Its queue can still contain waiters that are unreachable.
+    Free {
+        /// The length of the queue.
+        waiters: u64,
+    },
+    /// A client of this library holds the lock.
+    Held(SeenHold),
+    /// The lock was released, and stays reserved until its [`min_hold`](crate::Lock::min_hold) has passed. The
+    /// details are those of the last holder.
+    Resting(SeenHold),
+    /// The key holds another library's lock, or a value that is not a lock.
+    Foreign(SeenForeign),
+}
+
+impl Seen {
+    /// Returns `true` if the lock is free.
+    #[must_use]
+    pub fn is_free(&self) -> bool {
+        matches!(self, Self::Free { .. })
+    }
+
+    /// Returns the hold, if a client of this library holds the lock.
+    #[must_use]
+    pub fn held(&self) -> Option<&SeenHold> {
+        match self {
+            Self::Held(hold) => Some(hold),
+            _ => None,
+        }
+    }
+}
+
+/// A snapshot of one hold. See [`Seen`] for an example.
+#[derive(Debug, Clone)]
+pub struct SeenHold {
+    pub(crate) holder: ClientHolder,
+    pub(crate) remaining: Remaining,
+    pub(crate) waiters: u64,
+    pub(crate) share: u64,
+}
+
+impl SeenHold {
+    /// Returns the number of semaphore permits, which is 1 for an exclusive lock and for a reader.
+    #[must_use]
+    pub fn permits(&self) -> u64 {
+        self.share
+    }
+
+    /// Returns `true` if this is the writer of a read-write lock.
+    #[must_use]
+    pub fn is_writer(&self) -> bool {
+        self.share >= Share::ALL
+    }
+
+    /// Returns the holder's details.
+    #[must_use]
+    pub fn holder(&self) -> &ClientHolder {
+        &self.holder
+    }
+
+    /// Returns what is left of the current lease.
+    #[must_use]
+    pub fn remaining(&self) -> Remaining {
+        self.remaining
+    }
+
+    /// Estimates the time since the last renewal or the acquisition from the remaining lease. The estimate is off
+    /// for an unclaimed grant and for a hold that was extended.
+    #[must_use]
+    pub fn renewed_ago(&self) -> Option<Duration> {
+        match (self.holder.lease(), self.remaining) {
+            (Some(lease), Remaining::For(remaining)) => Some(lease.saturating_sub(remaining)),
+            _ => None,
+        }
+    }
+
+    /// Returns the length of the queue.
+    #[must_use]
+    pub fn waiters(&self) -> u64 {
+        self.waiters
+    }
+}
+
+/// A snapshot of a value that this library did not write. See [`Seen`] for an example.
+///
+/// [`Lock::force_release`](crate::Lock::force_release) removes it only if it is unchanged, as far as a check
+/// of bounded cost can tell:
+///
+/// | Value | Compared |
+/// |---|---|
+/// | A string of up to 32 KiB, or a hash of up to 256 fields and 32 KiB | Every byte |
+/// | A longer string | Its length and its first and last 4 KiB |
+/// | A larger hash | The number of its fields |
+/// | Any other type | Its type |
+#[derive(Debug, Clone)]
+pub struct SeenForeign {
+    pub(crate) kind: String,
+    pub(crate) preview: String,
+    pub(crate) fingerprint: String,
+    pub(crate) remaining: Remaining,
+    pub(crate) waiters: u64,
+}
+
+impl SeenForeign {
+    /// Returns the Redis type of the key, such as `hash` for a Redisson lock.
+    #[must_use]
+    pub fn kind(&self) -> &str {
+        &self.kind
+    }
+
+    /// Returns the beginning of the value, for display.
+    ///
+    /// It is empty for a hash of more than 16 fields or 32 KiB, and for types other than string and hash.
+    #[must_use]
+    pub fn value(&self) -> &str {
+        &self.preview
+    }
+
+    /// Returns the key's time to live.
+    #[must_use]
+    pub fn remaining(&self) -> Remaining {
+        self.remaining
+    }
+
+    /// Returns the length of this library's queue for the key.
+    #[must_use]
+    pub fn waiters(&self) -> u64 {
+        self.waiters
+    }
+}
+
+/// The result of [`Lock::force_release`](crate::Lock::force_release), which has an example.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Evicted {
+    /// The inspected hold or value was still there, and has been removed.
+    Freed,
+    /// Nothing was removed, because the lock has changed since it was inspected or was not held then.
+    Changed,
+}
+
+/// A snapshot of a read-write lock or a semaphore.
+///
+/// ```no_run
+/// # async fn doc(semaphore: leasehold::Semaphore) -> Result<(), leasehold::Error> {
+/// for hold in semaphore.inspect().await?.holds() {
+///     println!("{} has {} permits", hold.holder(), hold.permits());
+/// }
+/// # Ok(()) }
+/// ```
+#[derive(Debug, Clone)]
+pub struct SeenShares {
+    pub(crate) used: u64,
+    pub(crate) size: Option<u64>,
+    pub(crate) waiters: u64,
+    pub(crate) holds: Vec<SeenHold>,
+}
+
+impl SeenShares {
+    /// Returns `true` if there are no holders.
+    #[must_use]
+    pub fn is_free(&self) -> bool {
+        self.used == 0
+    }
+
+    /// Returns `true` if a writer holds the lock.
+    #[must_use]
+    pub fn is_written(&self) -> bool {
+        self.used >= Share::ALL
+    }
+
+    /// Returns the number of readers, or of permits in use.
+    #[must_use]
+    pub fn used(&self) -> u64 {
+        self.used
+    }
+
+    /// Returns the size that was set with [`Semaphore::resize`](crate::Semaphore::resize).
+    #[must_use]
+    pub fn size(&self) -> Option<u64> {
+        self.size
+    }
+
+    /// Returns the length of the queue.
+    #[must_use]
+    pub fn waiters(&self) -> u64 {
+        self.waiters
+    }
+
+    /// Returns up to 1,000 of the holds.
+    #[must_use]
+    pub fn holds(&self) -> &[SeenHold] {
+        &self.holds
+    }
+}
