@@ -1,6 +1,7 @@
-//! What the locks cost, beside the floor and beside other libraries. `cargo run --release -p benches -- report`
-//! measures everything and writes `docs/benchmarks.md`, which says what the figures are; `cargo bench -p benches`
-//! prints the same tables and writes nothing.
+//! Benchmarks of leasehold against raw Redis calls and other lock libraries.
+//!
+//! `cargo run --release -p benches -- report` runs them all and writes `docs/benchmarks.md`, which explains
+//! the method. `cargo bench -p benches` prints the same tables and writes nothing.
 
 mod figures;
 mod measure;
@@ -17,53 +18,53 @@ use std::{env, io, thread};
 use clap::{Parser, Subcommand};
 use tokio::time::timeout;
 
-use self::figures::{PARTS, Part};
-use self::measure::{Failure, Row, Sheet, described};
-use self::report::{Report, keep};
+use self::figures::{BENCHMARKS, Benchmark};
+use self::measure::{Failure, Row, Sheet, record_environment};
+use self::report::{Report, save};
 
-/// Between two signs of life of a part.
-const TICK: Duration = Duration::from_secs(30);
+/// The interval between progress messages.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A short part on a slow machine.
-const LEAST_PATIENCE: Duration = Duration::from_secs(60);
+/// Added to every benchmark's timeout, so that short ones can finish on a slow machine.
+const BASE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Parser)]
 struct Args {
     #[command(subcommand)]
     task: Option<Task>,
-    /// Prints only the parts whose name contains this
-    part: Option<String>,
-    /// What `cargo bench` says
+    /// Run only the benchmarks whose name contains this, and print the results
+    benchmark: Option<String>,
+    /// Passed by `cargo bench`
     #[arg(long, hide = true)]
     bench: bool,
 }
 
 #[derive(Subcommand)]
 enum Task {
-    /// Measures, prints, and writes docs/benchmarks.md, its pictures and the README's table
+    /// Run the benchmarks, then write docs/benchmarks.md, its plots and the README's table
     Report {
-        /// Only these parts; the page keeps the others as they are
-        #[arg(long, value_name = "PART", num_args = 1.., value_delimiter = ',')]
+        /// Run only these benchmarks, and keep the saved results of the others
+        #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
         only: Vec<String>,
-        /// A running server, redis://user:password@host:port, and a user who may do everything there
+        /// Use a running server, as redis://user:password@host:port; the user needs all permissions
         #[arg(long, value_name = "ADDRESS")]
         server: Option<String>,
-        /// Only shows that it works: few rounds, no other libraries, and a page in target/quick-report
+        /// Smoke test: run a few rounds without other libraries, and write to target/quick-report
         #[arg(long)]
         quick: bool,
     },
-    /// Writes the page again from what was measured
+    /// Regenerate the report from the saved results
     Page,
-    /// Installs the other libraries and lets each do everything once
+    /// Install the other libraries and check that their drivers work
     Peers {
-        /// Only those whose name contains this
+        /// Check only the libraries whose name contains this
         #[arg(default_value = "")]
         name: String,
     },
-    /// Measures one part in this process
+    /// Run one benchmark in this process
     #[command(hide = true)]
     Measure {
-        part: String,
+        benchmark: String,
         #[arg(long)]
         into: Option<PathBuf>,
         #[arg(long)]
@@ -73,75 +74,91 @@ enum Task {
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    let done = match args.task {
-        None => each(&chosen(&args.part.into_iter().collect::<Vec<_>>()), None, None, false),
+    let result = match args.task {
+        None => run_all(&select(&args.benchmark.into_iter().collect::<Vec<_>>()), None, None, false),
         Some(Task::Report { only, server, quick }) => {
             let report = Report::new(quick);
-            let mut parts = chosen(&only);
-            parts.retain(|part| !(quick && only.is_empty() && part.installs));
-            let measured = each(&parts, Some(&report), server.as_deref(), quick);
-            // What was measured is worth its page even when a part failed.
+            let mut benchmarks = select(&only);
+            benchmarks.retain(|benchmark| !(quick && only.is_empty() && benchmark.installs));
+            let measured = run_all(&benchmarks, Some(&report), server.as_deref(), quick);
+            // Write the report even if a benchmark failed.
             write(&report).and(measured)
         }
         Some(Task::Page) => write(&Report::new(false)),
         Some(Task::Peers { name }) => run(peers::check(&name)),
-        Some(Task::Measure { part, into, quick }) => measure(&part, into, quick),
+        Some(Task::Measure { benchmark, into, quick }) => measure(&benchmark, into, quick),
     };
-    if let Err(failure) = done {
+    if let Err(failure) = result {
         eprintln!("{failure}");
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
 }
 
-/// The parts that are named, or all.
-fn chosen(names: &[String]) -> Vec<&'static Part> {
-    let wanted =
-        |part: &&Part| names.is_empty() || names.iter().any(|name| part.name.contains(name.as_str()));
-    PARTS.iter().filter(wanted).collect()
+/// Returns the benchmarks that match one of `names`, or all if there are none.
+fn select(names: &[String]) -> Vec<&'static Benchmark> {
+    let is_selected = |benchmark: &&Benchmark| {
+        names.is_empty() || names.iter().any(|name| benchmark.name.contains(name.as_str()))
+    };
+    BENCHMARKS.iter().filter(is_selected).collect()
 }
 
-/// Measures each in a process of its own, which begins with a fresh heap and a fresh server.
-fn each(parts: &[&Part], report: Option<&Report>, server: Option<&str>, quick: bool) -> Result<(), Failure> {
-    if parts.is_empty() {
-        let names: Vec<_> = PARTS.iter().map(|part| part.name).collect();
-        return Err(format!("no such part; there are {}", names.join(", ")).into());
+/// Runs each benchmark in a separate process, so that it starts with a fresh heap and a fresh server.
+fn run_all(
+    benchmarks: &[&Benchmark],
+    report: Option<&Report>,
+    server: Option<&str>,
+    quick: bool,
+) -> Result<(), Failure> {
+    if benchmarks.is_empty() {
+        let names: Vec<_> = BENCHMARKS.iter().map(|benchmark| benchmark.name).collect();
+        return Err(format!("no such benchmark; choose from {}", names.join(", ")).into());
     }
-    let mut left: u32 = parts.iter().map(|part| part.seconds).sum();
+    let mut remaining: u32 = benchmarks.iter().map(|benchmark| benchmark.seconds).sum();
     let mut failed = Vec::new();
-    for part in parts {
+    for benchmark in benchmarks {
         if !quick {
-            eprintln!("{}: about {} s; all that is left, {} min", part.name, part.seconds, left.div_ceil(60));
+            eprintln!(
+                "{}: about {} s; {} min remaining in total",
+                benchmark.name,
+                benchmark.seconds,
+                remaining.div_ceil(60)
+            );
         }
-        left -= part.seconds;
+        remaining -= benchmark.seconds;
         let mut child = Command::new(env::current_exe()?);
-        child.args(["measure", part.name]);
+        child.args(["measure", benchmark.name]);
         if let Some(report) = report {
-            child.arg("--into").arg(report.sheet(part.name));
+            child.arg("--into").arg(report.results_path(benchmark.name));
         }
         if quick {
             child.arg("--quick");
         }
         if let Some(server) = server {
-            // Where the testkit looks for one.
+            // The testkit uses this server instead of starting one.
             child.env("LEASEHOLD_TEST_ADDRESS", server);
         }
-        if !watched(&mut child, part, quick)?.success() {
-            failed.push(part.name);
+        if !run_with_progress(&mut child, benchmark, quick)?.success() {
+            failed.push(benchmark.name);
         }
     }
     if failed.is_empty() { Ok(()) } else { Err(format!("not measured: {}", failed.join(", ")).into()) }
 }
 
-/// Says on the terminal that it goes on: minutes pass between some rows.
-fn watched(child: &mut Command, part: &Part, quick: bool) -> io::Result<ExitStatus> {
-    let began = Instant::now();
+/// Runs the child process and prints progress messages, because some rows take minutes.
+fn run_with_progress(child: &mut Command, benchmark: &Benchmark, quick: bool) -> io::Result<ExitStatus> {
+    let started = Instant::now();
     thread::scope(|scope| {
-        let (_until_dropped, ended) = mpsc::channel::<()>();
+        let (_running, finished) = mpsc::channel::<()>();
         if !quick {
             scope.spawn(move || {
-                while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-                    eprintln!("{}: {} of about {} s", part.name, began.elapsed().as_secs(), part.seconds);
+                while finished.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                    eprintln!(
+                        "{}: {} of about {} s",
+                        benchmark.name,
+                        started.elapsed().as_secs(),
+                        benchmark.seconds
+                    );
                 }
             });
         }
@@ -150,33 +167,33 @@ fn watched(child: &mut Command, part: &Part, quick: bool) -> io::Result<ExitStat
 }
 
 fn measure(name: &str, into: Option<PathBuf>, quick: bool) -> Result<(), Failure> {
-    let part = PARTS.iter().find(|part| part.name == name).ok_or("no such part")?;
-    let mut sheet = Sheet { quick, ..Sheet::default() };
-    described(&mut sheet);
-    if part.installs {
-        // Before the clock runs, and before this process has but one core.
+    let benchmark = BENCHMARKS.iter().find(|benchmark| benchmark.name == name).ok_or("no such benchmark")?;
+    let mut results = Sheet { quick, ..Sheet::default() };
+    record_environment(&mut results);
+    if benchmark.installs {
+        // Install before timing starts, and before this process is pinned to one core.
         run(async {
             peers::install().await;
             Ok(())
         })?;
     }
-    println!("\n{}", Row::head());
-    let began = Instant::now();
-    // The testkit panics where a test would fail.
-    let done = catch_unwind(AssertUnwindSafe(|| run(in_time(part, &mut sheet))));
-    let done = done.unwrap_or_else(|_| Err("it panicked".into()));
-    sheet.seconds = (began.elapsed() + Duration::from_millis(500)).as_secs();
-    if let Err(why) = &done {
-        sheet.missing("all that should follow", why);
+    println!("\n{}", Row::header());
+    let started = Instant::now();
+    // The testkit reports errors by panicking.
+    let result = catch_unwind(AssertUnwindSafe(|| run(measure_with_timeout(benchmark, &mut results))));
+    let result = result.unwrap_or_else(|_| Err("the benchmark panicked".into()));
+    results.seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
+    if let Err(reason) = &result {
+        results.missing("the remaining rows", reason);
     }
-    into.map_or(Ok(()), |file| keep(&sheet, &file)).and(done)
+    into.map_or(Ok(()), |file| save(&results, &file)).and(result)
 }
 
-/// One part that hangs must not cost the others.
-async fn in_time(part: &Part, sheet: &mut Sheet) -> Result<(), Failure> {
-    let longest = LEAST_PATIENCE + Duration::from_secs(part.seconds.into()) * 3;
-    let measured = timeout(longest, (part.measure)(sheet)).await;
-    measured.unwrap_or_else(|_| Err(format!("not done after {} s", longest.as_secs()).into()))
+/// Runs a benchmark with a timeout, so that a hang does not block the others.
+async fn measure_with_timeout(benchmark: &Benchmark, results: &mut Sheet) -> Result<(), Failure> {
+    let limit = BASE_TIMEOUT + Duration::from_secs(benchmark.seconds.into()) * 3;
+    let measured = timeout(limit, (benchmark.measure)(results)).await;
+    measured.unwrap_or_else(|_| Err(format!("timed out after {} s", limit.as_secs()).into()))
 }
 
 fn run<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {

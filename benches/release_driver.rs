@@ -30,11 +30,11 @@ async fn pair(lock: &Lock) -> Result<Duration, Box<dyn Error>> {
     let mut elapsed = Duration::ZERO;
     // The first pass warms up.
     for pairs in [PAIRS / 5, PAIRS] {
-        let began = Instant::now();
+        let started = Instant::now();
         for _ in 0..pairs {
             let _ = lock.try_acquire().await?.acquired().ok_or("the lock is busy")?.release().await?;
         }
-        elapsed = began.elapsed();
+        elapsed = started.elapsed();
     }
     Ok(elapsed / PAIRS)
 }

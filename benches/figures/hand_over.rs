@@ -1,45 +1,46 @@
-//! The gap between two holders, from sending the release to the first line of the next one's work, beside
-//! the least that it can take; and what the server counts meanwhile.
+//! Measures the hand-over gap, from sending a release until the next holder has its guard, against the
+//! latency of one Pub/Sub message. Also counts the server traffic per hand-over.
 
 use std::time::Duration;
 
 use leasehold::Lock;
 
-use super::message::Message;
-use super::queue::{Queue, shared};
+use super::contention::{Contention, shared_lock};
+use super::message::MessageBaseline;
 use crate::measure::{
-    Bound, Counts, Failure, Plot, Ratio, Scale, Series, Shape, Sheet, counted, gaps, median, server,
+    Bound, Counts, Failure, Plot, Ratio, Scale, Series, Shape, Sheet, count_traffic, gaps, median, server,
 };
 
-/// Milliseconds, and rounds: as many as there is time for, since two of them can differ by half.
+/// The hold time in ms and the number of rounds. Rounds can differ by 50%, so there are as many as time
+/// allows.
 const HOLDS: [(u64, usize); 3] = [(0, 15), (5, 25), (100, 5)];
 const WAITERS: [usize; 4] = [2, 8, 100, 1_000];
-/// Rounds whose calls are counted: as many of each hold.
-const COUNTED: usize = 5;
-/// Hand-overs in a round.
+/// The number of rounds per hold time whose traffic is counted.
+const COUNTED_ROUNDS: usize = 5;
+/// Hand-overs per round.
 const TURNS: u32 = 40;
-/// The same in the round that warms up.
-const WARMING: usize = 8;
-/// Whoever has released asks again a little later. Asked at once, the server serves that request before the next
-/// holder's claim, and a hand-over would be measured with a stranger's request in it, beside a floor without.
-const REST: Duration = Duration::from_millis(1);
+/// Hand-overs in the warm-up round.
+const WARM_UP_TURNS: usize = 8;
+/// The pause between a release and the same client's next acquire. Without it, the server would process that
+/// acquire before the next holder's claim, and the gap would include a request that the baseline does not.
+const REQUEUE_DELAY: Duration = Duration::from_millis(1);
 
-/// At this hold, in ms, it is also measured what it costs to claim before the work begins.
-const CAREFUL: u64 = 5;
+/// The hold time in ms at which `confirm_first` is also measured.
+const CONFIRM_FIRST_HOLD: u64 = 5;
 
-const LATE: &str = "a grant that came late is claimed first, which is one call more";
-const HOPS: &str = "the release's script runs 14 commands before it publishes the grant, and the client's background thread then has to wake the waiter's thread";
-/// Without a hold in between, everybody is back in the queue at once.
-const CROWD: &str = "by a trace, the server first answers whoever released before and asks again, and so do the clients, on one core, before they read the message";
+const LATE_GRANT: &str = "a late grant is claimed before use, which takes one more call";
+const THREAD_SWITCH: &str = "the release script runs 14 commands before it publishes the grant, which then passes between two threads";
+/// With a hold time of zero, the previous holder rejoins the queue at once.
+const REQUEUE_FIRST: &str = "the previous holder's next acquire is handled before the grant message (traced)";
 
-/// The hand-overs of so many waiters at one hold.
+/// The gaps for one combination of waiter count and hold time.
 #[derive(Default)]
-struct Cell {
-    over_message: Ratio,
-    over_claim: Ratio,
+struct Gaps {
+    vs_message: Ratio,
+    vs_claim: Ratio,
 }
 
-/// What the server counted for so many waiters at every hold.
+/// The server traffic for one waiter count, summed over all hold times.
 #[derive(Default)]
 struct Traffic {
     holds: f64,
@@ -48,55 +49,60 @@ struct Traffic {
     bytes: f64,
 }
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    let server = server(sheet).await;
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    let server = server(results).await;
     let mut admin = server.admin().await;
-    let floor = Message::new(&server).await?;
-    let locks = shared(&server).await?;
-    let careful: Vec<Lock> = locks.iter().cloned().map(Lock::confirm_first).collect();
-    let turns = sheet.count(TURNS) as usize;
+    let baseline = MessageBaseline::new(&server).await?;
+    let locks = shared_lock(&server).await?;
+    let confirming: Vec<Lock> = locks.iter().cloned().map(Lock::confirm_first).collect();
+    let turns = results.count(TURNS) as usize;
     let mut traffic: [Traffic; 4] = Default::default();
     let mut lines = Vec::new();
-    for (hold, rounds) in HOLDS.into_iter().take(if sheet.quick { 2 } else { 3 }) {
-        let (span, rest) = (Duration::from_millis(hold), if hold == 0 { Duration::ZERO } else { REST });
-        let mut cells: [Cell; 4] = Default::default();
-        // The first is for warming up.
-        for round in 0..=sheet.rounds(rounds) {
-            let turns = if round == 0 { turns.min(WARMING) } else { turns };
-            let message = floor.alone(span, turns).await?;
-            let claim = if hold == CAREFUL { floor.and_script(span, turns).await? } else { Duration::ZERO };
+    for (hold, rounds) in HOLDS.into_iter().take(if results.quick { 2 } else { 3 }) {
+        let (duration, requeue_delay) =
+            (Duration::from_millis(hold), if hold == 0 { Duration::ZERO } else { REQUEUE_DELAY });
+        let mut cells: [Gaps; 4] = Default::default();
+        // Round 0 is a warm-up.
+        for round in 0..=results.rounds(rounds) {
+            let turns = if round == 0 { turns.min(WARM_UP_TURNS) } else { turns };
+            let message = baseline.message_only(duration, turns).await?;
+            let claim = if hold == CONFIRM_FIRST_HOLD {
+                baseline.message_and_script(duration, turns).await?
+            } else {
+                Duration::ZERO
+            };
             for ((waiters, cell), traffic) in WAITERS.into_iter().zip(&mut cells).zip(&mut traffic) {
-                let queue = Queue { waiters, hold: span, rest, turns };
-                let ((turns, holds), counts) = counted(&mut admin, queue.run(&locks)).await?;
+                let contention = Contention { waiters, hold: duration, requeue_delay, turns };
+                let ((turns, holds), counts) = count_traffic(&mut admin, contention.run(&locks)).await?;
                 if round > 0 {
-                    cell.over_message.note(median(&gaps(&turns)), message);
+                    cell.vs_message.note(median(&gaps(&turns)), message);
                 }
-                if (1..=COUNTED).contains(&round) {
+                if (1..=COUNTED_ROUNDS).contains(&round) {
                     traffic.add(holds, &counts);
                 }
-                if round > 0 && hold == CAREFUL {
-                    let (turns, _) = queue.run(&careful).await?;
-                    cell.over_claim.note(median(&gaps(&turns)), claim);
+                if round > 0 && hold == CONFIRM_FIRST_HOLD {
+                    let (turns, _) = contention.run(&confirming).await?;
+                    cell.vs_claim.note(median(&gaps(&turns)), claim);
                 }
             }
         }
         for (waiters, cell) in WAITERS.into_iter().zip(&cells) {
-            cell.say(sheet, hold, waiters);
+            cell.report(results, hold, waiters);
         }
-        let points = cells.iter().map(|cell| cell.over_message.times()).collect();
-        lines.push(Series { name: format!("held for {hold} ms"), points });
+        let points = cells.iter().map(|cell| cell.vs_message.times()).collect();
+        lines.push(Series { name: format!("{hold} ms hold"), points });
     }
     for (waiters, traffic) in WAITERS.into_iter().zip(&traffic) {
-        traffic.say(sheet, waiters);
+        traffic.report(results, waiters);
     }
-    sheet.plots.push(Plot {
+    results.plots.push(Plot {
         name: "hand-over".into(),
-        title: "From one holder's release to the next one's work".into(),
-        values: "times the floor".into(),
+        title: "Hand-over gap, from a release until the next holder has the lock".into(),
+        values: "multiple of the baseline".into(),
         scale: Scale::Linear,
-        marks: vec![("floor: one published message".into(), 1.0), ("bound".into(), 1.5)],
+        reference_lines: vec![("baseline: one message".into(), 1.0), ("target".into(), 1.5)],
         shape: Shape::Lines {
-            over: "waiters".into(),
+            x_label: "waiters".into(),
             steps: WAITERS.iter().map(ToString::to_string).collect(),
             series: lines,
         },
@@ -104,17 +110,18 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     Ok(())
 }
 
-impl Cell {
-    fn say(&self, sheet: &mut Sheet, hold: u64, waiters: usize) {
-        let bound = |most, cause| if waiters <= 100 { Bound::Most(most, cause) } else { Bound::None };
-        let what = format!("gap, {waiters} waiters, held for {hold} ms");
-        let row = self.over_message.say(sheet, &what, bound(1.5, if hold == 0 { CROWD } else { HOPS }));
-        if (hold, waiters) == (5, 8) {
-            row.in_readme();
-        }
-        if hold == CAREFUL {
-            let what = format!("the same, claimed first ({waiters}): over a message and a script");
-            self.over_claim.say(sheet, &what, bound(1.3, HOPS));
+impl Gaps {
+    fn report(&self, results: &mut Sheet, hold: u64, waiters: usize) {
+        let target = |max, cause| if waiters <= 100 { Bound::Most(max, cause) } else { Bound::None };
+        let label = format!("hand-over gap vs one message, {waiters} waiters, {hold} ms hold");
+        self.vs_message.say(
+            results,
+            &label,
+            target(1.5, if hold == 0 { REQUEUE_FIRST } else { THREAD_SWITCH }),
+        );
+        if hold == CONFIRM_FIRST_HOLD {
+            let label = format!("`confirm_first` gap vs a message and a script, {waiters} waiters");
+            self.vs_claim.say(results, &label, target(1.3, THREAD_SWITCH));
         }
     }
 }
@@ -128,18 +135,15 @@ impl Traffic {
         self.bytes += counts.bytes;
     }
 
-    fn say(&self, sheet: &mut Sheet, waiters: usize) {
-        let more = format!(
-            "{:.2} messages and {:.0} bytes each, of {} hand-overs; {} checks and claims in all",
+    fn report(&self, results: &mut Sheet, waiters: usize) {
+        let notes = format!(
+            "{:.2} messages and {:.0} bytes each; {} hand-overs with {} rechecks and claims",
             self.messages / self.holds,
             self.bytes / self.holds,
             self.holds,
             self.scripts - 2.0 * self.holds
         );
-        let what = format!("script calls a hand-over, {waiters} waiters");
-        let row = sheet.row(&what, self.scripts / self.holds, "", Bound::Most(2.05, LATE), &more);
-        if waiters == 100 {
-            row.in_readme();
-        }
+        let label = format!("script calls per hand-over, {waiters} waiters");
+        results.row(&label, self.scripts / self.holds, "", Bound::Most(2.05, LATE_GRANT), &notes);
     }
 }

@@ -1,17 +1,17 @@
-//! Somebody else deletes the record of a held lock, overwrites it or empties the server: when the holder's program
-//! is told. Nearly all of it is waiting, so every library does it at the same time, on a server of its own.
+//! Deletes or overwrites a held lock, or flushes the server, and measures how long the holder takes to be
+//! notified. The benchmark mostly sleeps, so all libraries run concurrently, each on its own server.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use leasehold_testkit::{Admin, Server};
 
-use super::team::{CORE, lock, present, records, rounds};
+use super::drivers::{CORE, available, lock, records, rounds};
 use crate::measure::{Bound, Failure, Sheet, Spread, server};
 use crate::peers::{Driver, LEASEHOLD, Peer, now};
 
 const LEASE: Duration = Duration::from_secs(3);
-const RENEWAL: &str = "the next renewal notices it, which is a third of the lease away at most";
+const RENEWAL_CAUSE: &str = "detected by the next renewal, up to a third of the lease later";
 
 #[derive(Clone, Copy)]
 enum Loss {
@@ -21,75 +21,88 @@ enum Loss {
 }
 
 const LOSSES: [(Loss, &str); 3] =
-    [(Loss::Deleted, "deleted"), (Loss::Overwritten, "overwritten"), (Loss::Flushed, "server emptied")];
+    [(Loss::Deleted, "deleted"), (Loss::Overwritten, "overwritten"), (Loss::Flushed, "server flushed")];
 
-/// One library, and how late it was told, in ms.
+/// One library's holder, and its notification latencies in ms for each kind of loss.
 struct Holder {
     peer: Peer,
     server: Server,
     driver: Driver,
-    told: [Vec<f64>; 3],
-    /// Who keeps silent once is not asked again.
-    silent: bool,
+    latencies: [Vec<f64>; 3],
+    /// Set when a notification times out. The remaining rounds are skipped.
+    never_notified: bool,
 }
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
     let mut holders = Vec::new();
-    for peer in present(sheet).await {
-        let server = server(sheet).await;
+    for peer in available(results).await {
+        let server = server(results).await;
         match peer.start(&server.open_url(), CORE).await {
             Ok(driver) => {
-                holders.push(Holder { peer, server, driver, told: Default::default(), silent: false });
+                holders.push(Holder {
+                    peer,
+                    server,
+                    driver,
+                    latencies: Default::default(),
+                    never_notified: false,
+                });
             }
-            Err(why) => sheet.missing(peer.name, why),
+            Err(reason) => results.missing(peer.name, reason),
         }
     }
-    let ended = join_all(holders.iter_mut().map(|holder| holder.lose(&*sheet))).await;
-    for (holder, ended) in holders.iter().zip(ended) {
-        if let Err(why) = ended {
-            sheet.missing(holder.peer.name, why);
+    let outcomes = join_all(holders.iter_mut().map(|holder| holder.run_rounds(&*results))).await;
+    for (holder, outcome) in holders.iter().zip(outcomes) {
+        if let Err(reason) = outcome {
+            results.missing(holder.peer.name, reason);
         }
     }
-    sheet.line(["library"].into_iter().chain(LOSSES.map(|(_, what)| what)).map(str::to_owned));
+    results.line(["library"].into_iter().chain(LOSSES.map(|(_, label)| label)).map(str::to_owned));
     for holder in &holders {
         let name = format!("{} {}", holder.peer.name, holder.driver.version());
-        sheet.line([name].into_iter().chain(holder.told.iter().map(|told| holder.say(told))));
+        results.line(
+            [name]
+                .into_iter()
+                .chain(holder.latencies.iter().map(|latencies| holder.format_median(latencies))),
+        );
     }
     for holder in holders.iter().filter(|holder| holder.peer.name == LEASEHOLD.name) {
-        for (told, (_, what)) in holder.told.iter().zip(LOSSES).filter(|(told, _)| !told.is_empty()) {
-            let told = Spread::of(told.iter().copied());
-            let more = format!("{:.1} to {:.1}", told.least, told.most);
-            let what = format!("told of a loss: {what}");
-            sheet.row(&what, told.median, " ms", Bound::Most(20.0, RENEWAL), &more).in_readme();
+        for (latencies, (_, label)) in
+            holder.latencies.iter().zip(LOSSES).filter(|(latencies, _)| !latencies.is_empty())
+        {
+            let latencies = Spread::of(latencies.iter().copied());
+            let notes = format!("{:.1} to {:.1}", latencies.min, latencies.max);
+            let label = format!("loss notification: {label}");
+            results.row(&label, latencies.median, " ms", Bound::Most(20.0, RENEWAL_CAUSE), &notes);
         }
     }
     Ok(())
 }
 
 impl Holder {
-    /// Loses the lock in each way, in every round.
-    async fn lose(&mut self, sheet: &Sheet) -> Result<(), Failure> {
+    /// Runs all rounds for each kind of loss.
+    async fn run_rounds(&mut self, results: &Sheet) -> Result<(), Failure> {
         let mut admin = self.server.admin().await;
-        for (at, (loss, _)) in LOSSES.into_iter().enumerate() {
-            // What else is on a server that was here before is not ours to delete.
+        for (index, (loss, _)) in LOSSES.into_iter().enumerate() {
+            // Never flush a server that was given with `--server`.
             if matches!(loss, Loss::Flushed) && self.server.source() == "address" {
                 continue;
             }
-            for round in 0..rounds(self.peer, sheet) {
-                // Each time at another moment between two renewals, and old enough to be watched.
+            for round in 0..rounds(self.peer, results) {
+                // Use a different point of the renewal interval in each round, late enough that the client
+                // has started tracking the key.
                 let after = LEASE / 2 + LEASE / 20 * u32::try_from(round)?;
-                let Some(told) = self.notice(&mut admin, loss, after).await? else {
-                    self.silent = true;
+                let Some(latency) = self.notification_latency(&mut admin, loss, after).await? else {
+                    self.never_notified = true;
                     return Ok(());
                 };
-                self.told[at].push(told);
+                self.latencies[index].push(latency);
             }
         }
         Ok(())
     }
 
-    /// How long until the holder was told, in ms; `None` if it was not.
-    async fn notice(
+    /// Returns the time in ms until the holder was notified, or `None` if it was not within two leases.
+    async fn notification_latency(
         &mut self,
         admin: &mut Admin,
         loss: Loss,
@@ -99,7 +112,7 @@ impl Holder {
         self.driver.hold(&lock, LEASE).await?;
         let records = records(admin, &lock, LEASE).await?;
         tokio::time::sleep(after).await;
-        let began = now();
+        let started = now();
         match loss {
             Loss::Flushed => {
                 admin.call(&["FLUSHALL"]).await;
@@ -111,23 +124,23 @@ impl Holder {
             }
             Loss::Overwritten => {
                 for record in &records {
-                    admin.call(&["SET", record, "somebody else's", "PX", "30000"]).await;
+                    admin.call(&["SET", record, "another owner's", "PX", "30000"]).await;
                 }
             }
         }
-        let told = self.driver.lost(LEASE * 2).await?;
-        // Whatever it says to that, it goes on.
+        let notified = self.driver.lost(LEASE * 2).await?;
+        // Releasing a lost lock may fail.
         let _ = self.driver.release().await;
         for record in &records {
             admin.call(&["DEL", record]).await;
         }
-        Ok(told.map(|told| Duration::from_nanos(told.saturating_sub(began)).as_secs_f64() * 1e3))
+        Ok(notified.map(|at| Duration::from_nanos(at.saturating_sub(started)).as_secs_f64() * 1e3))
     }
 
-    fn say(&self, told: &[f64]) -> String {
-        match Spread::of(told.iter().copied()).median {
+    fn format_median(&self, latencies: &[f64]) -> String {
+        match Spread::of(latencies.iter().copied()).median {
             median if median.is_finite() => format!("{median:.1} ms"),
-            _ if self.silent => "never".into(),
+            _ if self.never_notified => "never".into(),
             _ => "not measured".into(),
         }
     }

@@ -1,26 +1,26 @@
-//! The least that a hand-over can take: one message from a script that only publishes to a subscriber. Measured
-//! as idle as the hand-overs, since a machine that has slept answers later.
+//! The baseline for a hand-over: the latency of one message published by a script. Each sample follows the
+//! same idle time as a hand-over, because an idle machine responds more slowly.
 
 use std::time::{Duration, Instant};
 
-use fred::clients::Client as Fred;
+use fred::clients::Client as FredClient;
 use fred::interfaces::{EventInterface, PubsubInterface};
 use leasehold_testkit::Server;
 
-use super::queue::pause;
+use super::contention::pause;
 use crate::measure::{Call, Failure, bare, median, subscriber};
 
-/// A way to send one.
-pub(super) struct Message {
-    sender: Fred,
-    receiver: Fred,
+/// A publisher and a subscriber.
+pub(super) struct MessageBaseline {
+    sender: FredClient,
+    receiver: FredClient,
     /// A script that only publishes.
     publish: Call,
-    /// A script that only lengthens a lease.
-    lengthen: Call,
+    /// A script that only extends an expiry.
+    extend: Call,
 }
 
-impl Message {
+impl MessageBaseline {
     pub(super) async fn new(server: &Server) -> Result<Self, Failure> {
         let channel = format!("{}push:floor", server.prefix());
         let receiver = subscriber(server).await?;
@@ -33,20 +33,20 @@ impl Message {
             let sha = admin.call(&["SCRIPT", "LOAD", &text]).await.text();
             Call::new([sha, "1".into(), key.clone(), argument])
         };
-        // As long as a grant is.
+        // The payload has the size of a grant message.
         let publish = script(format!("'PUBLISH', '{channel}'"), "g".repeat(120)).await;
-        let lengthen = script("'PEXPIRE', KEYS[1]".into(), "30000".into()).await;
-        Ok(Self { sender: bare(server).await?, receiver, publish, lengthen })
+        let extend = script("'PEXPIRE', KEYS[1]".into(), "30000".into()).await;
+        Ok(Self { sender: bare(server).await?, receiver, publish, extend })
     }
 
-    /// From sending a script that only publishes to having its message.
-    pub(super) async fn alone(&self, idle: Duration, times: usize) -> Result<Duration, Failure> {
+    /// Returns the median time from sending the script until its message arrives.
+    pub(super) async fn message_only(&self, idle: Duration, times: usize) -> Result<Duration, Failure> {
         self.measure(idle, times, async || Ok(())).await
     }
 
-    /// The same, and one script's round trip.
-    pub(super) async fn and_script(&self, idle: Duration, times: usize) -> Result<Duration, Failure> {
-        self.measure(idle, times, async || self.lengthen.send(&self.sender).await.map(drop)).await
+    /// Like `message_only`, plus the round trip of one more script.
+    pub(super) async fn message_and_script(&self, idle: Duration, times: usize) -> Result<Duration, Failure> {
+        self.measure(idle, times, async || self.extend.send(&self.sender).await.map(drop)).await
     }
 
     async fn measure(
@@ -56,18 +56,18 @@ impl Message {
         then: impl AsyncFn() -> Result<(), Failure>,
     ) -> Result<Duration, Failure> {
         let mut messages = self.receiver.message_rx();
-        let mut floors = Vec::with_capacity(times);
+        let mut baselines = Vec::with_capacity(times);
         for _ in 0..times {
             pause(idle).await;
-            let began = Instant::now();
+            let started = Instant::now();
             let (published, received) = tokio::join!(self.publish.send(&self.sender), async {
                 messages.recv().await?;
                 then().await?;
-                Ok::<_, Failure>(began.elapsed())
+                Ok::<_, Failure>(started.elapsed())
             });
             published?;
-            floors.push(received?);
+            baselines.push(received?);
         }
-        Ok(median(&floors))
+        Ok(median(&baselines))
     }
 }

@@ -1,21 +1,20 @@
-//! The parts of the report, each a file: what it measures, and the bound and known causes of a miss beside
-//! each figure.
+//! The benchmarks. Each one has a file with its measurements, targets and the known causes of misses.
 
+mod contention;
 mod crash;
+mod drivers;
 mod hand_over;
 mod held;
 mod kinds;
 mod loss;
 mod message;
-mod operation;
 mod peers;
-mod queue;
+mod probe;
 mod quorum;
 mod release;
 mod server_time;
 mod startup;
 mod starvation;
-mod team;
 mod token;
 mod uncontended;
 mod waiting;
@@ -24,24 +23,20 @@ use std::pin::Pin;
 
 use crate::measure::{Failure, Sheet};
 
-type Measured<'a> = Pin<Box<dyn Future<Output = Result<(), Failure>> + 'a>>;
+type Run<'a> = Pin<Box<dyn Future<Output = Result<(), Failure>> + 'a>>;
 
-/// One part.
-pub(crate) struct Part {
+/// A benchmark, which produces one section of the report.
+pub(crate) struct Benchmark {
     pub(crate) name: &'static str,
-    /// How long it takes, about, in seconds.
+    /// The approximate running time.
     pub(crate) seconds: u32,
-    /// Whether it installs other libraries: a quick run does without, unless it is named.
+    /// Whether it installs other libraries. A quick run skips such a benchmark unless it is named.
     pub(crate) installs: bool,
-    pub(crate) measure: for<'a> fn(&'a mut Sheet) -> Measured<'a>,
+    pub(crate) measure: for<'a> fn(&'a mut Sheet) -> Run<'a>,
 }
 
-impl Part {
-    const fn new(
-        name: &'static str,
-        seconds: u32,
-        measure: for<'a> fn(&'a mut Sheet) -> Measured<'a>,
-    ) -> Self {
+impl Benchmark {
+    const fn new(name: &'static str, seconds: u32, measure: for<'a> fn(&'a mut Sheet) -> Run<'a>) -> Self {
         Self { name, seconds, installs: false, measure }
     }
 
@@ -50,20 +45,21 @@ impl Part {
     }
 }
 
-/// In the order in which they are measured. The first of those that install other libraries waits some minutes for that.
-pub(crate) const PARTS: [Part; 14] = [
-    Part::new("hand_over", 200, |sheet| Box::pin(hand_over::measure(sheet))),
-    Part::new("starvation", 100, |sheet| Box::pin(starvation::measure(sheet))),
-    Part::new("peers", 540, |sheet| Box::pin(peers::measure(sheet))).installing(),
-    Part::new("crash", 70, |sheet| Box::pin(crash::measure(sheet))).installing(),
-    Part::new("loss", 70, |sheet| Box::pin(loss::measure(sheet))).installing(),
-    Part::new("uncontended", 120, |sheet| Box::pin(uncontended::measure(sheet))),
-    Part::new("release", 240, |sheet| Box::pin(release::measure(sheet))),
-    Part::new("server_time", 90, |sheet| Box::pin(server_time::measure(sheet))),
-    Part::new("token", 10, |sheet| Box::pin(token::measure(sheet))),
-    Part::new("startup", 5, |sheet| Box::pin(startup::measure(sheet))),
-    Part::new("held", 170, |sheet| Box::pin(held::measure(sheet))),
-    Part::new("waiting", 120, |sheet| Box::pin(waiting::measure(sheet))),
-    Part::new("kinds", 30, |sheet| Box::pin(kinds::measure(sheet))),
-    Part::new("quorum", 15, |sheet| Box::pin(quorum::measure(sheet))),
+/// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
+/// them.
+pub(crate) const BENCHMARKS: [Benchmark; 14] = [
+    Benchmark::new("hand_over", 200, |results| Box::pin(hand_over::measure(results))),
+    Benchmark::new("starvation", 100, |results| Box::pin(starvation::measure(results))),
+    Benchmark::new("peers", 540, |results| Box::pin(peers::measure(results))).installing(),
+    Benchmark::new("crash", 70, |results| Box::pin(crash::measure(results))).installing(),
+    Benchmark::new("loss", 70, |results| Box::pin(loss::measure(results))).installing(),
+    Benchmark::new("uncontended", 120, |results| Box::pin(uncontended::measure(results))),
+    Benchmark::new("release", 240, |results| Box::pin(release::measure(results))),
+    Benchmark::new("server_time", 90, |results| Box::pin(server_time::measure(results))),
+    Benchmark::new("token", 10, |results| Box::pin(token::measure(results))),
+    Benchmark::new("startup", 5, |results| Box::pin(startup::measure(results))),
+    Benchmark::new("held", 170, |results| Box::pin(held::measure(results))),
+    Benchmark::new("waiting", 120, |results| Box::pin(waiting::measure(results))),
+    Benchmark::new("kinds", 30, |results| Box::pin(kinds::measure(results))),
+    Benchmark::new("quorum", 15, |results| Box::pin(quorum::measure(results))),
 ];

@@ -1,124 +1,125 @@
-//! An uncontended acquire and release on many servers, beside the same scripts sent bare to all at once, where the
-//! slowest of the fastest majority counts; and beside another client of the same algorithm.
+//! Measures an uncontended acquire and release on a quorum of servers. Compares it with rslock, and with a
+//! replay of the same scripts that waits for the fastest majority.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use fred::clients::Client as Fred;
+use fred::clients::Client as FredClient;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use leasehold::{Lock, QuorumClient};
 use leasehold_testkit::Server;
 use rslock::LockManager;
 
-use crate::measure::{Bound, Call, Failure, Ratio, Sheet, apart, bare, plainest, recorded};
+use crate::measure::{Bound, Call, Failure, Ratio, Sheet, bare, recorded, simple_lock, start_pinned};
 
 const ROUNDS: usize = 45;
 const PAIRS: u32 = 60;
-/// More than a round takes.
-const AHEAD: Duration = Duration::from_millis(500);
+/// How far replayed tokens are ahead of the clock. It is longer than a round.
+const TOKEN_LEAD: Duration = Duration::from_millis(500);
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
     for count in [3, 5] {
-        of(count, sheet).await?;
+        measure_servers(count, results).await?;
     }
     Ok(())
 }
 
-async fn of(count: usize, sheet: &mut Sheet) -> Result<(), Failure> {
+async fn measure_servers(count: usize, results: &mut Sheet) -> Result<(), Failure> {
     let mut servers = Vec::new();
     for _ in 0..count {
-        servers.push(apart(Server::own()).await);
+        servers.push(start_pinned(Server::own()).await);
     }
-    servers[0].version().clone_into(&mut sheet.server);
+    servers[0].version().clone_into(&mut results.server);
     let urls = servers.iter().map(Server::url);
     let client =
         QuorumClient::builder(urls).prefix(servers[0].prefix()).settle(Duration::ZERO).connect().await?;
     let lock = client.lock("bench")?;
-    library(&lock).await?;
-    // The first server has the queue, and another release than the others.
-    let (mut freds, mut plain) = (Vec::new(), Vec::new());
+    time_library(&lock).await?;
+    // Record each server's calls separately: the first server has the queue and gets a different release.
+    let (mut replays, mut simple) = (Vec::new(), Vec::new());
     for server in &servers {
         let calls = recorded(server, async {
-            let _ = lock.try_acquire().await?.acquired().ok_or("the lock is free")?.release().await?;
-            // The answer of the slowest is not waited for.
+            let _ = lock.try_acquire().await?.acquired().ok_or("the lock is busy")?.release().await?;
+            // The library does not wait for the slowest server, so give that call time to arrive.
             tokio::time::sleep(Duration::from_millis(20)).await;
             Ok(())
         });
         let [vote, release] = &calls.await?[..] else { return Err("two calls are expected".into()) };
         let fred = bare(server).await?;
-        plain.push((fred.clone(), plainest(server, "plain").await));
-        // Of a lock of its own: its votes have tokens that the library's would be behind.
-        freds.push((fred, [vote, release].map(|call| call.with_name("bench", "floor"))));
+        simple.push((fred.clone(), simple_lock(server, "plain").await));
+        // Replay on a different lock, so that the replayed tokens do not overtake the library's.
+        replays.push((fred, [vote, release].map(|call| call.with_name("bench", "floor"))));
     }
     let peer = LockManager::new(servers.iter().map(Server::open_url).collect::<Vec<_>>());
-    other(&peer).await?;
-    let (mut beside_floor, mut beside_peer, mut client) =
+    time_rslock(&peer).await?;
+    let (mut vs_baseline, mut vs_rslock, mut via_fred) =
         (Ratio::default(), Ratio::default(), Ratio::default());
-    for _ in 0..sheet.rounds(ROUNDS) {
-        let ours = library(&lock).await?;
-        beside_floor.note(ours, floor(&freds, true).await?);
-        let theirs = other(&peer).await?;
-        beside_peer.note(ours, theirs);
-        client.note(floor(&plain, false).await?, theirs);
+    for _ in 0..results.rounds(ROUNDS) {
+        let ours = time_library(&lock).await?;
+        vs_baseline.note(ours, time_raw_calls(&replays, true).await?);
+        let theirs = time_rslock(&peer).await?;
+        vs_rslock.note(ours, theirs);
+        via_fred.note(time_raw_calls(&simple, false).await?, theirs);
     }
-    beside_floor.say(sheet, &format!("acquire and release on {count} servers"), Bound::Most(1.3, ""));
-    beside_peer.say(sheet, &format!("the same, beside rslock on {count}"), Bound::None);
-    client.say(
-        sheet,
-        &format!("rslock's commands through fred, a majority's answers, beside it on {count}"),
+    vs_baseline.say(results, &format!("time vs replay, {count} servers"), Bound::Most(1.3, ""));
+    vs_rslock.say(results, &format!("time vs rslock, {count} servers"), Bound::None);
+    via_fred.say(
+        results,
+        &format!("time of rslock's commands through fred vs rslock, {count} servers"),
         Bound::None,
     );
     Ok(())
 }
 
-async fn library(lock: &Lock) -> Result<Duration, Failure> {
-    let began = Instant::now();
+async fn time_library(lock: &Lock) -> Result<Duration, Failure> {
+    let started = Instant::now();
     for _ in 0..PAIRS {
-        let _ = lock.try_acquire().await?.acquired().ok_or("the lock is free")?.release().await?;
+        let _ = lock.try_acquire().await?.acquired().ok_or("the lock is busy")?.release().await?;
     }
-    Ok(began.elapsed() / PAIRS)
+    Ok(started.elapsed() / PAIRS)
 }
 
-/// `votes`: the first calls ask for tokens that no server's clock has reached, as the library's do. Else they would have
-/// the servers do more.
-async fn floor(freds: &[(Fred, [Call; 2])], votes: bool) -> Result<Duration, Failure> {
-    #[expect(clippy::disallowed_methods, reason = "the servers' clock is the same one")]
+/// Times the calls on all servers, waiting for a majority. If `votes` is set, each first call proposes a
+/// token ahead of the servers' clocks, as the library does. A lower token would cause extra work on the
+/// servers.
+async fn time_raw_calls(replays: &[(FredClient, [Call; 2])], votes: bool) -> Result<Duration, Failure> {
+    #[expect(clippy::disallowed_methods, reason = "the servers run on this machine and share its clock")]
     let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_micros();
     let pairs = (0..u128::from(PAIRS)).map(|pair| {
-        let least = (now + AHEAD.as_micros() + pair).to_string();
-        let of = |[first, last]: &[Call; 2]| {
-            [if votes { first.with_last(least.clone()) } else { first.clone() }, last.clone()]
+        let min_token = (now + TOKEN_LEAD.as_micros() + pair).to_string();
+        let prepare = |[first, last]: &[Call; 2]| {
+            [if votes { first.with_last(min_token.clone()) } else { first.clone() }, last.clone()]
         };
-        freds.iter().map(|(fred, calls)| (fred, of(calls))).collect()
+        replays.iter().map(|(fred, calls)| (fred, prepare(calls))).collect()
     });
-    let pairs: Vec<Vec<(&Fred, [Call; 2])>> = pairs.collect();
-    let began = Instant::now();
-    // Those that are not waited for: a request that is dropped may never be sent.
-    let mut late = None;
+    let pairs: Vec<Vec<(&FredClient, [Call; 2])>> = pairs.collect();
+    let started = Instant::now();
+    // Keep the calls that are not awaited alive, because a dropped request may never be sent.
+    let mut pending = None;
     for pair in &pairs {
         for call in 0..2 {
-            let mut answers: FuturesUnordered<_> =
+            let mut replies: FuturesUnordered<_> =
                 pair.iter().map(|(fred, calls)| calls[call].send(fred)).collect();
-            let mut majority = freds.len() / 2 + 1;
-            while let Some(answer) = answers.next().await {
-                answer?;
+            let mut majority = replays.len() / 2 + 1;
+            while let Some(reply) = replies.next().await {
+                reply?;
                 majority = majority.saturating_sub(1);
                 if majority == 0 {
                     break;
                 }
             }
-            late = Some(answers);
+            pending = Some(replies);
         }
     }
-    drop(late);
-    Ok(began.elapsed() / PAIRS)
+    drop(pending);
+    Ok(started.elapsed() / PAIRS)
 }
 
-async fn other(peer: &LockManager) -> Result<Duration, Failure> {
-    let began = Instant::now();
+async fn time_rslock(peer: &LockManager) -> Result<Duration, Failure> {
+    let started = Instant::now();
     for _ in 0..PAIRS {
         let lock = peer.lock("peer", Duration::from_secs(30)).await.map_err(|error| format!("{error:?}"))?;
         peer.unlock(&lock).await;
     }
-    Ok(began.elapsed() / PAIRS)
+    Ok(started.elapsed() / PAIRS)
 }

@@ -1,4 +1,5 @@
-//! The working tree beside the last release: one driver program, built against each and run in alternation.
+//! Compares the working tree with the last release. One driver program is built against each, and the two run
+//! alternately.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,16 +15,16 @@ const ROUNDS: usize = 41;
 
 const THREAD_SWITCH: &str = "the background thread reads the grant and then wakes the waiter's thread";
 
-/// The driver's argument, the row, and the known cause of a miss.
+/// The driver's argument, the row's label, and the known cause of a miss.
 const FIGURES: [(&str, &str, &str); 3] = [
-    ("pair", "acquire and release, one task: over 0.1.0", ""),
-    ("1", "hand-over gap, held for 1 ms: over 0.1.0", THREAD_SWITCH),
-    ("5", "hand-over gap, held for 5 ms: over 0.1.0", THREAD_SWITCH),
+    ("pair", "acquire and release vs 0.1.0, 1 task", ""),
+    ("1", "hand-over gap vs 0.1.0, 1 ms hold", THREAD_SWITCH),
+    ("5", "hand-over gap vs 0.1.0, 5 ms hold", THREAD_SWITCH),
 ];
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    if sheet.quick {
-        sheet.missing("the comparison", "a quick run does not build the release");
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    if results.quick {
+        results.missing("the comparison", "a quick run does not build the release");
         return Ok(());
     }
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize()?;
@@ -38,7 +39,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     run(Command::new("tar").args(["-xf", "../sources.tar"]).current_dir(&released)).await?;
     let drivers = [build(&work, "current", &repository).await?, build(&work, "released", &released).await?];
 
-    let server = server(sheet).await;
+    let server = server(results).await;
     for (figure, row, cause) in FIGURES {
         let mut ratio = Ratio::default();
         for round in 0..ROUNDS {
@@ -51,7 +52,7 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
             }
             ratio.note(times[0], times[1]);
         }
-        ratio.say(sheet, row, Bound::Most(1.1, cause));
+        ratio.say(results, row, Bound::Most(1.1, cause));
     }
     Ok(())
 }

@@ -1,87 +1,89 @@
-//! What each call takes of the server's time, as the server counts it, beside the plainest lock there is: one `SET`
-//! with `NX` and `PX`.
+//! Measures the server time of each operation, as reported by `INFO commandstats`, against one `SET NX PX`.
 
 use std::time::Duration;
 
 use leasehold::{Client, Guard, Lock};
 use leasehold_testkit::{Admin, Server};
 
-use crate::measure::{Bound, Failure, Ratio, Sheet, apart, server};
+use crate::measure::{Bound, Failure, Ratio, Sheet, server, start_pinned};
 
 const ROUNDS: usize = 5;
 const LOCKS: u32 = 1_000;
 const LEASE: Duration = Duration::from_millis(1_500);
 
-// Instructions on Redis 7.0, by callgrind; a `SET` from its arrival to its answer takes 7,900.
-const RENEWAL: &str =
-    "24,200 instructions beside 7,900: Lua reads two fields (8,800) and writes an expiry (7,100)";
-/// A new holder claims its lock some two seconds after it was told, and is renewed after ten.
-const CLAIMED: Duration = Duration::from_secs(4);
+// Measured on Redis 7.0.
+const RENEWAL_CAUSE: &str =
+    "24,200 instructions vs 7,900: reading two fields takes 8,800 and setting the expiry 7,100 (callgrind)";
+/// Long enough for a new holder to claim its grant (about 2 s), but not to renew it (10 s).
+const CLAIM_DELAY: Duration = Duration::from_secs(4);
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    let first = server(sheet).await;
-    of(&first, sheet).await?;
-    if !sheet.quick && !first.version().starts_with("valkey") {
-        match apart(Server::builder().source("package").try_start()).await {
-            Ok(valkey) => of(&valkey, sheet).await?,
-            Err(why) => sheet.missing("the same on Valkey", why),
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    let first = server(results).await;
+    measure_server(&first, results).await?;
+    if !results.quick && !first.version().starts_with("valkey") {
+        match start_pinned(Server::builder().source("package").try_start()).await {
+            Ok(valkey) => measure_server(&valkey, results).await?,
+            Err(reason) => results.missing("Valkey", reason),
         }
     }
     Ok(())
 }
 
-async fn of(server: &Server, sheet: &mut Sheet) -> Result<(), Failure> {
+async fn measure_server(server: &Server, results: &mut Sheet) -> Result<(), Failure> {
     let client = || Client::builder(&server.url()).prefix(server.prefix());
-    let (one, other) = (client().connect().await?, client().connect().await?);
+    let (holder, waiting) = (client().connect().await?, client().connect().await?);
     let renewing = client().lease(LEASE).connect().await?;
-    let of = |client: &Client, round: usize| -> Result<Vec<Lock>, Failure> {
+    let locks = |client: &Client, round: usize| -> Result<Vec<Lock>, Failure> {
         Ok((0..LOCKS)
             .map(|name| client.lock(&format!("lock:{round}:{name:04}")))
             .collect::<Result<_, _>>()?)
     };
-    // Once before, so that the server has the scripts.
-    released(acquired(&of(&one, 0)?).await?).await?;
+    // Warm up, which also loads the scripts.
+    release_all(acquire_all(&locks(&holder, 0)?).await?).await?;
 
-    let mut floor = Floor { admin: server.admin().await, plain: 0 };
+    let mut baseline = SetBaseline { admin: server.admin().await, next_key: 0 };
     let [mut acquire, mut release, mut renew, mut hand_over, mut claim] = [(); 5].map(|()| Ratio::default());
-    for round in 1..=sheet.rounds(ROUNDS) {
-        // Others each time: who waited leaves traces for a minute, and the next pays for them.
-        let (ours, theirs, renewed) = (of(&one, round)?, of(&other, round)?, of(&renewing, round)?);
-        let guards = floor.beside(&mut acquire, 1, acquired(&ours)).await?;
-        floor.beside(&mut release, 1, released(guards)).await?;
+    for round in 1..=results.rounds(ROUNDS) {
+        // Use new locks in each round. Waiters leave keys behind for a minute, which would slow the next
+        // round.
+        let (held, awaited, renewed) =
+            (locks(&holder, round)?, locks(&waiting, round)?, locks(&renewing, round)?);
+        let guards = baseline.compare(&mut acquire, 1, acquire_all(&held)).await?;
+        baseline.compare(&mut release, 1, release_all(guards)).await?;
 
-        let guards = acquired(&renewed).await?;
-        // A third of the lease is from one renewal to the next: this has three of each lock, whenever it begins.
+        let guards = acquire_all(&renewed).await?;
+        // The renewal interval is a third of the lease, so any window of one lease has three renewals per
+        // lock.
         tokio::time::sleep(LEASE).await;
-        floor.beside(&mut renew, 3, pause(LEASE)).await?;
-        released(guards).await?;
+        baseline.compare(&mut renew, 3, pause(LEASE)).await?;
+        release_all(guards).await?;
 
-        let guards = acquired(&ours).await?;
-        let waiters: Vec<_> = theirs.into_iter().map(|lock| tokio::spawn(wait(lock))).collect();
-        for lock in &ours {
+        let guards = acquire_all(&held).await?;
+        let waiters: Vec<_> = awaited.into_iter().map(|lock| tokio::spawn(wait(lock))).collect();
+        for lock in &held {
             while lock.inspect().await?.held().is_none_or(|hold| hold.waiters() == 0) {}
         }
-        let change = async {
-            released(guards).await?;
+        let hand_over_all = async {
+            release_all(guards).await?;
             let mut next = Vec::new();
             for waiter in waiters {
                 next.push(waiter.await??);
             }
             Ok(next)
         };
-        let guards = floor.beside(&mut hand_over, 1, change).await?;
-        floor.beside(&mut claim, 1, pause(CLAIMED)).await?;
-        released(guards).await?;
+        let guards = baseline.compare(&mut hand_over, 1, hand_over_all).await?;
+        baseline.compare(&mut claim, 1, pause(CLAIM_DELAY)).await?;
+        release_all(guards).await?;
     }
-    let mut say = |what: &str, ratio: &Ratio, most, cause| {
-        let what = format!("{what}: over one `SET`, {}", server.version());
-        ratio.say(sheet, &what, Bound::Most(most, cause));
+    let mut report = |label: &str, ratio: &Ratio, max, cause| {
+        let label = format!("{label} vs one `SET`, {}", server.version());
+        ratio.say(results, &label, Bound::Most(max, cause));
     };
-    say("acquire a free lock", &acquire, 13.4, "");
-    say("release", &release, 7.1, "");
-    say("renew, one lock of a batch", &renew, 4.8, RENEWAL);
-    say("release and hand over to a waiter", &hand_over, 33.9, "");
-    say("claim what was handed over", &claim, 14.3, "");
+    report("acquire a free lock", &acquire, 13.4, "");
+    report("release", &release, 7.1, "");
+    report("renew one lock in a batch", &renew, 4.8, RENEWAL_CAUSE);
+    report("release and hand over to a waiter", &hand_over, 33.9, "");
+    report("claim a grant", &claim, 14.3, "");
     Ok(())
 }
 
@@ -94,53 +96,53 @@ async fn pause(time: Duration) -> Result<(), Failure> {
     Ok(())
 }
 
-/// One after the other, so that nothing is gathered.
-async fn acquired(locks: &[Lock]) -> Result<Vec<Guard>, Failure> {
+/// Acquires the locks sequentially, so that the client does not batch the calls.
+async fn acquire_all(locks: &[Lock]) -> Result<Vec<Guard>, Failure> {
     let mut guards = Vec::new();
     for lock in locks {
-        guards.push(lock.try_acquire().await?.acquired().ok_or("the lock is free")?);
+        guards.push(lock.try_acquire().await?.acquired().ok_or("the lock is busy")?);
     }
     Ok(guards)
 }
 
-async fn released(guards: Vec<Guard>) -> Result<(), Failure> {
+async fn release_all(guards: Vec<Guard>) -> Result<(), Failure> {
     for guard in guards {
         let _ = guard.release().await?;
     }
     Ok(())
 }
 
-/// What a `SET` takes, measured each time anew: a processor is now fast and now slow.
-struct Floor {
+/// Measures `SET` again before each comparison, because the processor's speed varies.
+struct SetBaseline {
     admin: Admin,
-    plain: u32,
+    next_key: u32,
 }
 
-impl Floor {
-    /// Notes what the scripts of this work take for each lock, so many times, beside a `SET`.
-    async fn beside<T>(
+impl SetBaseline {
+    /// Records the script time per operation against one `SET`. `work` runs `times` operations on each lock.
+    async fn compare<T>(
         &mut self,
         ratio: &mut Ratio,
         times: u32,
         work: impl Future<Output = Result<T, Failure>>,
     ) -> Result<T, Failure> {
-        let before = self.spent("set").await;
+        let before = self.command_time("set").await;
         for _ in 0..LOCKS {
-            // As long as an owner is.
+            // The value has the length of an owner ID.
             let value = "00000000-0000-0000-0000-000000000000:1";
-            self.admin.call(&["SET", &format!("plain:{}", self.plain), value, "NX", "PX", "30000"]).await;
-            self.plain += 1;
+            self.admin.call(&["SET", &format!("plain:{}", self.next_key), value, "NX", "PX", "30000"]).await;
+            self.next_key += 1;
         }
-        let set = self.spent("set").await.saturating_sub(before);
-        let before = self.spent("evalsha").await;
-        let done = work.await?;
-        let scripts = self.spent("evalsha").await.saturating_sub(before);
+        let set = self.command_time("set").await.saturating_sub(before);
+        let before = self.command_time("evalsha").await;
+        let result = work.await?;
+        let scripts = self.command_time("evalsha").await.saturating_sub(before);
         ratio.note(scripts / LOCKS / times, set / LOCKS);
-        Ok(done)
+        Ok(result)
     }
 
-    /// What a command has taken of the server's time so far.
-    async fn spent(&mut self, command: &str) -> Duration {
+    /// Returns the total server time spent in `command` so far.
+    async fn command_time(&mut self, command: &str) -> Duration {
         let text = self.admin.call(&["INFO", "commandstats"]).await.text();
         let line = text
             .lines()

@@ -1,4 +1,4 @@
-//! From nothing to the first lock, beside connecting and one script's text sent bare.
+//! Measures the time to connect and acquire a first lock, against connecting and running one script.
 
 use std::time::{Duration, Instant};
 
@@ -10,37 +10,37 @@ use crate::measure::{Bound, Failure, Ratio, Sheet, bare, server};
 
 const ROUNDS: usize = 25;
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    let server = server(sheet).await;
-    let (mut beside_floor, mut beside_peer) = (Ratio::default(), Ratio::default());
-    for round in 0..=sheet.rounds(ROUNDS) {
-        let began = Instant::now();
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    let server = server(results).await;
+    let (mut vs_baseline, mut vs_rslock) = (Ratio::default(), Ratio::default());
+    for round in 0..=results.rounds(ROUNDS) {
+        let started = Instant::now();
         let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
-        let guard = client.lock("first")?.try_acquire().await?.acquired().ok_or("the lock is free")?;
-        let ours = began.elapsed();
+        let guard = client.lock("first")?.try_acquire().await?.acquired().ok_or("the lock is busy")?;
+        let elapsed = started.elapsed();
         let _ = guard.release().await?;
         client.close_within(Duration::from_secs(1)).await;
 
-        let began = Instant::now();
+        let started = Instant::now();
         let fred = bare(&server).await?;
         let key = format!("{}first", server.prefix());
-        let text = "return redis.call('EXISTS', KEYS[1])";
-        fred.eval::<i64, _, _, _>(text, vec![key], Vec::<String>::new()).await?;
-        let floor = began.elapsed();
+        let script = "return redis.call('EXISTS', KEYS[1])";
+        fred.eval::<i64, _, _, _>(script, vec![key], Vec::<String>::new()).await?;
+        let baseline = started.elapsed();
         fred.quit().await?;
 
-        let began = Instant::now();
+        let started = Instant::now();
         let rslock = LockManager::new(vec![server.open_url()]);
         let lock = rslock.lock("peer:first", Duration::from_secs(30)).await;
-        let peer = began.elapsed();
+        let peer = started.elapsed();
         rslock.unlock(&lock.map_err(|error| format!("rslock: {error:?}"))?).await;
-        // The first is for warming up.
+        // Round 0 is a warm-up.
         if round > 0 {
-            beside_floor.note(ours, floor);
-            beside_peer.note(ours, peer);
+            vs_baseline.note(elapsed, baseline);
+            vs_rslock.note(elapsed, peer);
         }
     }
-    beside_floor.say(sheet, "connect and first lock: over connect and one script", Bound::None);
-    beside_peer.say(sheet, "connect and first lock: over rslock", Bound::None);
+    vs_baseline.say(results, "connect and acquire vs connect and one script", Bound::None);
+    vs_rslock.say(results, "connect and acquire vs rslock", Bound::None);
     Ok(())
 }

@@ -1,41 +1,41 @@
-//! The longest wait while many take turns, beside the fair share and the median.
+//! Measures the longest wait under contention, relative to the fair wait and to the median wait.
 
 use std::time::Duration;
 
-use super::queue::{Queue, shared};
-use crate::measure::{Bound, Failure, Sheet, Spread, longest_over_fair, median, server, waits};
+use super::contention::{Contention, shared_lock};
+use crate::measure::{Bound, Failure, Sheet, Spread, longest_wait_ratio, median, server, waits};
 
 const ROUNDS: usize = 5;
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    let server = server(sheet).await;
-    let locks = shared(&server).await?;
-    // Long enough that what a core does besides is no part of it.
-    // The last is how many turns each of them has in a round.
-    for (waiters, hold, each) in [(2, 50, 12), (8, 20, 12), (100, 3, 12), (1_000, 1, 5)] {
-        if sheet.quick && waiters > 8 {
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    let server = server(results).await;
+    let locks = shared_lock(&server).await?;
+    // The hold times, in ms, are long enough that other work on the core is negligible.
+    for (waiters, hold, turns_each) in [(2, 50, 12), (8, 20, 12), (100, 3, 12), (1_000, 1, 5)] {
+        if results.quick && waiters > 8 {
             continue;
         }
-        let queue =
-            Queue { waiters, hold: Duration::from_millis(hold), rest: Duration::ZERO, turns: waiters * each };
+        let contention = Contention {
+            waiters,
+            hold: Duration::from_millis(hold),
+            requeue_delay: Duration::ZERO,
+            turns: waiters * turns_each,
+        };
         let (mut shares, mut medians) = (Vec::new(), Vec::new());
-        for _ in 0..sheet.rounds(ROUNDS) {
-            let (mut turns, _) = queue.run(&locks).await?;
+        for _ in 0..results.rounds(ROUNDS) {
+            let (mut turns, _) = contention.run(&locks).await?;
             turns.sort_unstable_by_key(|turn| turn.acquired);
-            // While the queue fills, the first of it wait for less.
+            // Skip the first turns, whose waits are shorter because the queue is still filling.
             let full = turns.split_off(2 * waiters);
             let waits = waits(&full);
             let longest = waits.iter().max().copied().unwrap_or_default();
             medians.push(longest.as_secs_f64() / median(&waits).as_secs_f64());
-            shares.push(longest_over_fair(&full, waiters));
+            shares.push(longest_wait_ratio(&full, waiters));
         }
         let (share, median) = (Spread::of(shares), Spread::of(medians));
-        let more = format!("{:.2} to {:.2}; {:.2} of the median", share.least, share.most, median.median);
-        let what = format!("longest wait of {waiters}: over the fair share");
-        let row = sheet.row(&what, share.median, "", Bound::Most(1.2, ""), &more);
-        if waiters == 100 {
-            row.in_readme();
-        }
+        let notes = format!("{:.2} to {:.2}; {:.2}× the median wait", share.min, share.max, median.median);
+        let label = format!("longest wait vs fair wait, {waiters} waiters");
+        results.row(&label, share.median, "×", Bound::Most(1.2, ""), &notes);
     }
     Ok(())
 }

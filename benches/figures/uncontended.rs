@@ -1,10 +1,9 @@
-//! An uncontended acquire and release, by one task and by many with a lock each: beside the library's own
-//! scripts sent bare by the same client and by another, and beside rslock, which has no token, queue or
-//! renewal.
+//! Measures an uncontended acquire and release, with one task and with many tasks that each have their own
+//! lock. Compares it with replays of the library's script calls through fred and redis-rs, and with rslock.
 
 use std::time::{Duration, Instant};
 
-use fred::clients::Client as Fred;
+use fred::clients::Client as FredClient;
 use leasehold::{Client, Lock};
 use leasehold_testkit::Server;
 use redis::aio::MultiplexedConnection;
@@ -12,150 +11,157 @@ use rslock::LockManager;
 use tokio::task::JoinSet;
 
 use crate::measure::{
-    Bound, Call, Canned, Failure, Plot, Ratio, Scale, Series, Shape, Sheet, bare, plainest, recorded, server,
+    Bound, Call, Failure, Plot, PrebuiltCall, Ratio, Scale, Series, Shape, Sheet, bare, recorded, server,
+    simple_lock,
 };
 
-/// Short ones, and many: a machine that others use is fast and slow by the second.
+/// Many short rounds, because the speed of a shared machine changes from second to second.
 const ROUNDS: usize = 441;
 const PAIRS: u32 = 100;
-/// One task's rounds go through so many connections of each kind in turn. Two clients of the same code differ by a hundredth or
-/// two for as long as they live, and more rounds of the same two do not even that out.
+/// The single-task rounds rotate through this many connections. Two identical clients differ by 1 to 2%
+/// throughout their lifetime, which more rounds on the same connections would not average out.
 const CONNECTIONS: usize = 7;
-/// Where many are under way at once, a short round would be their beginning and their end.
-const ROUNDS_OF_MANY: usize = 25;
-const PAIRS_OF_MANY: u32 = 12_288;
+/// Concurrent rounds are longer, so that ramp-up and ramp-down do not dominate them.
+const CONCURRENT_ROUNDS: usize = 25;
+const CONCURRENT_PAIRS: u32 = 12_288;
 const NAME: &str = "bench-0000";
 const TASKS: [u32; 3] = [1, 64, 1_024];
 
-/// Who acquires and releases.
+/// One way to acquire and release a lock.
 #[derive(Clone)]
 enum Runner {
+    /// Uses `try_acquire`.
     Library(Lock),
-    /// It would wait, if the lock were taken.
-    Patient(Lock),
-    /// Two locks by turns: a client keeps the keys of its last one as words, and that is of no use here.
-    Changing([Lock; 2]),
-    Fred(Fred, Vec<Call>),
-    Canned(Fred, Vec<Canned>),
+    /// Uses `acquire`, which would wait if the lock were held.
+    Waiting(Lock),
+    /// Alternates between two locks, so that caching the last lock's request could not help.
+    Alternating([Lock; 2]),
+    Fred(FredClient, Vec<Call>),
+    Prebuilt(FredClient, Vec<PrebuiltCall>),
     Redis(MultiplexedConnection, Vec<Call>),
     Rslock(LockManager, String),
 }
 
-/// The library and its floors, for one task, each by a connection that no other set has.
-struct Set {
+/// The single-task runners, on connections that no other set uses.
+struct RunnerSet {
     library: [Runner; 1],
-    changing: [Runner; 1],
-    patient: [Runner; 1],
-    listening: [Runner; 1],
-    floor: [Runner; 1],
-    canned: [Runner; 1],
+    alternating: [Runner; 1],
+    waiting: [Runner; 1],
+    subscribed: [Runner; 1],
+    baseline: [Runner; 1],
+    prebuilt: [Runner; 1],
 }
 
-impl Set {
+impl RunnerSet {
     async fn connect(server: &Server, calls: &[Call]) -> Result<Self, Failure> {
         let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
         let fred = bare(server).await?;
         Ok(Self {
             library: [Runner::Library(client.lock(NAME)?)],
-            changing: [Runner::Changing([client.lock(NAME)?, client.lock("bench-0001")?])],
-            patient: [Runner::Patient(client.lock(NAME)?)],
-            listening: [Runner::Patient(that_has_waited(server).await?.lock(NAME)?)],
-            floor: [Runner::Fred(fred.clone(), calls.to_vec())],
-            canned: [Runner::Canned(fred, calls.iter().map(Canned::of).collect())],
+            alternating: [Runner::Alternating([client.lock(NAME)?, client.lock("bench-0001")?])],
+            waiting: [Runner::Waiting(client.lock(NAME)?)],
+            subscribed: [Runner::Waiting(subscribed_client(server).await?.lock(NAME)?)],
+            baseline: [Runner::Fred(fred.clone(), calls.to_vec())],
+            prebuilt: [Runner::Prebuilt(fred, calls.iter().map(PrebuiltCall::new).collect())],
         })
     }
 }
 
-/// What the rounds say of so many tasks.
+/// The ratios for one number of tasks.
 #[derive(Default)]
-struct Beside {
+struct Comparisons {
+    /// The library vs the replay through fred.
     fred: Ratio,
-    /// The same for one task that takes another lock each time.
-    changing: Ratio,
-    /// The same for one task that would wait.
-    patient: Ratio,
-    /// And in a client that has waited before.
-    listening: Ratio,
-    /// One task, beside the scripts by the cheapest way.
-    canned: Ratio,
-    /// Those, beside rslock.
+    /// One task that alternates between two locks vs the replay.
+    alternating: Ratio,
+    /// One task that uses `acquire` vs the replay.
+    waiting: Ratio,
+    /// One task that uses `acquire` on a subscribed client vs the replay.
+    subscribed: Ratio,
+    /// One task vs the prebuilt replay.
+    prebuilt: Ratio,
+    /// The prebuilt replay vs rslock.
     scripts: Ratio,
+    /// The library vs rslock.
     rslock: Ratio,
-    /// The scripts through the other client, beside the same through fred.
+    /// The replay through redis-rs vs the replay through fred.
     redis: Ratio,
-    /// Rslock, beside the scripts through fred.
+    /// rslock vs the replay through fred.
     peer: Ratio,
-    /// Its commands through fred, beside itself.
-    plain: Ratio,
+    /// rslock's commands through fred vs rslock.
+    simple: Ratio,
 }
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    let server = server(sheet).await;
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    let server = server(results).await;
     let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
     let first = Runner::Library(client.lock(NAME)?);
-    // Once before, so that the server has the scripts.
+    // Warm up, which also loads the scripts.
     first.clone().pairs(1).await?;
     let calls = recorded(&server, Box::pin(first.pairs(1))).await?;
-    let plain = plainest(&server, NAME).await;
+    let simple = simple_lock(&server, NAME).await;
     let fred = bare(&server).await?;
     let mut sets = Vec::new();
-    for _ in 0..sheet.rounds(CONNECTIONS) {
-        sets.push(Set::connect(&server, &calls).await?);
+    for _ in 0..results.rounds(CONNECTIONS) {
+        sets.push(RunnerSet::connect(&server, &calls).await?);
     }
     let redis = redis::Client::open(server.url())?.get_multiplexed_async_connection().await?;
     let rslock = LockManager::new(vec![server.open_url()]);
 
-    let mut found = Vec::new();
+    let mut all_comparisons = Vec::new();
     for tasks in TASKS {
         let names: Vec<String> = (0..tasks).map(|task| format!("bench-{task:04}")).collect();
-        let of = |name: &str| -> Vec<Call> { calls.iter().map(|call| call.with_name(NAME, name)).collect() };
-        let plain = names.iter().map(|name| plain.iter().map(|call| call.with_name(NAME, name)).collect());
-        let plain: Vec<_> = plain.map(|calls| Runner::Fred(fred.clone(), calls)).collect();
+        let calls_for =
+            |name: &str| -> Vec<Call> { calls.iter().map(|call| call.with_name(NAME, name)).collect() };
+        let simple = names.iter().map(|name| simple.iter().map(|call| call.with_name(NAME, name)).collect());
+        let simple: Vec<_> = simple.map(|calls| Runner::Fred(fred.clone(), calls)).collect();
         let library: Vec<_> =
             names.iter().map(|name| client.lock(name).map(Runner::Library)).collect::<Result<_, _>>()?;
-        let floor: Vec<_> = names.iter().map(|name| Runner::Fred(fred.clone(), of(name))).collect();
-        let other: Vec<_> = names.iter().map(|name| Runner::Redis(redis.clone(), of(name))).collect();
+        let baseline: Vec<_> = names.iter().map(|name| Runner::Fred(fred.clone(), calls_for(name))).collect();
+        let via_redis_rs: Vec<_> =
+            names.iter().map(|name| Runner::Redis(redis.clone(), calls_for(name))).collect();
         let peer: Vec<_> =
             names.iter().map(|name| Runner::Rslock(rslock.clone(), format!("peer:{name}"))).collect();
-        let (rounds, pairs) = if tasks == 1 { (ROUNDS, PAIRS) } else { (ROUNDS_OF_MANY, PAIRS_OF_MANY) };
-        let pairs = sheet.count(pairs).max(tasks);
-        let mut beside = Beside::default();
-        // The first is for warming up.
-        for round in 0..=sheet.rounds(rounds) {
+        let (rounds, pairs) =
+            if tasks == 1 { (ROUNDS, PAIRS) } else { (CONCURRENT_ROUNDS, CONCURRENT_PAIRS) };
+        let pairs = results.count(pairs).max(tasks);
+        let mut comparisons = Comparisons::default();
+        // Round 0 is a warm-up.
+        for round in 0..=results.rounds(rounds) {
             let set = (tasks == 1).then(|| &sets[round % sets.len()]);
             let ours = timed(set.map_or(&library, |set| &set.library), pairs).await?;
-            let floor = timed(set.map_or(&floor, |set| &set.floor), pairs).await?;
-            let mut cheapest = None;
+            let baseline = timed(set.map_or(&baseline, |set| &set.baseline), pairs).await?;
+            let mut prebuilt_time = None;
             if let Some(set) = set.filter(|_| round > 0) {
-                beside.patient.note(timed(&set.patient, pairs).await?, floor);
-                beside.listening.note(timed(&set.listening, pairs).await?, floor);
-                beside.changing.note(timed(&set.changing, pairs).await?, floor);
-                cheapest = Some(timed(&set.canned, pairs).await?);
+                comparisons.waiting.note(timed(&set.waiting, pairs).await?, baseline);
+                comparisons.subscribed.note(timed(&set.subscribed, pairs).await?, baseline);
+                comparisons.alternating.note(timed(&set.alternating, pairs).await?, baseline);
+                prebuilt_time = Some(timed(&set.prebuilt, pairs).await?);
             }
-            let other = timed(&other, pairs).await?;
+            let via_redis_rs = timed(&via_redis_rs, pairs).await?;
             let peer = timed(&peer, pairs).await?;
-            let plain = timed(&plain, pairs).await?;
-            if let Some(cheapest) = cheapest {
-                beside.canned.note(ours, cheapest);
-                beside.scripts.note(cheapest, peer);
+            let simple = timed(&simple, pairs).await?;
+            if let Some(prebuilt_time) = prebuilt_time {
+                comparisons.prebuilt.note(ours, prebuilt_time);
+                comparisons.scripts.note(prebuilt_time, peer);
             }
             if round > 0 {
-                beside.fred.note(ours, floor);
-                beside.rslock.note(ours, peer);
-                beside.redis.note(other, floor);
-                beside.peer.note(peer, floor);
-                beside.plain.note(plain, peer);
+                comparisons.fred.note(ours, baseline);
+                comparisons.rslock.note(ours, peer);
+                comparisons.redis.note(via_redis_rs, baseline);
+                comparisons.peer.note(peer, baseline);
+                comparisons.simple.note(simple, peer);
             }
         }
-        beside.say(sheet, tasks);
-        found.push(beside);
+        comparisons.report(results, tasks);
+        all_comparisons.push(comparisons);
     }
-    sheet.plots.push(plot(&found));
+    results.plots.push(plot(&all_comparisons));
     Ok(())
 }
 
-/// A client whose push channel is open: each `acquire` of it is ready to enter a queue.
-async fn that_has_waited(server: &Server) -> Result<Client, Failure> {
+/// Returns a client that has waited once, so that its subscription is open and `acquire` can join a queue.
+async fn subscribed_client(server: &Server) -> Result<Client, Failure> {
     let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
     let lock = client.lock("waited")?;
     let _guard = lock.acquire().await?;
@@ -168,13 +174,13 @@ impl Runner {
         for pair in 0..pairs {
             match &self {
                 Self::Library(lock) => {
-                    let _ = lock.try_acquire().await?.acquired().ok_or("the lock is free")?.release().await?;
+                    let _ = lock.try_acquire().await?.acquired().ok_or("the lock is busy")?.release().await?;
                 }
-                Self::Changing([even, odd]) => {
+                Self::Alternating([even, odd]) => {
                     let lock = if pair % 2 == 0 { even } else { odd };
-                    let _ = lock.try_acquire().await?.acquired().ok_or("the lock is free")?.release().await?;
+                    let _ = lock.try_acquire().await?.acquired().ok_or("the lock is busy")?.release().await?;
                 }
-                Self::Patient(lock) => {
+                Self::Waiting(lock) => {
                     let _ = lock.acquire().await?.release().await?;
                 }
                 Self::Fred(fred, calls) => {
@@ -182,14 +188,14 @@ impl Runner {
                         call.send(fred).await?;
                     }
                 }
-                Self::Canned(fred, calls) => {
+                Self::Prebuilt(fred, calls) => {
                     for call in calls {
                         call.send(fred).await?;
                     }
                 }
                 Self::Redis(connection, calls) => {
                     for call in calls {
-                        call.send_by_redis(connection).await?;
+                        call.send_with_redis_rs(connection).await?;
                     }
                 }
                 Self::Rslock(manager, name) => {
@@ -202,63 +208,66 @@ impl Runner {
     }
 }
 
-/// What a pair takes while all run at once.
+/// Runs all runners concurrently, and returns the elapsed time per acquire and release.
 async fn timed(runners: &[Runner], pairs: u32) -> Result<Duration, Failure> {
-    let each = pairs / u32::try_from(runners.len())?;
+    let pairs_each = pairs / u32::try_from(runners.len())?;
     if let [one] = runners {
-        // Or whoever follows another client library, with other scripts, pays for the change.
-        one.clone().pairs(each / 10).await?;
+        // Warm up, so that a runner is not penalised for following one with another client or other scripts.
+        one.clone().pairs(pairs_each / 10).await?;
     }
-    let began = Instant::now();
+    let started = Instant::now();
     if let [one] = runners {
-        one.clone().pairs(each).await?;
+        one.clone().pairs(pairs_each).await?;
     } else {
-        let mut tasks: JoinSet<_> = runners.iter().map(|runner| runner.clone().pairs(each)).collect();
-        while let Some(done) = tasks.join_next().await {
-            done??;
+        let mut tasks: JoinSet<_> = runners.iter().map(|runner| runner.clone().pairs(pairs_each)).collect();
+        while let Some(result) = tasks.join_next().await {
+            result??;
         }
     }
-    Ok(began.elapsed() / pairs)
+    Ok(started.elapsed() / pairs)
 }
 
-impl Beside {
-    fn say(&self, sheet: &mut Sheet, tasks: u32) {
-        let floor = if tasks == 1 { Bound::None } else { Bound::Least(0.95, "") };
-        let what = if tasks == 1 { "time, one task".into() } else { format!("throughput, {tasks} tasks") };
-        self.fred.say(sheet, &format!("{what}: over its bare scripts"), floor).in_readme();
+impl Comparisons {
+    fn report(&self, results: &mut Sheet, tasks: u32) {
+        let concurrency = if tasks == 1 { "1 task".to_owned() } else { format!("{tasks} tasks") };
+        if tasks > 1 {
+            self.fred.say(results, &format!("throughput vs replay, {concurrency}"), Bound::AtLeast(0.95, ""));
+        }
+        let mut time = |ratio: &Ratio, label: &str| {
+            ratio.say(results, &format!("{label}, {concurrency}"), Bound::None);
+        };
         if tasks == 1 {
-            self.changing.say(sheet, "the same with another lock each time", floor);
-            self.patient.say(sheet, "the same by `acquire`, in a client that has never waited", floor);
-            self.listening.say(sheet, "the same in one that has", floor);
-            self.canned.say(sheet, "time, one task: over its canned scripts", Bound::None);
-            self.scripts.say(sheet, "the canned scripts, one task: time over rslock", Bound::None);
+            time(&self.fred, "time vs replay");
+            time(&self.alternating, "time vs replay, alternating between two locks");
+            time(&self.waiting, "time of `acquire` vs replay, before any wait");
+            time(&self.subscribed, "time of `acquire` vs replay, after a wait");
+            time(&self.prebuilt, "time vs prebuilt replay");
+            time(&self.scripts, "time of prebuilt replay vs rslock");
         }
-        self.rslock.say(sheet, &format!("time, {tasks} at once: over rslock"), Bound::None);
-        let what = format!("the bare scripts through redis-rs, {tasks} at once: time over fred");
-        self.redis.say(sheet, &what, Bound::None);
-        let what = format!("rslock's own commands through fred, {tasks} at once: time over rslock");
-        self.plain.say(sheet, &what, Bound::None);
+        time(&self.rslock, "time vs rslock");
+        time(&self.redis, "time of replay through redis-rs vs fred");
+        time(&self.simple, "time of rslock's commands through fred vs rslock");
     }
 }
 
-fn plot(found: &[Beside]) -> Plot {
-    let series = |name: &str, ratio: fn(&Beside) -> &Ratio| Series {
+fn plot(all_comparisons: &[Comparisons]) -> Plot {
+    let series = |name: &str, ratio: fn(&Comparisons) -> &Ratio| Series {
         name: name.into(),
-        points: found.iter().map(|beside| ratio(beside).throughput()).collect(),
+        points: all_comparisons.iter().map(|comparisons| ratio(comparisons).throughput()).collect(),
     };
     Plot {
         name: "uncontended".into(),
-        title: "Acquire and release, each task a lock of its own".into(),
-        values: "throughput, as a share of the bare scripts'".into(),
+        title: "Uncontended acquire and release, one lock per task".into(),
+        values: "throughput relative to the replay".into(),
         scale: Scale::Linear,
-        marks: vec![("floor: its bare scripts".into(), 1.0)],
+        reference_lines: vec![("baseline: replay (fred)".into(), 1.0)],
         shape: Shape::Lines {
-            over: "tasks at once".into(),
+            x_label: "concurrent tasks".into(),
             steps: TASKS.iter().map(ToString::to_string).collect(),
             series: vec![
-                series("leasehold", |beside| &beside.fred),
-                series("rslock", |beside| &beside.peer),
-                series("scripts by redis-rs", |beside| &beside.redis),
+                series("leasehold", |comparisons| &comparisons.fred),
+                series("rslock", |comparisons| &comparisons.peer),
+                series("replay (redis-rs)", |comparisons| &comparisons.redis),
             ],
         },
     }

@@ -1,5 +1,5 @@
-//! Many waiters in one client: what each takes of the memory here and on the server, what all of them ask
-//! while nothing happens, and whether another lock costs more for it.
+//! Queues many waiters in one client. Measures memory per waiter, traffic while they are idle, and whether
+//! other locks become slower.
 
 use std::time::Duration;
 
@@ -7,31 +7,31 @@ use leasehold::{Client, Guard, Lock};
 use leasehold_testkit::{Admin, keys};
 use tokio::task::JoinHandle;
 
-use super::operation::{Operation, counts, lease, say_growth};
-use crate::measure::{Bound, Failure, Sheet, counted, info, load, resident_kib, server};
+use super::probe::{LatencyProbe, counts, lease, report_growth};
+use crate::measure::{Bound, Failure, Sheet, count_traffic, cpu_percent, info, resident_kib, server};
 
 const LOCKS: u32 = 100;
 const LEASE: Duration = Duration::from_secs(10);
 
-const KEPT: &str = "more than half of it is its task: a block of 512 bytes";
+const MEMORY_CAUSE: &str = "more than half is the waiter's own task, a 512-byte allocation";
 
-/// The same entries in plain keys, by nothing but `ZADD` and `HSET`.
+/// Copies a queue's entries to plain keys with `ZADD` and `HSET`.
 const COPY: &str = "
 local queue = redis.call('ZRANGE', KEYS[1], 0, -1, 'WITHSCORES')
-for at = 1, #queue, 2 do redis.call('ZADD', KEYS[3], queue[at + 1], queue[at]) end
-local facts = redis.call('HGETALL', KEYS[2])
-for at = 1, #facts, 2 do
-  if facts[at]:sub(1, 2) == 'w:' then redis.call('HSET', KEYS[4], facts[at], facts[at + 1]) end
+for i = 1, #queue, 2 do redis.call('ZADD', KEYS[3], queue[i + 1], queue[i]) end
+local fields = redis.call('HGETALL', KEYS[2])
+for i = 1, #fields, 2 do
+  if fields[i]:sub(1, 2) == 'w:' then redis.call('HSET', KEYS[4], fields[i], fields[i + 1]) end
 end";
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    let server = server(sheet).await;
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    let server = server(results).await;
     let mut admin = server.admin().await;
-    let lease = lease(sheet, LEASE);
+    let lease = lease(results, LEASE);
     let client = || Client::builder(&server.url()).prefix(server.prefix()).lease(lease).connect();
     let (holder, waiting) = (client().await?, client().await?);
-    let operation = Operation::new(&server, waiting.lock("another")?).await?;
-    operation.cost(sheet).await?;
+    let probe = LatencyProbe::new(&server, waiting.lock("another")?).await?;
+    probe.cost(results).await?;
     let (mut guards, mut locks) = (Vec::new(), Vec::new());
     for lock in 0..LOCKS {
         let name = format!("order:{lock:03}");
@@ -40,59 +40,59 @@ pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
     }
     let (resident, memory) = (resident_kib(), info(&mut admin).await.memory);
     let (mut waiters, mut costs) = (Vec::new(), Vec::new());
-    for &count in counts(sheet) {
-        fill(&locks, &guards, &mut waiters, count as usize).await?;
-        if Some(&count) == counts(sheet).last() {
+    for &count in counts(results) {
+        add_waiters(&locks, &guards, &mut waiters, count as usize).await?;
+        if Some(&count) == counts(results).last() {
             let bytes = f64::from(resident_kib().saturating_sub(resident)) * 1_024.0 / f64::from(count);
-            let bound = Bound::Most(1_024.0, KEPT);
-            sheet.row(&format!("memory of a waiter, one of {count}"), bytes, " bytes", bound, "");
+            let target = Bound::Most(1_024.0, MEMORY_CAUSE);
+            results.row(&format!("client memory per waiter, {count} waiters"), bytes, " bytes", target, "");
             let bytes = (info(&mut admin).await.memory - memory) / f64::from(count);
-            let ratio = over_plain(&mut admin).await?;
-            let more = format!("{bytes:.0} bytes each");
-            let what = "the same on the server: over `ZADD` and `HSET`";
-            sheet.row(what, ratio, "", Bound::Most(1.2, ""), &more);
+            let ratio = memory_vs_plain_keys(&mut admin).await?;
+            let notes = format!("{bytes:.0} bytes each");
+            let label = "server memory per waiter vs plain `ZADD` and `HSET`";
+            results.row(label, ratio, "×", Bound::Most(1.2, ""), &notes);
         }
-        // Past the checks of those who came while the queues grew.
+        // Wait until the initial rechecks of the new waiters are over.
         tokio::time::sleep(lease).await;
-        let idle = async { Ok(load(tokio::time::sleep(lease * 2)).await) };
-        let (taken, counts) = counted(&mut admin, idle).await?;
-        // The holder renews all of its locks in one call for each third of the lease.
-        let each = f64::from(u32::try_from(counts.commands.scripts())?) / f64::from(LOCKS) / 2.0;
-        let what = format!("{count} idle waiters: script calls a lock and lease");
-        sheet.row(&what, each, "", Bound::Most(1.5, ""), &format!("{taken:.2} % of a core"));
-        costs.push((count, operation.cost(sheet).await?));
+        let idle = async { Ok(cpu_percent(tokio::time::sleep(lease * 2)).await) };
+        let (percent, counts) = count_traffic(&mut admin, idle).await?;
+        // The count includes the holder's renewals, which are three batched calls per lease.
+        let per_lock = f64::from(u32::try_from(counts.commands.scripts())?) / f64::from(LOCKS) / 2.0;
+        let label = format!("script calls per lock and lease, {count} idle waiters");
+        results.row(&label, per_lock, "", Bound::Most(1.5, ""), &format!("{percent:.2} % of a core"));
+        costs.push((count, probe.cost(results).await?));
     }
-    say_growth(sheet, "waiting", &costs);
+    report_growth(results, "waiters", &costs);
     Ok(())
 }
 
-/// Adds waiters until there are so many, the same number for each lock.
-async fn fill(
+/// Adds waiters, evenly over the locks, until there are `count`.
+async fn add_waiters(
     locks: &[Lock],
     guards: &[Guard],
     waiters: &mut Vec<JoinHandle<Result<(), leasehold::Error>>>,
     count: usize,
 ) -> Result<(), Failure> {
     let last = locks.last().ok_or("no lock")?;
-    // In portions: the most that was ever on its way at once stays with the process.
+    // Add them in batches, because the peak memory of in-flight requests stays resident.
     while waiters.len() < count {
         for lock in locks {
             let lock = lock.clone();
             waiters.push(tokio::spawn(async move { lock.acquire().await.map(drop) }));
         }
-        let each = (waiters.len() / locks.len()) as u64;
-        while last.inspect().await?.held().is_none_or(|hold| hold.waiters() < each) {
-            // Then nobody waits any more, and this would have no end.
+        let per_lock = (waiters.len() / locks.len()) as u64;
+        while last.inspect().await?.held().is_none_or(|hold| hold.waiters() < per_lock) {
+            // If a lock is lost, its queue drains and this loop would never end.
             if !guards.iter().all(|guard| guard.is_held()) {
-                return Err("the machine is too busy to renew what is waited for".into());
+                return Err("the machine is too busy to renew the held locks".into());
             }
         }
     }
     Ok(())
 }
 
-/// What one queue takes on the server, over the same entries in plain keys.
-async fn over_plain(admin: &mut Admin) -> Result<f64, Failure> {
+/// Returns the server memory of one queue relative to the same entries in plain keys.
+async fn memory_vs_plain_keys(admin: &mut Admin) -> Result<f64, Failure> {
     let queue = keys(admin).await.into_iter().find(|key| key.ends_with(":queue")).ok_or("no queue")?;
     let waiters = queue.replace(":queue", ":waiters");
     admin.call(&["EVAL", COPY, "4", &queue, &waiters, "plain:queue", "plain:waiters"]).await;

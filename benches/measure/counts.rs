@@ -1,10 +1,10 @@
-//! What the server itself counts.
+//! Command, traffic and memory statistics from the server.
 
 use leasehold_testkit::{Admin, Stats, stats};
 
-use super::Failure;
+use super::failure::Failure;
 
-/// What ran on the server meanwhile, and went to and fro.
+/// The commands and network traffic that the server handled during an interval.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Counts {
     pub(crate) commands: Stats,
@@ -12,50 +12,50 @@ pub(crate) struct Counts {
 }
 
 impl Counts {
-    /// Every command, those that a script calls too; but not what is asked to count them.
-    pub(crate) fn all(&self) -> f64 {
+    /// Returns the number of commands, including those called by scripts and excluding `INFO`.
+    pub(crate) fn total_commands(&self) -> f64 {
         let commands = self.commands.iter().filter(|(command, _)| *command != "info");
         f64::from(u32::try_from(commands.map(|(_, calls)| calls).sum::<u64>()).unwrap_or(u32::MAX))
     }
 }
 
-/// What the server did while `work` ran, for whomever.
-pub(crate) async fn counted<T>(
+/// Runs `work` and returns what the server handled meanwhile, for all clients.
+pub(crate) async fn count_traffic<T>(
     admin: &mut Admin,
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<(T, Counts), Failure> {
     let before = stats(admin).await;
     let bytes = info(admin).await;
-    let done = work.await?;
-    // The first answer was written after it was made, so its own length is in the second.
+    let result = work.await?;
+    // The second `INFO` counts the reply to the first one, so subtract its length.
     let bytes = info(admin).await.bytes - bytes.bytes - bytes.length;
-    Ok((done, Counts { commands: stats(admin).await - before, bytes }))
+    Ok((result, Counts { commands: stats(admin).await - before, bytes }))
 }
 
-/// Some of `INFO`.
+/// Selected fields of `INFO`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Info {
-    /// Received and sent since the server began.
+    /// Bytes received and sent since the server started.
     pub(crate) bytes: f64,
-    /// In use, in bytes.
+    /// Memory in use, in bytes.
     pub(crate) memory: f64,
-    /// Processor time taken, in seconds.
-    pub(crate) processor: f64,
-    /// Of this answer.
+    /// CPU time used, in seconds.
+    pub(crate) cpu_time: f64,
+    /// The length of this `INFO` reply.
     length: f64,
 }
 
-/// Asks the server.
+/// Runs `INFO`.
 pub(crate) async fn info(admin: &mut Admin) -> Info {
     let text = admin.call(&["INFO", "all"]).await.text();
-    let of = |name: &str| -> f64 {
+    let field = |name: &str| -> f64 {
         let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
         value.and_then(|value| value.trim().parse().ok()).unwrap_or(0.0)
     };
     Info {
-        bytes: of("total_net_input_bytes") + of("total_net_output_bytes"),
-        memory: of("used_memory"),
-        processor: of("used_cpu_user") + of("used_cpu_sys"),
+        bytes: field("total_net_input_bytes") + field("total_net_output_bytes"),
+        memory: field("used_memory"),
+        cpu_time: field("used_cpu_user") + field("used_cpu_sys"),
         length: f64::from(u32::try_from(text.len()).unwrap_or(u32::MAX)),
     }
 }

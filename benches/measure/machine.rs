@@ -1,4 +1,4 @@
-//! The server on one core, every client on the other, and what a client takes of its own.
+//! Pins the server and the clients to separate cores, and measures this process's CPU and memory usage.
 
 use std::num::NonZero;
 use std::process::Command;
@@ -10,68 +10,68 @@ use rustix::system::uname;
 use rustix::thread::{CpuSet, Pid, sched_setaffinity};
 use rustix::time::{ClockId, clock_gettime};
 
-use super::Sheet;
+use super::results::Sheet;
 
-/// A server on the first core: one of its own, or the one that `--server` names. From here on this process
-/// has the second core to itself.
-pub(crate) async fn server(sheet: &mut Sheet) -> Server {
-    let server = apart(Server::start()).await;
-    server.version().clone_into(&mut sheet.server);
+/// Starts a server on core 0, or uses the one from `--server`, and pins this process to core 1.
+// RENAME: start_server
+pub(crate) async fn server(results: &mut Sheet) -> Server {
+    let server = start_pinned(Server::start()).await;
+    server.version().clone_into(&mut results.server);
     if server.source() == "address" {
-        eprintln!("the server runs where it runs: read these figures with care");
+        eprintln!("warning: an external server is not pinned to a core, which can distort the results");
     }
     server
 }
 
-/// Starts servers on the first core; everything else runs on the second one from then on.
-pub(crate) async fn apart<T>(start: impl Future<Output = T>) -> T {
-    // A child inherits where its parent runs.
-    let divided = pin(0);
+/// Runs `start` on core 0, then pins this process to core 1.
+pub(crate) async fn start_pinned<T>(start: impl Future<Output = T>) -> T {
+    // A child process inherits the CPU affinity.
+    let pinned = pin(0);
     let started = start.await;
-    if !(divided && pin(1)) {
-        eprintln!("the server and its clients share their cores: read these figures with care");
+    if !(pinned && pin(1)) {
+        eprintln!("warning: the server and the clients share cores, which can distort the results");
     }
     started
 }
 
-/// Notes when and on what a part is measured.
-pub(crate) fn described(sheet: &mut Sheet) {
+/// Records the date and the machine.
+pub(crate) fn record_environment(results: &mut Sheet) {
     let date = Command::new("date").arg("+%F").output().map(|date| date.stdout).unwrap_or_default();
-    String::from_utf8_lossy(&date).trim().clone_into(&mut sheet.date);
-    let processor = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let model = processor.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
-    let model = model.map_or("some processor", |(_, model)| model);
+    String::from_utf8_lossy(&date).trim().clone_into(&mut results.date);
+    let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    let model = cpuinfo.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    let model = model.map_or("an unknown processor", |(_, model)| model);
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let kernel = uname();
     let (system, release) = (kernel.sysname().to_string_lossy(), kernel.release().to_string_lossy());
-    sheet.machine = format!("{cores} cores of {model}, {system} {release}");
+    results.machine = format!("{cores} cores of {model}, {system} {release}");
 }
 
 /// Moves every thread of this process to one core.
 fn pin(core: usize) -> bool {
-    let mut only = CpuSet::new();
-    only.set(core);
+    let mut cpus = CpuSet::new();
+    cpus.set(core);
     let Ok(threads) = fs::read_dir("/proc/self/task") else { return false };
     threads.flatten().all(|thread| {
         let id = thread.file_name().to_string_lossy().parse().ok().and_then(Pid::from_raw);
-        id.is_some_and(|id| sched_setaffinity(Some(id), &only).is_ok())
+        id.is_some_and(|id| sched_setaffinity(Some(id), &cpus).is_ok())
     })
 }
 
-/// What this process has taken of its processors so far.
-fn processor_time() -> Duration {
-    let taken = clock_gettime(ClockId::ProcessCPUTime);
-    Duration::new(taken.tv_sec.unsigned_abs(), u32::try_from(taken.tv_nsec).unwrap_or(0))
+/// Returns the CPU time that this process has used.
+fn cpu_time() -> Duration {
+    let used = clock_gettime(ClockId::ProcessCPUTime);
+    Duration::new(used.tv_sec.unsigned_abs(), u32::try_from(used.tv_nsec).unwrap_or(0))
 }
 
-/// What this process takes of a core while it runs `work`, in percent.
-pub(crate) async fn load(work: impl Future<Output = ()>) -> f64 {
-    let (began, taken) = (Instant::now(), processor_time());
+/// Runs `work` and returns this process's CPU usage meanwhile, as a percentage of one core.
+pub(crate) async fn cpu_percent(work: impl Future<Output = ()>) -> f64 {
+    let (started, used) = (Instant::now(), cpu_time());
     work.await;
-    processor_time().saturating_sub(taken).as_secs_f64() / began.elapsed().as_secs_f64() * 100.0
+    cpu_time().saturating_sub(used).as_secs_f64() / started.elapsed().as_secs_f64() * 100.0
 }
 
-/// What this process has in memory.
+/// Returns this process's resident memory.
 #[must_use]
 pub(crate) fn resident_kib() -> u32 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();

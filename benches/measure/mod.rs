@@ -1,22 +1,22 @@
-//! What the figures share: a machine that is divided between server and clients, the floor that each figure
-//! is measured beside, and the sheet that its rows and plots go to.
+//! Measurement tools shared by the benchmarks: core pinning, baselines, statistics and result tables.
 //!
-//! A figure and its floor take turns in one run, so that a machine that speeds up or slows down does so
-//! for both. Read the ratios; the machine's own speed drops out of them.
+//! A benchmark and its baseline alternate within one run, so changes in the machine's speed affect both and
+//! cancel out of their ratio.
 
+mod baseline;
 mod counts;
-mod floor;
+mod failure;
 mod machine;
 mod ratio;
-mod sheet;
+mod results;
+mod stats;
 mod turns;
 
-pub(crate) use counts::{Counts, counted, info};
-pub(crate) use floor::{Call, Canned, bare, plainest, recorded, subscriber};
-pub(crate) use machine::{apart, described, load, resident_kib, server};
-pub(crate) use ratio::{Ratio, Spread, median};
-pub(crate) use sheet::{Bound, Plot, Row, Scale, Series, Shape, Sheet};
-pub(crate) use turns::{gaps, longest_over_fair, waits};
-
-/// Whatever stops a figure.
-pub(crate) type Failure = Box<dyn std::error::Error + Send + Sync>;
+pub(crate) use baseline::{Call, PrebuiltCall, bare, recorded, simple_lock, subscriber};
+pub(crate) use counts::{Counts, count_traffic, info};
+pub(crate) use failure::Failure;
+pub(crate) use machine::{cpu_percent, record_environment, resident_kib, server, start_pinned};
+pub(crate) use ratio::Ratio;
+pub(crate) use results::{Bound, Plot, Row, Scale, Series, Shape, Sheet};
+pub(crate) use stats::{Spread, median};
+pub(crate) use turns::{gaps, longest_wait_ratio, waits};

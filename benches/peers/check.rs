@@ -1,68 +1,69 @@
-//! Each driver does everything once, so that a new peer or a new release of one is seen to work.
+//! Runs each driver command once, to check a new peer or a new version of one.
 
 use std::error::Error;
 use std::time::Duration;
 
 use leasehold_testkit::{Admin, Server};
 
-use super::{Driver, Peer, Turn, now, peers};
+use super::driver::{Driver, Turn, now};
+use super::libraries::{Peer, peers};
 
 type Failure = Box<dyn Error + Send + Sync>;
 
 const LEASE: Duration = Duration::from_secs(3);
 
-/// Prints a line for each peer whose name contains `wanted`.
+/// Checks each peer whose name contains `filter`, and prints one line for it.
 ///
 /// # Errors
 ///
-/// Which of those that can be had do not work.
-pub(crate) async fn check(wanted: &str) -> Result<(), Failure> {
+/// Fails if an installed peer does not work. Peers that cannot be installed are skipped.
+pub(crate) async fn check(filter: &str) -> Result<(), Failure> {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let mut failed = Vec::new();
-    for peer in peers().filter(|peer| peer.name.contains(wanted)) {
-        let said = match peer.prepare().await {
-            Err(why) => format!("skipped: {why}"),
-            Ok(()) => everything(&peer, &server.open_url(), &mut admin).await.unwrap_or_else(|failure| {
+    for peer in peers().filter(|peer| peer.name.contains(filter)) {
+        let status = match peer.prepare().await {
+            Err(reason) => format!("skipped: {reason}"),
+            Ok(()) => exercise(&peer, &server.open_url(), &mut admin).await.unwrap_or_else(|failure| {
                 failed.push(peer.name);
                 format!("FAILED: {failure}")
             }),
         };
-        println!("{}: {said}", peer.name);
+        println!("{}: {status}", peer.name);
     }
-    if failed.is_empty() { Ok(()) } else { Err(format!("not sound: {}", failed.join(", ")).into()) }
+    if failed.is_empty() { Ok(()) } else { Err(format!("failed: {}", failed.join(", ")).into()) }
 }
 
-async fn everything(peer: &Peer, url: &str, admin: &mut Admin) -> Result<String, Failure> {
+async fn exercise(peer: &Peer, url: &str, admin: &mut Admin) -> Result<String, Failure> {
     let (mut one, mut other) = (peer.start(url, 0).await?, peer.start(url, 0).await?);
     let pair = one.pairs("check-pairs", 64, 1_000).await? / 1_000;
 
     let (hold, until) = (Duration::from_millis(5), now() + 2_000_000_000);
     let turns = async |driver: &mut Driver| driver.turns("check-turns", 4, hold, until).await;
-    let (mut turns, more) = tokio::try_join!(turns(&mut one), turns(&mut other))?;
-    turns.extend(more);
+    let (mut turns, other_turns) = tokio::try_join!(turns(&mut one), turns(&mut other))?;
+    turns.extend(other_turns);
     turns.sort_unstable_by_key(|turn: &Turn| turn.acquired);
     if turns.windows(2).any(|pair| pair[1].acquired < pair[0].releasing) {
-        return Err("two held one lock".into());
+        return Err("two tasks held the lock at the same time".into());
     }
 
-    // The next one waits out the lease of the one that is killed.
+    // The second driver has to wait until the killed holder's lease expires.
     one.hold("check-crash", LEASE).await?;
     let killed = one.kill().await?;
     let after = Duration::from_nanos(other.hold("check-crash", LEASE).await?.saturating_sub(killed));
     other.release().await?;
 
     other.hold("check-loss", LEASE).await?;
-    let forgotten = now();
+    let flushed = now();
     admin.call(&["FLUSHALL"]).await;
-    let lost = other.lost(LEASE * 2).await?.map(|lost| Duration::from_nanos(lost.saturating_sub(forgotten)));
-    // Whatever it says to that, it goes on.
+    let lost = other.lost(LEASE * 2).await?.map(|lost| Duration::from_nanos(lost.saturating_sub(flushed)));
+    // Releasing a lost lock may fail.
     let _ = other.release().await;
     other.pairs("check-after", 1, 10).await?;
 
-    let lost = lost.map_or("no word".to_owned(), |lost| format!("{lost:.1?}"));
+    let lost = lost.map_or("never".to_owned(), |lost| format!("{lost:.1?}"));
     Ok(format!(
-        "{} {}: {pair:.0?} a pair, {} turns, {after:.1?} from a crash to the next holder, {lost} of a loss",
+        "{} {}: {pair:.0?} per pair, {} turns, takeover after {after:.1?}, loss reported: {lost}",
         peer.language.name,
         other.version(),
         turns.len(),

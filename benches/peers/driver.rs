@@ -1,5 +1,4 @@
-//! One running driver, from its first line to its end. It never waits for ever: a driver that does not answer is
-//! killed, and the error says so.
+//! Controls a driver process. Every command has a timeout, after which the driver is killed.
 
 use std::error::Error;
 use std::fs::File;
@@ -11,68 +10,69 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
-use super::Peer;
+use super::libraries::Peer;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// Past the time that a command takes by its own words. Twice the lease that a waiter may have to sit out.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The time allowed beyond a command's own duration. It is twice the longest lease that a waiter may wait
+/// for.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// One hold. Times are nanoseconds of the clock that all processes of a machine share.
+/// One hold. Times are nanoseconds of `CLOCK_MONOTONIC`, which all processes share.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Turn {
-    pub(crate) asked: u64,
+    pub(crate) requested: u64,
     pub(crate) acquired: u64,
     /// Just before the release was sent.
     pub(crate) releasing: u64,
 }
 
-/// The time of that clock.
+/// Returns `CLOCK_MONOTONIC` in nanoseconds.
 pub(crate) fn now() -> u64 {
     let now = clock_gettime(ClockId::Monotonic);
     now.tv_sec.unsigned_abs() * 1_000_000_000 + now.tv_nsec.unsigned_abs()
 }
 
-/// A process with one client of a peer, which ends when this is dropped.
+/// A process that runs one client of a library. It is killed when this is dropped.
 ///
-/// One command at a time. When the future of a command is dropped, its answer is taken for the next one's: drop the
-/// driver with it.
+/// The methods are not cancel safe: the reply to a dropped command would be read as the reply to the next
+/// one.
 pub(crate) struct Driver {
     name: &'static str,
     version: String,
     process: Child,
     commands: ChildStdin,
-    answers: Lines<BufReader<ChildStdout>>,
+    replies: Lines<BufReader<ChildStdout>>,
 }
 
 impl Peer {
-    /// Starts a driver on one core, connects it to `redis://ADDRESS`, and warms it up. After
-    /// [`prepare`](Self::prepare).
+    /// Starts a driver pinned to `core`, connects it to `url` and warms it up. Call
+    /// [`prepare`](Self::prepare) first.
     pub(crate) async fn start(&self, url: &str, core: usize) -> Result<Driver, Failure> {
         let mut driver = self.connect(url, core).await?;
-        driver.pairs("warming", 16, self.language.warming).await?;
+        driver.pairs("warming", 16, self.language.warm_up_pairs).await?;
         Ok(driver)
     }
 
-    /// One that is not warm, for what its own time has no part in.
+    /// Like [`start`](Self::start) without the warm-up, for a driver whose speed is not measured.
     pub(crate) async fn connect(&self, url: &str, core: usize) -> Result<Driver, Failure> {
-        let folder = self.language.built();
+        let dir = self.language.build_dir();
         let driver = self.language.driver.replace("PEER", self.name);
-        let log = File::create(folder.join(format!("{}.log", self.name)))?;
+        let log = File::create(dir.join(format!("{}.log", self.name)))?;
         let mut process = Command::new("taskset")
             .args(["--cpu-list", &core.to_string()])
             .args(driver.split(' '))
             .args([self.name, url])
-            .current_dir(folder)
+            .current_dir(dir)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(log)
             .kill_on_drop(true)
             .spawn()?;
         let commands = process.stdin.take().ok_or("no input")?;
-        let answers = BufReader::new(process.stdout.take().ok_or("no output")?).lines();
-        let mut driver = Driver { name: self.name, version: String::new(), process, commands, answers };
-        let ready = driver.answer("ready", PATIENCE).await?;
+        let replies = BufReader::new(process.stdout.take().ok_or("no output")?).lines();
+        let mut driver = Driver { name: self.name, version: String::new(), process, commands, replies };
+        let ready = driver.expect_reply("ready", TIMEOUT).await?;
         let version = ready.split(' ').next_back().unwrap_or_default();
         version.trim_start_matches('v').clone_into(&mut driver.version);
         Ok(driver)
@@ -80,18 +80,18 @@ impl Peer {
 }
 
 impl Driver {
-    /// Of the library.
+    /// Returns the library's version.
     pub(crate) fn version(&self) -> &str {
         &self.version
     }
 
-    /// So many tasks, each with a lock of its own, acquire and release `count` times in all. How long that took.
+    /// Times `count` acquire and release pairs, shared among `tasks` tasks that each have their own lock.
     pub(crate) async fn pairs(&mut self, lock: &str, tasks: u32, count: u32) -> Result<Duration, Failure> {
-        self.say(&format!("pairs {lock} {tasks} {count}")).await?;
-        Ok(Duration::from_nanos(self.answer("pairs", PATIENCE).await?.parse()?))
+        self.send(&format!("pairs {lock} {tasks} {count}")).await?;
+        Ok(Duration::from_nanos(self.expect_reply("pairs", TIMEOUT).await?.parse()?))
     }
 
-    /// So many tasks take turns at one lock until the time `until`. The first turns also warm up the waiting.
+    /// Makes `tasks` tasks take turns holding one lock until the time `until`. There is no separate warm-up.
     pub(crate) async fn turns(
         &mut self,
         lock: &str,
@@ -99,77 +99,77 @@ impl Driver {
         hold: Duration,
         until: u64,
     ) -> Result<Vec<Turn>, Failure> {
-        self.say(&format!("turns {lock} {tasks} {} {until}", hold.as_micros())).await?;
-        let patience = Duration::from_nanos(until.saturating_sub(now())) + hold + PATIENCE;
+        self.send(&format!("turns {lock} {tasks} {} {until}", hold.as_micros())).await?;
+        let limit = Duration::from_nanos(until.saturating_sub(now())) + hold + TIMEOUT;
         let mut turns = Vec::new();
         loop {
-            let line = self.line(patience).await?;
+            let line = self.line(limit).await?;
             if line == "done" {
                 return Ok(turns);
             }
-            let times = self.told(&line, "turn")?.split(' ').map(str::parse);
-            let [asked, acquired, releasing] = times.collect::<Result<Vec<u64>, _>>()?[..] else {
+            let times = self.strip_keyword(&line, "turn")?.split(' ').map(str::parse);
+            let [requested, acquired, releasing] = times.collect::<Result<Vec<u64>, _>>()?[..] else {
                 return Err(format!("{}: {line}", self.name).into());
             };
-            turns.push(Turn { asked, acquired, releasing });
+            turns.push(Turn { requested, acquired, releasing });
         }
     }
 
-    /// Acquires a lock and keeps it, renewed if the library can. Since when it is held.
+    /// Acquires and keeps a lock, which the library renews if it can. Returns the time of acquisition.
     pub(crate) async fn hold(&mut self, lock: &str, lease: Duration) -> Result<u64, Failure> {
-        self.say(&format!("hold {lock} {}", lease.as_millis())).await?;
-        Ok(self.answer("held", PATIENCE).await?.parse()?)
+        self.send(&format!("hold {lock} {}", lease.as_millis())).await?;
+        Ok(self.expect_reply("held", TIMEOUT).await?.parse()?)
     }
 
-    /// When the library told that the held lock was lost; `None` if it has not until `within` is over.
+    /// Returns when the library reported the lock as lost, or `None` if it does not do so `within` that time.
     pub(crate) async fn lost(&mut self, within: Duration) -> Result<Option<u64>, Failure> {
-        let Ok(line) = timeout(within, self.answers.next_line()).await else { return Ok(None) };
-        let line = line?.ok_or_else(|| format!("{} has ended", self.name))?;
-        Ok(Some(self.told(&line, "lost")?.parse()?))
+        let Ok(line) = timeout(within, self.replies.next_line()).await else { return Ok(None) };
+        let line = line?.ok_or_else(|| format!("{} has exited", self.name))?;
+        Ok(Some(self.strip_keyword(&line, "lost")?.parse()?))
     }
 
-    /// Releases the held lock. When that was done.
+    /// Releases the held lock, and returns the time of completion.
     ///
     /// # Errors
     ///
-    /// Also what the library says to the release of a lost lock.
+    /// Some libraries fail if the lock was lost.
     pub(crate) async fn release(&mut self) -> Result<u64, Failure> {
-        self.say("release").await?;
-        let mut line = self.line(PATIENCE).await?;
+        self.send("release").await?;
+        let mut line = self.line(TIMEOUT).await?;
         if line.starts_with("lost ") {
-            // Told after the last who asked had left.
-            line = self.line(PATIENCE).await?;
+            // Skip a loss report that arrived after `lost` timed out.
+            line = self.line(TIMEOUT).await?;
         }
-        Ok(self.told(&line, "released")?.parse()?)
+        Ok(self.strip_keyword(&line, "released")?.parse()?)
     }
 
-    /// Ends the process as a crash would. When that was.
+    /// Kills the process to simulate a crash, and returns the time.
     pub(crate) async fn kill(mut self) -> Result<u64, Failure> {
         let killed = now();
         self.process.kill().await?;
         Ok(killed)
     }
 
-    async fn say(&mut self, command: &str) -> Result<(), Failure> {
+    async fn send(&mut self, command: &str) -> Result<(), Failure> {
         Ok(self.commands.write_all(format!("{command}\n").as_bytes()).await?)
     }
 
-    /// What the next line says after `word`.
-    async fn answer(&mut self, word: &str, within: Duration) -> Result<String, Failure> {
+    /// Reads a line that starts with `keyword`, and returns the rest.
+    async fn expect_reply(&mut self, keyword: &str, within: Duration) -> Result<String, Failure> {
         let line = self.line(within).await?;
-        Ok(self.told(&line, word)?.to_owned())
+        Ok(self.strip_keyword(&line, keyword)?.to_owned())
     }
 
     async fn line(&mut self, within: Duration) -> Result<String, Failure> {
-        let Ok(line) = timeout(within, self.answers.next_line()).await else {
+        let Ok(line) = timeout(within, self.replies.next_line()).await else {
             self.process.kill().await?;
-            return Err(format!("{} hangs: nothing said in {} s", self.name, within.as_secs()).into());
+            return Err(format!("{} did not reply within {} s", self.name, within.as_secs()).into());
         };
-        Ok(line?.ok_or_else(|| format!("{} has ended", self.name))?)
+        Ok(line?.ok_or_else(|| format!("{} has exited", self.name))?)
     }
 
-    fn told<'l>(&self, line: &'l str, word: &str) -> Result<&'l str, Failure> {
-        let rest = line.strip_prefix(word).and_then(|rest| rest.strip_prefix(' '));
+    fn strip_keyword<'l>(&self, line: &'l str, keyword: &str) -> Result<&'l str, Failure> {
+        let rest = line.strip_prefix(keyword).and_then(|rest| rest.strip_prefix(' '));
         rest.ok_or_else(|| format!("{}: {line}", self.name).into())
     }
 }

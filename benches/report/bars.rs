@@ -1,9 +1,9 @@
-//! A bar for each name, its value at its end.
+//! Bar charts, with each value printed at the end of its bar.
 
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
 
-use super::draw::{Area, GRID, INK, OTHERS, OURS, Values, font, label, short};
+use super::style::{Area, GRID, INK, PRIMARY, SECONDARY, Values, font, format_value, label};
 use crate::measure::{Failure, Plot, Spread};
 
 pub(super) fn draw<X: Values>(
@@ -30,26 +30,32 @@ pub(super) fn draw<X: Values>(
         .bold_line_style(GRID)
         .axis_style(INK)
         .label_style(font(13).color(&INK))
-        .x_label_formatter(&|value| short(*value))
+        .x_label_formatter(&|value| format_value(*value))
         .x_desc(&plot.values)
         .axis_desc_style(font(13).color(&INK))
         .draw()?;
     let (columns, rows) = chart.plotting_area().get_pixel_range();
-    for (at, (name, spread)) in bars.iter().enumerate() {
-        let top = f64::from(u32::try_from(at)?);
-        let colour = if name.starts_with("leasehold") { OURS } else { OTHERS[1] };
-        // No logarithm tells of nothing.
-        let from_nothing = |value: f64| value.max(from);
-        let bar = [(from, top + 0.2), (from_nothing(spread.median), top + 0.8)];
+    for (index, (name, spread)) in bars.iter().enumerate() {
+        let top = f64::from(u32::try_from(index)?);
+        let colour = if name.starts_with("leasehold") { PRIMARY } else { SECONDARY[1] };
+        // Clamp to the start of the axis, because a log scale cannot show zero.
+        let clamp = |value: f64| value.max(from);
+        let bar = [(from, top + 0.2), (clamp(spread.median), top + 0.8)];
         chart.draw_series([Rectangle::new(bar, colour.filled())])?;
-        let whisker = [(from_nothing(spread.least), top + 0.5), (from_nothing(spread.most), top + 0.5)];
+        let whisker = [(clamp(spread.min), top + 0.5), (clamp(spread.max), top + 0.5)];
         chart.draw_series([PathElement::new(whisker, INK.stroke_width(1))])?;
         let (_, y) = chart.backend_coord(&(from, top + 0.5));
-        label(root, name, (columns.start - 8, y), HPos::Right, if colour == OURS { OURS } else { INK })?;
-        let end = chart.backend_coord(&(from_nothing(spread.most), top + 0.5)).0;
-        label(root, &short(spread.median), (end + 6, y), HPos::Left, INK)?;
+        label(
+            root,
+            name,
+            (columns.start - 8, y),
+            HPos::Right,
+            if colour == PRIMARY { PRIMARY } else { INK },
+        )?;
+        let end = chart.backend_coord(&(clamp(spread.max), top + 0.5)).0;
+        label(root, &format_value(spread.median), (end + 6, y), HPos::Left, INK)?;
     }
-    for (name, value) in &plot.marks {
+    for (name, value) in &plot.reference_lines {
         chart.draw_series([PathElement::new([(*value, 0.0), (*value, count)], INK.stroke_width(2))])?;
         let (x, _) = chart.backend_coord(&(*value, 0.0));
         label(root, name, (x, rows.start - 10), HPos::Center, INK)?;

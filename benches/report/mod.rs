@@ -1,18 +1,20 @@
-//! `docs/benchmarks.md`, with its pictures, and the README's table: written from `benches/page.md` and the
-//! sheets of the parts that were measured last.
+//! Generates `docs/benchmarks.md`, its plots and the README's table from `benches/page.md` and the saved
+//! results.
 
 mod bars;
 mod draw;
 mod lines;
 mod page;
+mod readme;
+mod style;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::figures::PARTS;
+use crate::figures::BENCHMARKS;
 use crate::measure::{Failure, Sheet};
 
-/// Where everything is kept: in the repository, or aside for a run that only shows that it works.
+/// The location of the report: the repository, or `target/quick-report` for a quick run.
 pub(crate) struct Report {
     root: PathBuf,
 }
@@ -23,39 +25,41 @@ impl Report {
         Self { root: if quick { repository.join("target/quick-report") } else { repository } }
     }
 
-    /// The file of one part's sheet.
-    pub(crate) fn sheet(&self, part: &str) -> PathBuf {
-        self.root.join("benches/measured").join(part).with_extension("json")
+    /// Returns the path of a benchmark's saved results.
+    pub(crate) fn results_path(&self, benchmark: &str) -> PathBuf {
+        self.root.join("benches/measured").join(benchmark).with_extension("json")
     }
 
-    /// Writes the page from all sheets that there are.
+    /// Writes the report from all saved results, and returns the path of the page.
     pub(crate) fn write(&self) -> Result<PathBuf, Failure> {
-        let mut sheets = Vec::new();
-        for part in &PARTS {
-            // A part that was never measured is said to be missing.
-            let text = fs::read_to_string(self.sheet(part.name)).ok();
-            let sheet: Option<Sheet> = text.map(|text| serde_json::from_str(&text)).transpose()?;
-            sheets.push((part.name, sheet));
+        let mut sections = Vec::new();
+        for benchmark in &BENCHMARKS {
+            // A benchmark without saved results is shown as not measured.
+            let text = fs::read_to_string(self.results_path(benchmark.name)).ok();
+            let results: Option<Sheet> = text.map(|text| serde_json::from_str(&text)).transpose()?;
+            sections.push((benchmark.name, results));
         }
         let images = self.root.join("docs/images");
         fs::create_dir_all(&images)?;
-        for plot in sheets.iter().filter_map(|(_, sheet)| sheet.as_ref()).flat_map(|sheet| &sheet.plots) {
-            draw::picture(plot, &images.join(&plot.name).with_extension("svg"))?;
+        for plot in
+            sections.iter().filter_map(|(_, results)| results.as_ref()).flat_map(|results| &results.plots)
+        {
+            draw::render(plot, &images.join(&plot.name).with_extension("svg"))?;
         }
         let file = self.root.join("docs/benchmarks.md");
-        fs::write(&file, page::page(&sheets))?;
+        fs::write(&file, page::page(&sections))?;
         let readme = self.root.join("README.md");
         if let Ok(text) = fs::read_to_string(&readme) {
-            fs::write(&readme, page::with_headlines(&text, &sheets)?)?;
+            fs::write(&readme, readme::update(&text, &sections)?)?;
         }
         Ok(file)
     }
 }
 
-/// Keeps a part's sheet.
-pub(crate) fn keep(sheet: &Sheet, file: &Path) -> Result<(), Failure> {
-    if let Some(folder) = file.parent() {
-        fs::create_dir_all(folder)?;
+/// Saves a benchmark's results.
+pub(crate) fn save(results: &Sheet, file: &Path) -> Result<(), Failure> {
+    if let Some(dir) = file.parent() {
+        fs::create_dir_all(dir)?;
     }
-    Ok(fs::write(file, serde_json::to_string_pretty(sheet)? + "\n")?)
+    Ok(fs::write(file, serde_json::to_string_pretty(results)? + "\n")?)
 }

@@ -1,4 +1,5 @@
-//! `async-redis-lock`: waits for ever instead of a second, and renews at a third of the lease, as it recommends.
+//! `async-redis-lock`, set to wait forever instead of for a second, and to renew every third of the lease as
+//! it recommends.
 
 use std::time::Duration;
 
@@ -31,7 +32,7 @@ impl Peer for Client {
     }
 
     async fn lost(lock: &Lock) {
-        // It has only a flag; looking at it costs nothing.
+        // The library offers only a flag, which is cheap to poll.
         while !lock.is_lost() {
             sleep(Duration::from_millis(1)).await;
         }

@@ -1,4 +1,5 @@
-//! `distkit`: its defaults but for the lease: renewed at a third of it, tried again each 50 ms.
+//! `distkit` with its defaults except for the lease. It renews every third of the lease and retries every 50
+//! ms.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use crate::{Failure, Peer};
 pub(crate) struct Client(ConnectionManager, Duration);
 
 impl Peer for Client {
-    // An owner is a `Mutex`, not a guard: two tasks that shared one would hold it together.
+    // Each `Mutex` is one owner, so two tasks that shared one would hold the lock together.
     type Lock = Arc<Mutex>;
     type Guard = MutexGuard;
 
@@ -36,7 +37,7 @@ impl Peer for Client {
     }
 
     async fn lost(guard: &MutexGuard) {
-        // It has only a flag; looking at it costs nothing.
+        // The library offers only a flag, which is cheap to poll.
         while guard.get_state() != LockGuardState::Lost {
             sleep(Duration::from_millis(1)).await;
         }

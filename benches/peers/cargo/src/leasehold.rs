@@ -1,4 +1,4 @@
-//! This library, as its front page has it.
+//! leasehold with its defaults except for the lease.
 
 use std::time::Duration;
 

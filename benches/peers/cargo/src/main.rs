@@ -1,6 +1,6 @@
-//! The driver of the peers that are crates: `peers NAME redis://ADDRESS` speaks the protocol of `../README.md`.
+//! The driver for Rust libraries. `peers NAME redis://ADDRESS` implements the protocol in `../README.md`.
 //!
-//! A peer is a file here that implements [`Peer`], and its line in `main`.
+//! To add a library, implement [`Peer`] in a new file and add it to `main`.
 
 mod async_redis_lock;
 mod distkit;
@@ -22,34 +22,34 @@ type Failure = Box<dyn Error + Send + Sync>;
 
 /// One client of the library.
 trait Peer: Sized + Send + Sync + 'static {
-    /// What a task keeps of a lock between two acquisitions.
+    /// The handle that a task reuses for each acquisition.
     type Lock: Send + 'static;
     type Guard: Send;
 
-    /// Every lock of this client has the lease given.
+    /// Connects a client whose locks all use `lease`.
     async fn connect(url: &str, lease: Duration) -> Result<Self, Failure>;
     fn lock(&self, name: &str) -> Result<Self::Lock, Failure>;
-    /// Waits as the library does.
+    /// Acquires the lock, using the library's own way of waiting.
     fn acquire(lock: &Self::Lock) -> impl Future<Output = Result<Self::Guard, Failure>> + Send;
     fn release(guard: Self::Guard) -> impl Future<Output = Result<(), Failure>> + Send;
-    /// Returns when the library says that the lock is lost.
+    /// Completes when the library reports that the lock is lost.
     async fn lost(_: &Self::Guard) {
         pending().await
     }
 }
 
-/// One thread, like the one core that it has.
+/// Uses one thread, because the process is pinned to one core.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Failure> {
-    let words: Vec<String> = env::args().skip(1).collect();
-    let [name, url] = words.as_slice() else { return Err("usage: peers NAME redis://ADDRESS".into()) };
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let [name, url] = arguments.as_slice() else { return Err("usage: peers NAME redis://ADDRESS".into()) };
     match name.as_str() {
         "async-redis-lock" => serve::<async_redis_lock::Client>(name, url).await,
         "distkit" => serve::<distkit::Client>(name, url).await,
         "leasehold" => serve::<leasehold::Client>(name, url).await,
         "rlock" => serve::<rlock::Client>(name, url).await,
         "rslock" => serve::<rslock::Client>(name, url).await,
-        _ => Err(format!("no peer {name}").into()),
+        _ => Err(format!("unknown peer {name}").into()),
     }
 }
 
@@ -58,8 +58,8 @@ async fn serve<P: Peer>(name: &str, url: &str) -> Result<(), Failure> {
     println!("ready {name} {}", version(name));
     let mut commands = BufReader::new(stdin()).lines();
     while let Some(line) = commands.next_line().await? {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let done = match words.as_slice() {
+        let arguments: Vec<&str> = line.split_whitespace().collect();
+        let result = match arguments.as_slice() {
             ["pairs", lock, tasks, count] => pairs(&client, lock, tasks.parse()?, count.parse()?).await,
             ["turns", lock, tasks, hold, until] => {
                 let hold = Duration::from_micros(hold.parse()?);
@@ -69,9 +69,9 @@ async fn serve<P: Peer>(name: &str, url: &str) -> Result<(), Failure> {
                 hold::<P>(url, lock, Duration::from_millis(lease.parse()?), &mut commands).await
             }
             ["quit"] => break,
-            _ => Err(format!("no command {line}").into()),
+            _ => Err(format!("unknown command {line}").into()),
         };
-        if let Err(failure) = done {
+        if let Err(failure) = result {
             println!("error {}", failure.to_string().replace('\n', " "));
         }
     }
@@ -81,7 +81,7 @@ async fn serve<P: Peer>(name: &str, url: &str) -> Result<(), Failure> {
 async fn pairs<P: Peer>(client: &P, lock: &str, tasks: u64, count: u64) -> Result<(), Failure> {
     let locks = (0..tasks).map(|task| client.lock(&format!("{lock}-{task}")));
     let locks: Vec<P::Lock> = locks.collect::<Result<_, _>>()?;
-    let began = now();
+    let started = now();
     let mut running = JoinSet::new();
     for (task, lock) in (0..).zip(locks) {
         // These shares add up to `count`.
@@ -93,10 +93,10 @@ async fn pairs<P: Peer>(client: &P, lock: &str, tasks: u64, count: u64) -> Resul
             Ok::<_, Failure>(())
         });
     }
-    while let Some(done) = running.join_next().await {
-        done??;
+    while let Some(result) = running.join_next().await {
+        result??;
     }
-    println!("pairs {}", now() - began);
+    println!("pairs {}", now() - started);
     Ok(())
 }
 
@@ -113,8 +113,8 @@ async fn turns<P: Peer>(
         running.spawn(async move {
             let mut turns = Vec::new();
             loop {
-                let asked = now();
-                if asked >= until {
+                let requested = now();
+                if requested >= until {
                     return Ok::<_, Failure>(turns);
                 }
                 let guard = P::acquire(&lock).await?;
@@ -123,19 +123,19 @@ async fn turns<P: Peer>(
                     if !hold.is_zero() {
                         sleep(hold).await;
                     }
-                    turns.push((asked, acquired, now()));
+                    turns.push((requested, acquired, now()));
                 }
                 P::release(guard).await?;
             }
         });
     }
-    let mut said = String::new();
+    let mut output = String::new();
     while let Some(turns) = running.join_next().await {
-        for (asked, acquired, releasing) in turns?? {
-            said += &format!("turn {asked} {acquired} {releasing}\n");
+        for (requested, acquired, releasing) in turns?? {
+            output += &format!("turn {requested} {acquired} {releasing}\n");
         }
     }
-    println!("{said}done");
+    println!("{output}done");
     Ok(())
 }
 
@@ -157,20 +157,20 @@ async fn hold<P: Peer>(
         }
     };
     if command?.as_deref() != Some("release") {
-        return Err("a held lock knows only release".into());
+        return Err("expected `release` while a lock is held".into());
     }
     P::release(guard).await?;
     println!("released {}", now());
     Ok(())
 }
 
-/// Nanoseconds of the clock that all processes of a machine share.
+/// Returns `CLOCK_MONOTONIC` in nanoseconds.
 fn now() -> u64 {
     let now = clock_gettime(ClockId::Monotonic);
     now.tv_sec.unsigned_abs() * 1_000_000_000 + now.tv_nsec.unsigned_abs()
 }
 
-/// What was built, not what was asked for.
+/// Returns the library's resolved version from the lock file.
 fn version(name: &str) -> &'static str {
     let package = format!("name = \"{name}\"\nversion = \"");
     let (_, after) = include_str!("../Cargo.lock").split_once(&package).unwrap_or_default();

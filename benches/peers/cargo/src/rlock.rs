@@ -1,4 +1,4 @@
-//! `rlock`: its defaults but for the lease: renewed at half of it, tried again each 100 ms.
+//! `rlock` with its defaults except for the lease. It renews every half lease and retries every 100 ms.
 
 use std::time::Duration;
 

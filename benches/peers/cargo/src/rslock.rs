@@ -1,5 +1,5 @@
-//! `rslock`: `acquire` loops for ever, with pauses of its own. Nothing is renewed: its `using` would do that only
-//! while it runs the work itself, and tells nobody of a loss.
+//! `rslock`, whose `acquire` retries forever with its own delays. The lock is not renewed: only `using`
+//! renews, and it must run the work itself and does not report a loss.
 
 use std::sync::Arc;
 use std::time::Duration;

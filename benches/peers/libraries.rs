@@ -1,8 +1,4 @@
-//! Other libraries for locks on Redis, and this one, each behind a small driver that speaks the protocol of
-//! `peers/README.md`. They are installed and built below `target/`, and only when somebody asks for them.
-
-mod check;
-mod driver;
+//! The lock libraries under comparison, and how to install their drivers below `target/` on demand.
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -15,10 +11,7 @@ use tokio::process::Command;
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
-pub(crate) use self::check::check;
-pub(crate) use self::driver::{Driver, Turn, now};
-
-/// This library, driven as the others are.
+/// This library, which runs behind the same kind of driver as the others.
 pub(crate) static LEASEHOLD: Peer = Peer { name: "leasehold", language: &RUST };
 
 static LANGUAGES: [&Language; 5] = [&RUST, &PYTHON, &JAVASCRIPT, &JAVA, &GO];
@@ -26,51 +19,51 @@ static LANGUAGES: [&Language; 5] = [&RUST, &PYTHON, &JAVASCRIPT, &JAVA, &GO];
 static RUST: Language = Language {
     name: "Rust",
     peers: &["leasehold", "rslock", "rlock", "distkit", "async-redis-lock"],
-    folder: "cargo",
+    dir: "cargo",
     steps: &["cargo build --release --quiet --target-dir target"],
     driver: "target/release/peers",
-    warming: 2_000,
+    warm_up_pairs: 2_000,
     prepared: OnceCell::const_new(),
 };
 
 static PYTHON: Language = Language {
     name: "Python",
     peers: &["redis-py", "python-redis-lock"],
-    folder: "python",
+    dir: "python",
     steps: &["python3 -m venv venv", "venv/bin/python -m pip install --quiet -r requirements.txt"],
     driver: "venv/bin/python driver.py",
-    warming: 500,
+    warm_up_pairs: 500,
     prepared: OnceCell::const_new(),
 };
 
 static JAVASCRIPT: Language = Language {
     name: "JavaScript",
     peers: &["redlock", "redlock-universal"],
-    folder: "node",
+    dir: "node",
     steps: &["npm install --no-package-lock --no-audit --no-fund"],
     driver: "node driver.js",
-    warming: 5_000,
+    warm_up_pairs: 5_000,
     prepared: OnceCell::const_new(),
 };
 
 static JAVA: Language = Language {
     name: "Java",
     peers: &["redisson", "redisson-fair"],
-    folder: "java",
+    dir: "java",
     steps: &["mvn --quiet --batch-mode compile dependency:copy-dependencies"],
     driver: "java -cp target/classes:target/dependency/* Driver",
-    // Its compiler has seen what it wants to see.
-    warming: 20_000,
+    // Enough for the JIT compiler to optimise the hot paths.
+    warm_up_pairs: 20_000,
     prepared: OnceCell::const_new(),
 };
 
 static GO: Language = Language {
     name: "Go",
     peers: &["redsync", "rueidislock"],
-    folder: "go",
+    dir: "go",
     steps: &["go build -buildvcs=false -o bin/ ./..."],
     driver: "bin/PEER",
-    warming: 2_000,
+    warm_up_pairs: 2_000,
     prepared: OnceCell::const_new(),
 };
 
@@ -81,41 +74,42 @@ pub(crate) struct Peer {
     pub(crate) language: &'static Language,
 }
 
-/// How the drivers of one language come to run.
+/// How to build and run the drivers of one language.
 pub(crate) struct Language {
     pub(crate) name: &'static str,
-    /// What the driver can be told to be.
+    /// The libraries that the driver supports.
     peers: &'static [&'static str],
-    /// In `benches/peers`; what it has is copied below `target/` and built there.
-    folder: &'static str,
+    /// The source directory in `benches/peers`. It is copied below `target/` and built there.
+    dir: &'static str,
     steps: &'static [&'static str],
-    /// `PEER` stands for the peer's name.
-    driver: &'static str,
-    /// Pairs that a driver does before anything is measured.
-    warming: u32,
+    /// The driver's command line. `PEER` is replaced by the library's name.
+    pub(super) driver: &'static str,
+    /// How many times a driver acquires and releases a lock before measurement starts.
+    pub(super) warm_up_pairs: u32,
     prepared: OnceCell<Result<(), String>>,
 }
 
-/// This library and the others, by their languages.
+/// Returns all libraries, including this one, grouped by language.
 pub(crate) fn peers() -> impl Iterator<Item = Peer> {
-    let of = |language: &'static Language| language.peers.iter().map(move |name| Peer { name, language });
-    LANGUAGES.into_iter().flat_map(of)
+    let peers_of =
+        |language: &'static Language| language.peers.iter().map(move |name| Peer { name, language });
+    LANGUAGES.into_iter().flat_map(peers_of)
 }
 
-/// Prepares all at once: one language compiles while another one downloads.
+/// Installs all languages concurrently, so that one can compile while another downloads.
 pub(crate) async fn install() {
     join_all(peers().map(async |peer| peer.prepare().await)).await;
 }
 
-/// Of one step: the first one downloads and builds everything.
-const LONGEST_STEP: Duration = Duration::from_secs(30 * 60);
+/// The timeout for one build step. The first run downloads and compiles all dependencies.
+const STEP_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 impl Peer {
     /// Installs and builds what this peer needs, once for its language. The first time takes minutes.
     ///
     /// # Errors
     ///
-    /// Why it cannot be had here, in one line.
+    /// Returns a one-line reason if the peer cannot be installed.
     pub(crate) async fn prepare(&self) -> Result<(), String> {
         self.language.prepared.get_or_init(|| self.language.prepare()).await.clone()
     }
@@ -123,10 +117,10 @@ impl Peer {
 
 impl Language {
     async fn prepare(&self) -> Result<(), String> {
-        let folder = self.built();
-        fs::create_dir_all(&folder).map_err(|error| format!("no folder {}: {error}", folder.display()))?;
-        // Keeps the times of the files, by which the tools know what to build anew.
-        let source = format!("{}/peers/{}/.", env!("CARGO_MANIFEST_DIR"), self.folder);
+        let dir = self.build_dir();
+        fs::create_dir_all(&dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
+        // `--archive` preserves modification times, which the build tools use to skip unchanged files.
+        let source = format!("{}/peers/{}/.", env!("CARGO_MANIFEST_DIR"), self.dir);
         self.step(&["cp", "--archive", "--update", &source, "."]).await?;
         for step in self.steps {
             eprintln!("peers in {}: {step}", self.name);
@@ -135,25 +129,27 @@ impl Language {
         Ok(())
     }
 
-    async fn step(&self, words: &[&str]) -> Result<(), String> {
-        let log = self.built().join("install.log");
+    async fn step(&self, arguments: &[&str]) -> Result<(), String> {
+        let log = self.build_dir().join("install.log");
         let output = || File::create(&log).map(Stdio::from).map_err(|error| error.to_string());
-        let mut command = Command::new(words[0]);
-        command.args(&words[1..]).current_dir(self.built()).stdin(Stdio::null()).kill_on_drop(true);
+        let mut command = Command::new(arguments[0]);
+        command.args(&arguments[1..]).current_dir(self.build_dir()).stdin(Stdio::null()).kill_on_drop(true);
         command.stdout(output()?).stderr(output()?);
-        let said = match timeout(LONGEST_STEP, command.status()).await {
+        let problem = match timeout(STEP_TIMEOUT, command.status()).await {
             Ok(Ok(status)) if status.success() => return Ok(()),
             Ok(Ok(_)) => "failed",
-            Ok(Err(error)) if error.kind() == ErrorKind::NotFound => return Err(format!("no {}", words[0])),
+            Ok(Err(error)) if error.kind() == ErrorKind::NotFound => {
+                return Err(format!("{} is not installed", arguments[0]));
+            }
             Ok(Err(_)) => "did not start",
             Err(_) => "took too long",
         };
-        // What a tool says may name this machine's registry: it stays here.
-        eprintln!("peers in {}: the last words are in {}", self.name, log.display());
-        Err(format!("`{}` {said}", words.join(" ")))
+        // The tool's output may name a private registry, so keep it out of the report.
+        eprintln!("peers in {}: see the log in {}", self.name, log.display());
+        Err(format!("`{}` {problem}", arguments.join(" ")))
     }
 
-    fn built(&self) -> PathBuf {
-        [env!("CARGO_MANIFEST_DIR"), "..", "target", "peers", self.folder].iter().collect()
+    pub(super) fn build_dir(&self) -> PathBuf {
+        [env!("CARGO_MANIFEST_DIR"), "..", "target", "peers", self.dir].iter().collect()
     }
 }

@@ -1,0 +1,75 @@
+//! Helpers for the benchmarks that run each library in a driver process.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use leasehold_testkit::{Admin, keys};
+
+use crate::measure::{Failure, Sheet};
+use crate::peers::{Driver, LEASEHOLD, Peer, Turn, now, peers};
+
+/// The core for the drivers. The servers run on core 0.
+pub(super) const CORE: usize = 1;
+
+/// Two driver processes of one library, each with four contending tasks.
+pub(super) struct DriverPair(Vec<Driver>);
+
+impl DriverPair {
+    pub(super) const TASKS: u32 = 4;
+    /// The total number of tasks.
+    pub(super) const WAITERS: usize = 8;
+
+    pub(super) async fn start(peer: Peer, url: &str) -> Result<Self, Failure> {
+        Ok(Self(vec![peer.start(url, CORE).await?, peer.start(url, CORE).await?]))
+    }
+
+    pub(super) fn first(&mut self) -> &mut Driver {
+        &mut self.0[0]
+    }
+
+    /// Makes all tasks take turns holding one lock for `duration`.
+    pub(super) async fn turns(&mut self, hold: Duration, duration: Duration) -> Result<Vec<Turn>, Failure> {
+        let until = now() + u64::try_from(duration.as_nanos())?;
+        let turns = self.0.iter_mut().map(|driver| driver.turns("turns", Self::TASKS, hold, until));
+        Ok(try_join_all(turns).await?.concat())
+    }
+}
+
+/// Returns the libraries that could be installed, including this one, and records the others as missing.
+pub(super) async fn available(results: &mut Sheet) -> Vec<Peer> {
+    let mut available = Vec::new();
+    for peer in peers() {
+        match peer.prepare().await {
+            Ok(()) => available.push(peer),
+            Err(reason) => results.missing(peer.name, reason),
+        }
+    }
+    available
+}
+
+/// Returns a lock name for the library. The brackets keep one name from being a substring of another.
+pub(super) fn lock(peer: Peer) -> String {
+    format!("<{}>", peer.name)
+}
+
+/// Returns the number of rounds. Peers get fewer, because their results need only millisecond precision.
+pub(super) fn rounds(peer: Peer, results: &Sheet) -> usize {
+    results.rounds(if peer.name == LEASEHOLD.name { 5 } else { 3 })
+}
+
+/// Returns the keys that represent a held lock: those that contain its name and expire within the lease.
+pub(super) async fn records(admin: &mut Admin, lock: &str, lease: Duration) -> Result<Vec<String>, Failure> {
+    let mut records = Vec::new();
+    for key in keys(admin).await.into_iter().filter(|key| key.contains(lock)) {
+        let ttl = remaining(admin, &key).await;
+        if !ttl.is_zero() && ttl <= lease {
+            records.push(key);
+        }
+    }
+    if records.is_empty() { Err(format!("{lock} is held, and has no record").into()) } else { Ok(records) }
+}
+
+/// Returns a key's remaining time to live.
+pub(super) async fn remaining(admin: &mut Admin, key: &str) -> Duration {
+    Duration::from_millis(u64::try_from(admin.call(&["PTTL", key]).await.int()).unwrap_or(0))
+}

@@ -1,0 +1,57 @@
+//! Colours, fonts and labels shared by the plots.
+//!
+//! Labels are placed next to the data instead of in a legend. Colours differ in brightness so that they work in
+//! greyscale, and the background is white so that plots are legible on a dark page.
+
+use plotters::coord::Shift;
+use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
+use plotters::prelude::*;
+use plotters::style::text_anchor::{HPos, Pos, VPos};
+
+use crate::measure::Failure;
+
+pub(super) type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
+
+/// The colour of this library, or of the first series.
+pub(super) const PRIMARY: RGBColor = RGBColor(0x0b, 0x3c, 0x8c);
+pub(super) const SECONDARY: [RGBColor; 2] = [RGBColor(0xd9, 0x6a, 0x0b), RGBColor(0x7a, 0xa8, 0x9a)];
+pub(super) const INK: RGBColor = RGBColor(0x33, 0x33, 0x33);
+pub(super) const GRID: RGBColor = RGBColor(0xe4, 0xe4, 0xe4);
+pub(super) const WIDTH: u32 = 760;
+
+/// A value axis, either linear or logarithmic.
+pub(super) trait Values: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>> {}
+
+impl<T: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>> Values for T {}
+
+pub(super) fn font(size: i32) -> TextStyle<'static> {
+    ("sans-serif", size).into_text_style(&(WIDTH, WIDTH))
+}
+
+/// Draws text with the given side anchored at `at`.
+pub(super) fn label(
+    area: &Area<'_>,
+    text: &str,
+    at: (i32, i32),
+    side: HPos,
+    colour: RGBColor,
+) -> Result<(), Failure> {
+    Ok(area.draw(&Text::new(
+        text.to_owned(),
+        at,
+        font(13).color(&colour).pos(Pos::new(side, VPos::Center)),
+    ))?)
+}
+
+/// Formats a value with few decimals and no trailing zeros.
+pub(super) fn format_value(value: f64) -> String {
+    match value {
+        value if value >= 100.0 => format!("{value:.0}"),
+        value if value >= 10.0 => trimmed(format!("{value:.1}")),
+        _ => trimmed(format!("{value:.2}")),
+    }
+}
+
+fn trimmed(text: String) -> String {
+    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
+}
