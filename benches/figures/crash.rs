@@ -28,7 +28,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         let server = server(results).await;
         match peer.start(&server.open_url(), CORE).await {
             Ok(waiter) => {
-                successors.push(Successor { peer, server, waiter, delays: Vec::new(), failed: None })
+                successors.push(Successor { peer, server, waiter, delays: Vec::new(), failed: None });
             }
             Err(reason) => results.missing(peer.name, reason),
         }
