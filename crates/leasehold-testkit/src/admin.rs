@@ -1,4 +1,4 @@
-//! The testkit's own connection: a client that knows no more than tests need. After `HELLO 3` it hears pushes.
+//! A minimal Redis client for tests. After `HELLO 3` it also reads push messages.
 
 use std::io;
 use std::time::Duration;
@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::patience;
 use crate::reply::Reply;
+use crate::wait::patience;
 
-/// A connection as the testkit's own user, who may do everything.
+/// A connection for sending raw commands, usually as the admin user.
 pub struct Admin {
     stream: BufReader<TcpStream>,
 }
@@ -18,57 +18,57 @@ impl Admin {
     /// Connects and logs in.
     ///
     /// # Errors
-    /// When nothing listens there, the password is wrong or the server is silent for five seconds.
+    /// If the connection is refused, the password is wrong or the server does not reply within five seconds.
     pub async fn connect(address: &str, user: &str, password: &str) -> io::Result<Self> {
-        let hello = async {
+        let connect = async {
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
             let mut admin = Self { stream: BufReader::new(stream) };
             let login = if user.is_empty() { vec!["AUTH", password] } else { vec!["AUTH", user, password] };
-            // An address without credentials: the default user needs none.
+            // Without credentials, stay the default user and only check that the server replies.
             let login = if password.is_empty() { vec!["PING"] } else { login };
             match admin.try_call(&login).await? {
-                Reply::Error(text) => Err(io::Error::new(io::ErrorKind::PermissionDenied, text)),
+                Reply::Error(message) => Err(io::Error::new(io::ErrorKind::PermissionDenied, message)),
                 _ => Ok(admin),
             }
         };
-        match tokio::time::timeout(patience(Duration::from_secs(5)), hello).await {
+        match tokio::time::timeout(patience(Duration::from_secs(5)), connect).await {
             Ok(connected) => connected,
-            Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "no answer to AUTH")),
+            Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "no reply to AUTH")),
         }
     }
 
-    /// Sends one command and gives the server's reply, an error reply included.
+    /// Sends a command and returns the reply, which may be an error reply.
     ///
     /// # Panics
-    /// When the connection fails.
-    pub async fn call<A: AsRef<[u8]>>(&mut self, words: &[A]) -> Reply {
-        match self.try_call(words).await {
+    /// If the connection fails.
+    pub async fn call<A: AsRef<[u8]>>(&mut self, args: &[A]) -> Reply {
+        match self.try_call(args).await {
             Ok(reply) => reply,
             Err(error) => panic!("the admin connection failed: {error}"),
         }
     }
 
-    /// Sends one command; a failing connection is an error, an error reply is a reply.
+    /// Like [`call`](Self::call), but returns connection errors. An error reply is returned as `Ok`.
     ///
     /// # Errors
-    /// When the connection fails.
-    pub async fn try_call<A: AsRef<[u8]>>(&mut self, words: &[A]) -> io::Result<Reply> {
-        let mut request = format!("*{}\r\n", words.len()).into_bytes();
-        for word in words {
-            let word = word.as_ref();
-            request.extend_from_slice(format!("${}\r\n", word.len()).as_bytes());
-            request.extend_from_slice(word);
+    /// If the connection fails.
+    pub async fn try_call<A: AsRef<[u8]>>(&mut self, args: &[A]) -> io::Result<Reply> {
+        let mut request = format!("*{}\r\n", args.len()).into_bytes();
+        for arg in args {
+            let arg = arg.as_ref();
+            request.extend_from_slice(format!("${}\r\n", arg.len()).as_bytes());
+            request.extend_from_slice(arg);
             request.extend_from_slice(b"\r\n");
         }
         self.stream.get_mut().write_all(&request).await?;
         self.try_next().await
     }
 
-    /// The next reply that nobody asked for: a message after `SUBSCRIBE`, an answer that was not awaited.
+    /// Reads the next message without sending a command: a pub/sub message, or the reply to a cancelled call.
     ///
     /// # Panics
-    /// When the connection fails.
+    /// If the connection fails.
     pub async fn next(&mut self) -> Reply {
         match self.try_next().await {
             Ok(reply) => reply,
@@ -76,18 +76,18 @@ impl Admin {
         }
     }
 
-    /// As [`Admin::next`]; a failing connection is an error.
+    /// Like [`next`](Self::next), but returns connection errors.
     ///
     /// # Errors
-    /// When the connection fails.
+    /// If the connection fails.
     pub async fn try_next(&mut self) -> io::Result<Reply> {
         let mut line = String::new();
         if self.stream.read_line(&mut line).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let line = line.trim_end();
-        let (kind, rest) = line.split_at_checked(1).ok_or_else(|| garbled(line))?;
-        let size = || rest.parse::<i64>().map_err(|_| garbled(line));
+        let (kind, rest) = line.split_at_checked(1).ok_or_else(|| invalid_reply(line))?;
+        let size = || rest.parse::<i64>().map_err(|_| invalid_reply(line));
         match kind {
             "+" => Ok(Reply::Simple(rest.to_owned())),
             "-" => Ok(Reply::Error(rest.to_owned())),
@@ -109,11 +109,11 @@ impl Admin {
                     Ok(Reply::Array(items))
                 }
             },
-            _ => Err(garbled(line)),
+            _ => Err(invalid_reply(line)),
         }
     }
 }
 
-fn garbled(line: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("not RESP2: {line:?}"))
+fn invalid_reply(line: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("unsupported reply: {line:?}"))
 }

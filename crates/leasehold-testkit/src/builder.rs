@@ -1,229 +1,212 @@
-//! What kind of server a test wants, and the configuration that says so.
+//! The ways to start a server: [`Builder`] and the constructors of [`Server`].
 
-use std::fmt::Write as _;
+use std::time::Duration;
 
 use crate::clock::Clock;
+use crate::config::Config;
 use crate::error::Error;
+use crate::notice::say;
 use crate::server::Server;
-use crate::source::say;
-use crate::tls::Authority;
-use crate::user::User;
+use crate::source;
+use crate::wait::eventually;
 
-/// What the library under test may do, as a rule of `ACL SETUSER`; `<prefix>` stands for the key prefix.
-///
-/// It is the line of the library's documentation and no more. This crate cannot ask the library for it, so
-/// a test over there compares the two.
-pub const RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
-    +evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
-    +client|tracking +client|caching \
-    +time +exists +type +pttl +pexpire +del \
-    +incr +set +get \
-    +hset +hget +hmget +hgetall +hexists +hlen +hdel \
-    +zadd +zrem +zrange +zrank +zscore +zcard \
-    +publish +pubsub|numsub \
-    +strlen +getrange +hstrlen +memory|usage +unlink";
-
-/// The key prefix on a server of one's own.
-pub(crate) const PREFIX: &str = "t:";
-
-/// A server to be: see [`Server::builder`].
+/// Configures a test server. Created by [`Server::builder`].
 #[derive(Clone, Debug)]
-pub struct Builder {
-    pub(crate) own: bool,
-    pub(crate) source: Option<&'static str>,
-    pub(crate) unix: bool,
-    pub(crate) tls: Option<Authority>,
-    pub(crate) rule: String,
-    pub(crate) prefix: Option<String>,
-    pub(crate) password: Option<String>,
-    /// Those of another server: the library's user, and the one who may do everything.
-    pub(crate) users: Option<(User, User)>,
-    pub(crate) clock: Option<Clock>,
-    pub(crate) args: Vec<(String, String)>,
-}
+pub struct Builder(Config);
 
 impl Builder {
-    pub(crate) fn new() -> Self {
-        Self {
-            own: false,
-            source: None,
-            unix: false,
-            tls: None,
-            rule: RULE.to_owned(),
-            prefix: None,
-            password: None,
-            users: None,
-            clock: None,
-            args: Vec::new(),
-        }
-    }
-
-    /// A directive of the server's configuration: `.arg("--appendonly", "yes")`; with or without the dashes.
+    /// Adds a configuration directive, such as `.arg("appendonly", "yes")`. Leading dashes in `name` are ignored.
     #[must_use]
     pub fn arg(mut self, name: &str, value: &str) -> Self {
-        self.args.push((name.trim_start_matches('-').to_owned(), value.to_owned()));
+        self.0.directives.push((name.trim_start_matches('-').to_owned(), value.to_owned()));
         self.own()
     }
 
-    /// Never the shared server of an address in the environment: this test restarts, pauses, kills or
-    /// counts. [`Server::own`] in short.
+    /// Starts a dedicated server even if `LEASEHOLD_TEST_ADDRESS` names a shared one. Tests that restart, pause or kill
+    /// the server, or count its commands, need this.
     #[must_use]
+    // RENAME: dedicated
     pub fn own(mut self) -> Self {
-        self.own = true;
+        self.0.dedicated = true;
         self
     }
 
-    /// From this source (`"container"`, for one), whatever the environment says; see [`crate::source`].
+    /// Uses the named [source](crate::source), such as `"container"`, regardless of `LEASEHOLD_TEST_SERVER`.
     #[must_use]
     pub fn source(mut self, name: &'static str) -> Self {
-        self.source = Some(name);
+        self.0.source = Some(name);
         self.own()
     }
 
-    /// Another rule than [`RULE`] for the library's user, as `ACL SETUSER` reads it; `<prefix>` stands for
-    /// [`Server::prefix`].
+    /// Replaces the restricted user's `ACL SETUSER` rule. `<prefix>` is a placeholder for [`Server::prefix`].
     #[must_use]
     pub fn acl(mut self, rule: &str) -> Self {
-        rule.clone_into(&mut self.rule);
+        self.0.acl_rule = Some(rule.to_owned());
         self
     }
 
-    /// Another prefix than `t:`.
+    /// Sets the key prefix. The default is `t:`.
     #[must_use]
     pub fn prefix(mut self, prefix: &str) -> Self {
-        self.prefix = Some(prefix.to_owned());
+        self.0.prefix = Some(prefix.to_owned());
         self
     }
 
-    /// A server that wants a password and no user name, as with `requirepass`. The user behind it, the
-    /// server's default one, is limited by the same rule; so an append-only file is not for such a server,
-    /// which would load it as that user.
+    /// Requires a password without a user name, like `requirepass`.
+    ///
+    /// The ACL rule then applies to the server's default user. Do not combine this with an append-only file, which the
+    /// server replays as that user.
     #[must_use]
     pub fn password(mut self, password: &str) -> Self {
-        self.password = Some(password.to_owned());
+        self.0.password = Some(password.to_owned());
         self.own()
     }
 
-    /// The library reaches the server through a Unix socket.
+    /// Makes [`Server::url`] use a Unix socket.
     #[must_use]
     pub fn unix(mut self) -> Self {
-        self.unix = true;
+        self.0.unix = true;
         self.own()
     }
 
-    /// The library reaches the server by TLS only; its certificate is signed by an authority made for this
-    /// server, [`Server::authority`].
+    /// Makes [`Server::url`] use TLS. The certificate is signed by a CA that is generated for this server.
     ///
     /// # Panics
-    /// When no certificate can be made.
+    /// If the certificate cannot be generated.
+    #[cfg(feature = "tls")]
     #[must_use]
     pub fn tls(mut self) -> Self {
-        self.tls = Some(Authority::fresh());
+        let certificates = crate::tls::Certificates::generate();
+        self.0.tls =
+            Some(certificates.unwrap_or_else(|error| panic!("cannot generate a certificate: {error}")));
         self
     }
 
     /// Starts the server.
     ///
     /// # Panics
-    /// When there is none to be had; the message says what to install.
+    /// If no server can be started. The message says what to install.
     pub async fn start(self) -> Server {
-        match self.try_start().await {
-            Ok(server) => server,
-            Err(error) => panic!("no test server: {error}"),
-        }
+        self.try_start().await.unwrap_or_else(|error| panic!("cannot start a test server: {error}"))
     }
 
     /// Starts the server.
     ///
     /// # Errors
-    /// When there is none to be had, or it refuses its configuration.
+    /// If no server is available, or the server rejects its configuration.
     pub async fn try_start(self) -> Result<Server, Error> {
-        Server::begin(&self).await
+        Server::launch(&self.0).await
     }
 
-    /// Starts a server whose wall clock the test can step. `None` where that cannot be had, which needs a
-    /// C compiler and a server that can be preloaded; then one line on the screen says so.
+    /// Starts a dedicated server whose wall clock the test can step.
+    ///
+    /// This needs a C compiler and a server that supports `LD_PRELOAD`. If either is missing, prints a notice and
+    /// returns `None`, and the test should return early. A container cannot preload a library from the host, so this
+    /// uses an installed server binary when the selected source is `container`.
     ///
     /// # Panics
-    /// When there is no server to be had.
-    pub async fn with_clock(mut self) -> Option<(Server, Clock)> {
-        let clock = Clock::make().map_err(|why| say(&format!("no clock to step: {why}"))).ok()?;
-        self.clock = Some(clock.clone());
-        let server = self.own().start().await;
-        if clock.rules(&server).await {
-            return Some((server, clock));
+    /// If no server can be started, or if the test would be skipped while `LEASEHOLD_REQUIRE_ALL` is set.
+    pub async fn with_clock(self) -> Option<(Server, Clock)> {
+        match self.own().try_with_clock().await {
+            Ok(started) => Some(started),
+            Err(error) => {
+                assert!(
+                    std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(),
+                    "cannot step the server's clock, and LEASEHOLD_REQUIRE_ALL forbids skipping the test: {error}"
+                );
+                say(&format!("SKIPPED: cannot step the server's clock: {error}"));
+                None
+            }
         }
-        say(&format!("no clock to step: {} cannot be preloaded", server.version()));
-        None
     }
 
-    /// The user whom the library logs in as, and the one who may do everything.
-    pub(crate) fn logins(&self) -> (User, User) {
-        let fresh = || {
-            let lease = self.password.as_ref().map_or_else(
-                || User::fresh("lease"),
-                |password| User { name: String::new(), password: password.clone() },
-            );
-            (lease, User::fresh("testkit"))
-        };
-        self.users.clone().unwrap_or_else(fresh)
-    }
-
-    /// The rule with its prefix filled in.
-    pub(crate) fn rule_for(&self, prefix: &str) -> String {
-        self.rule.replace("<prefix>", prefix)
-    }
-
-    /// The configuration file of a server that keeps its files in `folder`.
-    pub(crate) fn configuration(
-        &self,
-        folder: &str,
-        port: u16,
-        tls_port: Option<u16>,
-        admin: &User,
-        lease: &User,
-    ) -> String {
-        let mut text = format!("port {port}\ndir {folder}\nsave \"\"\nappendonly no\n");
-        let mut line = |words: std::fmt::Arguments<'_>| {
-            // Writing to a string does not fail.
-            let _always = writeln!(text, "{words}");
-        };
-        line(format_args!("user {} on >{} ~* &* +@all", admin.name, admin.password));
-        let rule = self.rule_for(self.prefix.as_deref().unwrap_or(PREFIX));
-        if lease.name.is_empty() {
-            line(format_args!("user default reset on {} {rule}", quoted(&format!(">{}", lease.password))));
-        } else {
-            // Nobody slips in unrestricted. It is off, but may do everything: as this user the server loads
-            // its append-only file, and what a script wrote there would be left out without a word.
-            line(format_args!("user default off ~* &* +@all"));
-            line(format_args!("user {} on >{} {rule}", lease.name, lease.password));
+    /// Returns an error only if the clock cannot be stepped. Other failures panic, so that they skip no test.
+    async fn try_with_clock(mut self) -> Result<(Server, Clock), Error> {
+        let clock = Clock::new()?;
+        self.0.clock = Some(clock.shim());
+        if source::select(&self.0).await.is_ok_and(|source| source.name() == "container") {
+            self = self.source("binary");
+            source::select(&self.0).await?;
         }
-        if let Some(port) = tls_port {
-            line(format_args!("tls-port {port}\ntls-auth-clients no"));
-            line(format_args!("tls-cert-file {folder}/cert.pem\ntls-key-file {folder}/key.pem"));
-            line(format_args!("tls-ca-cert-file {folder}/authority.pem"));
+        let server = self.start().await;
+        if !clock.controls(&server).await {
+            return Err(Error::new(format!("{} ignores LD_PRELOAD", server.version())));
         }
-        if self.unix {
-            line(format_args!("unixsocket {folder}/socket"));
-            line(format_args!("unixsocketperm 777"));
-        }
-        for (name, value) in &self.args {
-            let value = if value.is_empty() { "\"\"" } else { value };
-            line(format_args!("{name} {value}"));
-        }
-        text
+        Ok((server, clock))
     }
 }
 
-/// A word as the configuration file reads it, whatever is in it.
-fn quoted(word: &str) -> String {
-    let mut text = String::from("\"");
-    for byte in word.bytes() {
-        if byte.is_ascii_alphanumeric() || byte == b'>' {
-            text.push(char::from(byte));
-        } else {
-            let _always = write!(text, "\\x{byte:02x}");
-        }
+impl Server {
+    /// Returns a builder for a server with custom settings.
+    #[must_use]
+    pub fn builder() -> Builder {
+        Builder(Config::default())
     }
-    text + "\""
+
+    /// Starts a server with the default settings.
+    ///
+    /// # Panics
+    /// If no server can be started. The message says what to install.
+    pub async fn start() -> Self {
+        Self::builder().start().await
+    }
+
+    /// Starts a server with the default settings.
+    ///
+    /// # Errors
+    /// If no server can be started.
+    pub async fn try_start() -> Result<Self, Error> {
+        Self::builder().try_start().await
+    }
+
+    /// Starts a server that no other test uses. The test can restart, pause or kill it, and count its commands.
+    ///
+    /// # Panics
+    /// If no server can be started. The message says what to install.
+    // RENAME: dedicated
+    pub async fn own() -> Self {
+        Self::builder().own().start().await
+    }
+
+    /// Starts a replica of this server with the same users, and waits for the initial sync. To simulate a failover,
+    /// [promote](Self::promote) the replica and redirect a [`Relay`](crate::Relay) to it.
+    ///
+    /// # Panics
+    /// If the replica cannot be started or does not sync.
+    pub async fn replica(&self) -> Self {
+        self.start_replica(None).await
+    }
+
+    /// Like [`replica`](Self::replica), but `clock` controls the replica's wall clock.
+    ///
+    /// # Panics
+    /// If the replica cannot be started or does not sync.
+    // RENAME: replica_with_clock
+    pub async fn replica_by(&self, clock: &Clock) -> Self {
+        self.start_replica(Some(clock)).await
+    }
+
+    async fn start_replica(&self, clock: Option<&Clock>) -> Self {
+        // By default the primary delays the sync in case more replicas connect.
+        self.admin().await.call(&["CONFIG", "SET", "repl-diskless-sync-delay", "0"]).await;
+        let config = Config {
+            source: Some(self.source()),
+            users: Some(self.users().clone()),
+            clock: clock.map(Clock::shim),
+            ..Config::default()
+        };
+        let replica = Builder(config)
+            .prefix(self.prefix())
+            .arg("replicaof", &self.plain_address().replace(':', " "))
+            .arg("masteruser", &self.users().admin.name)
+            .arg("masterauth", &self.users().admin.password)
+            .start()
+            .await;
+        let mut admin = replica.admin().await;
+        eventually("the replica is in sync", Duration::from_secs(15), async || {
+            admin.call(&["INFO", "replication"]).await.text().contains("master_link_status:up")
+        })
+        .await;
+        replica
+    }
 }

@@ -1,61 +1,67 @@
-//! A Redis or Valkey server as a value; a relay and a proxy that do things to what passes; and histories
-//! with the checkers that read them.
+//! Test support for leasehold: temporary Redis and Valkey servers, a relay and a proxy that inject network faults, and
+//! checkers for recorded histories of lock operations.
 //!
 //! ```no_run
-//! # async fn show() {
+//! # async fn example() {
 //! use leasehold_testkit::{Relay, Server};
 //!
-//! let server = Server::start().await; // its own process, port and folder; gone when dropped
-//! let mut admin = server.admin().await; // sees everything; the library under test does not
+//! let server = Server::start().await; // has its own process, port and directory; stops when dropped
+//! let mut admin = server.admin().await; // unrestricted, unlike the client under test
 //! assert_eq!(admin.call(&["DBSIZE"]).await.int(), 0);
 //!
-//! let relay = Relay::to(&server); // give `relay.url()` to the library instead of `server.url()`
+//! let relay = Relay::to(&server); // connect the client to `relay.url()` instead of `server.url()`
 //! relay.cut();
 //! # }
 //! ```
 //!
-//! Where the server comes from is decided once for the whole test process and printed. The order, and how
-//! to force it, are in [`source`].
+//! The source of the servers is selected once per test process and printed. [`source`] describes the search order and
+//! the environment variables that override it.
 //!
-//! The library under test runs under a restricted user, limited to [`Server::prefix`] and to a list of
-//! commands; only [`Server::admin`] may do everything. So a command that the documented ACL line forgets
-//! fails in whichever test needs it.
+//! The client under test logs in as a restricted user, limited to keys under [`Server::prefix`] and to the commands of
+//! the documented ACL rule. If that rule lacks a command, the tests that need the command fail.
 //!
-//! Failing to set up a test is a panic here, with a message that says what was missing. Methods named
-//! `try_…` return the error instead.
+//! Setup failures panic with a message that names what is missing. Methods named `try_…` return the error instead.
 
 mod admin;
+mod aof;
 mod builder;
+#[cfg(feature = "history")]
 pub mod checkers;
 mod clock;
+mod clock_shim;
+mod config;
 mod error;
-mod front;
+#[cfg(feature = "history")]
 mod history;
-mod keeper;
-mod look;
-mod patience;
+mod inspect;
+mod notice;
 mod port;
-mod power;
 mod process;
 mod proxy;
+mod random;
 mod relay;
 mod reply;
+mod runtime;
 mod server;
 pub mod source;
+mod temp_dir;
 mod tls;
 mod user;
+mod wait;
 mod watchdog;
 
 pub use admin::Admin;
-pub use builder::{Builder, RULE};
+pub use aof::AofPosition;
+pub use builder::Builder;
 pub use clock::Clock;
+pub use config::RULE;
 pub use error::Error;
+#[cfg(feature = "history")]
 pub use history::{Event, History, Hold, Line, Recorder, Write};
-pub use look::{Stats, keys, stats};
-pub use patience::{eventually, patience};
-pub use power::Synced;
-pub use proxy::{Fault, Proxy, Push, PushFault, Request, Seen, ShardingProxy};
+pub use inspect::{Stats, keys, stats};
+pub use notice::say;
+pub use proxy::{Fault, Proxy, ProxyCounts, Push, PushFault, Request, ShardingProxy};
 pub use relay::{Conn, Direction, Relay};
 pub use reply::Reply;
 pub use server::Server;
-pub use source::say;
+pub use wait::{eventually, patience};

@@ -1,22 +1,13 @@
-//! Free ports and fresh words.
+//! Finds free ports on the loopback interface.
 
-use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
-/// Sixteen hex digits that nobody guesses by accident: passwords and names.
-pub(crate) fn fresh_word() -> String {
-    format!("{:016x}", fresh_number())
-}
+use crate::random::random_u64;
 
-fn fresh_number() -> u64 {
-    // Each `RandomState` has other keys, so hashing a constant gives another number each time.
-    RandomState::new().hash_one(0)
-}
-
-/// A listener on a port of its own, for whichever runtime takes it over.
+/// Binds a non-blocking listener to a free port. Any runtime can adopt it.
 pub(crate) fn listen() -> (TcpListener, SocketAddr) {
     loop {
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free()));
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()));
         if let Ok(listener) = TcpListener::bind(address)
             && listener.set_nonblocking(true).is_ok()
         {
@@ -25,15 +16,15 @@ pub(crate) fn listen() -> (TcpListener, SocketAddr) {
     }
 }
 
-/// A port that was free a moment ago. Whoever binds it must be ready to lose the race and ask again.
+/// Returns a port that was free when checked. Another process may take it first, so callers must be ready to retry.
 ///
-/// It lies below the range that Linux and macOS hand out to outgoing connections, so that a server which
-/// comes back on its port, or a relay that refuses for a while, does not find it taken by a client.
-pub(crate) fn free() -> u16 {
+/// The port is below the ephemeral range of Linux and macOS. Outgoing connections therefore cannot occupy it while a
+/// server restarts or a relay refuses connections.
+pub(crate) fn free_port() -> u16 {
     const LOWEST: u16 = 12_000;
     const COUNT: u64 = 20_000;
     loop {
-        let offset = u16::try_from(fresh_number() % COUNT).unwrap_or(0);
+        let offset = u16::try_from(random_u64() % COUNT).unwrap_or(0);
         let port = LOWEST + offset;
         if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
             return port;

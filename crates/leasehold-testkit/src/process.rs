@@ -7,45 +7,43 @@ use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::clock::Clock;
+use crate::clock_shim::ClockShim;
 use crate::error::Error;
 use crate::watchdog::Watchdog;
 
-/// A server process, killed on drop or by its watchdog.
+/// A server process, which is killed on drop. If the test process dies first, a watchdog kills it.
 pub(crate) struct Process {
     watchdog: Option<Watchdog>,
     server: Child,
 }
 
 impl Process {
-    /// Starts `binary` with the configuration file and log in `folder`, maybe by a clock of its own.
-    pub(crate) fn spawn(binary: &Path, folder: &Path, clock: Option<&Clock>) -> Result<Self, Error> {
-        let failed = |what: &Path, error: std::io::Error| Error::new(format!("{}: {error}", what.display()));
-        let log = File::options().create(true).append(true).open(folder.join("log"));
-        let log = log.map_err(|error| failed(folder, error))?;
-        let copy = log.try_clone().map_err(|error| failed(folder, error))?;
+    /// Starts `binary` with the configuration file `server.conf` in `dir`. Its output goes to the file `log` there.
+    pub(crate) fn spawn(binary: &Path, dir: &Path, clock: Option<&ClockShim>) -> Result<Self, Error> {
+        let log = File::options().create(true).append(true).open(dir.join("log"));
+        let log = log.map_err(|error| Error::io(dir, &error))?;
+        let stderr = log.try_clone().map_err(|error| Error::io(dir, &error))?;
         let mut command = Command::new(binary);
         if let Some(clock) = clock {
-            clock.rule(&mut command);
+            clock.preload(&mut command);
         }
         let server = command
-            .arg(folder.join("server.conf"))
-            .current_dir(folder)
+            .arg(dir.join("server.conf"))
+            .current_dir(dir)
             .stdin(Stdio::null())
             .stdout(log)
-            .stderr(copy)
+            .stderr(stderr)
             .process_group(0)
             .spawn()
-            .map_err(|error| failed(binary, error))?;
+            .map_err(|error| Error::io(binary, &error))?;
         let mut process = Self { watchdog: None, server };
-        let id = process.server.id().to_string();
-        let args = [id.as_ref(), folder.as_os_str()];
-        process.watchdog = Some(Watchdog::set(r#"kill -9 "$1"; rm -rf "$2""#, &args)?);
+        let pid = process.server.id().to_string();
+        let args = [pid.as_ref(), dir.as_os_str()];
+        process.watchdog = Some(Watchdog::spawn(r#"kill -9 "$1"; rm -rf "$2""#, &args)?);
         Ok(process)
     }
 
-    /// Whether the process has ended by itself.
-    pub(crate) fn has_ended(&mut self) -> bool {
+    pub(crate) fn has_exited(&mut self) -> bool {
         !matches!(self.server.try_wait(), Ok(None))
     }
 
@@ -58,18 +56,18 @@ impl Process {
     }
 
     fn signal(&self, signal: Signal) -> Result<(), Error> {
-        // Not yet waited for, so the number cannot belong to another process.
+        // The child has not been reaped, so its PID cannot have been reused.
         kill_process(Pid::from_child(&self.server), signal)
-            .map_err(|error| Error::new(format!("the server's process: {error}")))
+            .map_err(|error| Error::new(format!("cannot signal the process: {error}")))
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // The watchdog first: once the server is waited for, its number may be anybody's.
+        // Stop the watchdog first: once the server is reaped, its PID may be reused.
         self.watchdog = None;
-        // Both fail only when it is gone already, which is what is wanted.
-        let _gone = self.server.kill();
-        let _gone = self.server.wait();
+        // These calls fail only if the process has already exited.
+        let _ = self.server.kill();
+        let _ = self.server.wait();
     }
 }

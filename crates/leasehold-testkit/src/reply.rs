@@ -1,9 +1,8 @@
-//! What a server answers (RESP2).
+//! RESP2 replies.
 
 use std::fmt;
 
-/// One reply. The helpers panic with the reply in the message when it has another type: in a test, that is
-/// the failure to show.
+/// A server reply. The typed accessors panic if the reply has another type, and show the reply in the message.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Reply {
     /// `+OK`
@@ -21,10 +20,10 @@ pub enum Reply {
 }
 
 impl Reply {
-    /// The integer; also one that came as text, as from `GET`.
+    /// Returns an integer reply, or parses a bulk string such as the reply to `GET`.
     ///
     /// # Panics
-    /// When it is another type of reply.
+    /// If the reply has another type.
     #[must_use]
     #[track_caller]
     pub fn int(&self) -> i64 {
@@ -38,34 +37,34 @@ impl Reply {
         }
     }
 
-    /// The text of a status or of a bulk string.
+    /// Returns the contents of a simple or bulk string.
     ///
     /// # Panics
-    /// When it is another type of reply.
+    /// If the reply has another type.
     #[must_use]
     #[track_caller]
     pub fn text(&self) -> String {
         match self {
             Self::Simple(text) => text.clone(),
             Self::Bulk(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-            _ => panic!("not a text: {self:?}"),
+            _ => panic!("not a string: {self:?}"),
         }
     }
 
-    /// The text, or `None` where the server has nothing.
+    /// Like [`text`](Self::text), but returns `None` for a nil reply.
     ///
     /// # Panics
-    /// When it is another type of reply.
+    /// If the reply has another type.
     #[must_use]
     #[track_caller]
     pub fn maybe_text(&self) -> Option<String> {
         if self.is_nil() { None } else { Some(self.text()) }
     }
 
-    /// The elements; none where the server has no such array.
+    /// Returns the elements of an array. A nil reply counts as an empty array.
     ///
     /// # Panics
-    /// When it is another type of reply.
+    /// If the reply has another type.
     #[must_use]
     #[track_caller]
     pub fn array(&self) -> Vec<Self> {
@@ -76,20 +75,20 @@ impl Reply {
         }
     }
 
-    /// The elements as texts.
+    /// Returns the elements of an array as strings.
     ///
     /// # Panics
-    /// When it is another type of reply.
+    /// If the reply has another type.
     #[must_use]
     #[track_caller]
     pub fn texts(&self) -> Vec<String> {
         self.array().iter().map(Self::text).collect()
     }
 
-    /// Pairs of field and value, as from `HGETALL`.
+    /// Returns the elements of an array as field-value pairs, as in the reply to `HGETALL`.
     ///
     /// # Panics
-    /// When it is another type of reply.
+    /// If the reply has another type.
     #[must_use]
     #[track_caller]
     pub fn pairs(&self) -> Vec<(String, String)> {
@@ -97,13 +96,13 @@ impl Reply {
         texts.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect()
     }
 
-    /// Whether the server has nothing under that name.
+    /// Returns `true` for a nil reply.
     #[must_use]
     pub const fn is_nil(&self) -> bool {
         matches!(self, Self::Nil)
     }
 
-    /// The error's text, if it is one.
+    /// Returns the message of an error reply, or `None` for any other reply.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
         if let Self::Error(text) = self { Some(text) } else { None }

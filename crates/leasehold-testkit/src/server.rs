@@ -1,108 +1,60 @@
-//! A server as a value.
+//! A running test server. Its constructors are in `builder.rs`.
 
 use std::io;
-use std::time::Duration;
 
 use tokio::sync::Mutex;
 
 use crate::admin::Admin;
-use crate::builder::{Builder, PREFIX};
-use crate::clock::Clock;
+use crate::aof::AofPosition;
+use crate::config::Config;
 use crate::error::Error;
-use crate::eventually;
-use crate::front::Front;
-use crate::power::Synced;
-use crate::source::{self, Seat};
-use crate::user::User;
+use crate::notice::say;
+use crate::source::{self, Endpoint, Instance};
+use crate::user::Users;
 
-/// A running server; it ends when this value is dropped, or when the test process dies in whatever way.
+/// A running server. It stops when this value is dropped, or when the test process exits or is killed.
 ///
-/// Where an address in the environment names a server, [`Server::start`] answers that one, with a user and
-/// a prefix of one's own. It cannot be restarted, paused or killed, and others use it too: a test that does
-/// such things, or counts commands, asks for [`Server::own`].
+/// If `LEASEHOLD_TEST_ADDRESS` is set, [`Server::start`] returns that shared server, with a separate user and key prefix
+/// for each test. A test that restarts, pauses or kills the server, or counts its commands, needs a dedicated one.
 pub struct Server {
-    /// Where the testkit connects.
-    plain: String,
-    /// Where the library connects: the same, but for TLS.
-    address: String,
-    authority: Option<String>,
-    socket: Option<String>,
-    prefix: String,
+    endpoint: Endpoint,
+    ca_certificate: Option<String>,
     version: String,
     source: &'static str,
-    lease: User,
-    admin: User,
-    seat: Mutex<Seat>,
-    /// Kept for its drop.
-    _front: Option<Front>,
+    instance: Mutex<Instance>,
+    /// Set if the test needs TLS and the server was built without it.
+    #[cfg(feature = "tls")]
+    _tls_terminator: Option<crate::tls::Terminator>,
 }
 
 impl Server {
-    /// A server for this test.
-    ///
-    /// # Panics
-    /// When there is none to be had; the message says what to install.
-    pub async fn start() -> Self {
-        Self::builder().start().await
-    }
-
-    /// A server for this test.
-    ///
-    /// # Errors
-    /// When there is none to be had.
-    pub async fn try_start() -> Result<Self, Error> {
-        Self::builder().try_start().await
-    }
-
-    /// A server that nobody else uses, so that it can be restarted, paused, killed and counted.
-    ///
-    /// # Panics
-    /// When there is none to be had; the message says what to install.
-    pub async fn own() -> Self {
-        Self::builder().own().start().await
-    }
-
-    /// A server with a wish or two.
-    #[must_use]
-    pub fn builder() -> Builder {
-        Builder::new()
-    }
-
-    pub(crate) async fn begin(builder: &Builder) -> Result<Self, Error> {
-        let only_here;
-        let source = if builder.source.is_some() {
-            only_here = source::find(builder.source, true).await?;
-            &only_here
-        } else {
-            source::found(builder.own).await?
-        };
-        let (lease, admin) = builder.logins();
-        let mut begun = match source.begin(builder, admin.clone(), lease.clone()).await {
-            Err(error) if builder.tls.is_some() && built_without_tls(&error) => {
-                let plain = Builder { tls: None, ..builder.clone() };
-                source.begin(&plain, admin, lease).await?
+    pub(crate) async fn launch(config: &Config) -> Result<Self, Error> {
+        let source = source::select(config).await?;
+        let (instance, endpoint) = match source.start(config).await {
+            Err(error) if config.tls.is_some() && is_tls_unsupported(&error) => {
+                source.start(&Config { tls: None, ..config.clone() }).await?
             }
-            begun => begun?,
+            result => result?,
         };
-        let front = match (&builder.tls, &begun.tls) {
-            (Some(authority), None) => Some(Front::before(&begun.address, authority)?),
-            _ => None,
+        #[cfg(feature = "tls")]
+        let (endpoint, tls_terminator) = match (&config.tls, &endpoint.tls_address) {
+            (Some(certificates), None) => {
+                let terminator = crate::tls::Terminator::start(&endpoint.address, certificates)?;
+                (
+                    Endpoint { tls_address: Some(terminator.address().to_owned()), ..endpoint },
+                    Some(terminator),
+                )
+            }
+            _ => (endpoint, None),
         };
-        if let Some(front) = &front {
-            begun.tls = Some(front.address().to_owned());
-        }
         let mut server = Self {
-            address: begun.tls.unwrap_or_else(|| begun.address.clone()),
-            authority: builder.tls.as_ref().map(|tls| tls.certificate().to_owned()),
-            plain: begun.address,
-            socket: begun.socket,
-            prefix: begun.prefix.unwrap_or_else(|| builder.prefix.clone().unwrap_or_else(|| PREFIX.into())),
+            endpoint,
+            ca_certificate: config.tls.as_ref().map(|tls| tls.ca.clone()),
             version: String::new(),
             source: source.name(),
-            lease: begun.lease,
-            admin: begun.admin,
-            seat: Mutex::new(begun.seat),
-            _front: front,
+            instance: Mutex::new(instance),
+            #[cfg(feature = "tls")]
+            _tls_terminator: tls_terminator,
         };
         let info = server.admin().await.call(&["INFO", "server"]).await.text();
         let field = |name: &str| info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
@@ -110,229 +62,192 @@ impl Server {
             (Some(valkey), _) => format!("valkey {valkey}"),
             (None, redis) => format!("redis {}", redis.unwrap_or("unknown")),
         };
-        source::announce(source, &server.version);
+        source.announce(&server.version);
         Ok(server)
     }
 
-    /// Where the library under test connects to, as its restricted user.
+    /// Returns the URL for the client under test. It logs in as the restricted user.
     #[must_use]
     pub fn url(&self) -> String {
-        match &self.socket {
-            Some(path) => format!("redis+unix://{}localhost{path}", self.lease.credentials()),
-            None => self.url_through(&self.address),
+        match &self.endpoint.socket {
+            Some(path) => format!("redis+unix://{}localhost{path}", self.users().restricted.url_userinfo()),
+            None => self.url_through(self.address()),
         }
     }
 
-    /// The same by another address in front of this server, for one's own proxy.
+    /// Like [`url`](Self::url), but connects to `address`, which is a proxy for this server.
     #[must_use]
     pub fn url_through(&self, address: &str) -> String {
-        let scheme = if self.authority.is_some() { "rediss" } else { "redis" };
-        format!("{scheme}://{}{address}", self.lease.credentials())
+        let scheme = if self.ca_certificate.is_some() { "rediss" } else { "redis" };
+        format!("{scheme}://{}{address}", self.users().restricted.url_userinfo())
     }
 
-    /// As a user who may do everything, without TLS. For the special case only: what runs here proves nothing about the
-    /// documented ACL line.
+    /// Returns a URL without TLS that logs in as the admin user.
+    ///
+    /// Prefer [`url`](Self::url), which also tests that the documented ACL rule is sufficient.
     #[must_use]
+    // RENAME: admin_url
     pub fn open_url(&self) -> String {
-        format!("redis://{}{}", self.admin.credentials(), self.plain)
+        format!("redis://{}{}", self.users().admin.url_userinfo(), self.plain_address())
     }
 
-    /// The name that the library logs in by.
+    /// Returns the name of the restricted user.
     #[must_use]
     pub fn user(&self) -> &str {
-        if self.lease.name.is_empty() { "default" } else { &self.lease.name }
+        let name = &self.users().restricted.name;
+        if name.is_empty() { "default" } else { name }
     }
 
-    /// The library's user, and the one who may do everything.
-    pub(crate) fn users(&self) -> (User, User) {
-        (self.lease.clone(), self.admin.clone())
+    pub(crate) fn users(&self) -> &Users {
+        &self.endpoint.users
     }
 
-    /// What every key of the library's user starts with.
+    /// Returns the prefix of the keys that the restricted user may access.
     #[must_use]
     pub fn prefix(&self) -> &str {
-        &self.prefix
+        &self.endpoint.prefix
     }
 
-    /// The authority that signed the certificate of a TLS server, as PEM.
+    /// Returns the PEM certificate of the CA that signed the server's certificate, or `None` without TLS.
     #[must_use]
+    // RENAME: ca_certificate
     pub fn authority(&self) -> Option<&str> {
-        self.authority.as_deref()
+        self.ca_certificate.as_deref()
     }
 
-    /// Host and port that the library connects to.
+    /// Returns the `host:port` that the client under test connects to.
     #[must_use]
     pub fn address(&self) -> &str {
-        &self.address
+        self.endpoint.tls_address.as_deref().unwrap_or(&self.endpoint.address)
     }
 
-    /// The port that the library connects to.
+    /// Returns the `host:port` for connections without TLS.
+    pub(crate) fn plain_address(&self) -> &str {
+        &self.endpoint.address
+    }
+
+    /// Returns the port that the client under test connects to.
     #[must_use]
     pub fn port(&self) -> u16 {
-        self.address.rsplit_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0)
+        self.address().rsplit_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0)
     }
 
-    /// Name and number, as in `redis 7.0.15` or `valkey 9.0.0`.
+    /// Returns the product and version, such as `redis 7.0.15` or `valkey 9.0.0`.
     #[must_use]
     pub fn version(&self) -> &str {
         &self.version
     }
 
-    /// Where it comes from: `address`, `binary`, `container` or `package`.
+    /// Returns the name of the server's [source](crate::source): `address`, `binary`, `container` or `package`.
     #[must_use]
     pub const fn source(&self) -> &'static str {
         self.source
     }
 
-    /// Whether it is shut in a container: a test reaches none of its files there, and it reaches no other
-    /// server. [`Server::synced`] and [`Server::replica`] are not to be had then, and one line on the screen
-    /// says that a test did without.
+    /// Returns `true` if the server runs in a container, and then prints a notice that a test is skipped.
+    ///
+    /// Tests cannot access a container's files, and the container cannot connect to other test servers. Simulated power
+    /// failures and replicas therefore do not work there.
     #[must_use]
+    // RENAME: skip_in_container
     pub fn shut_in(&self) -> bool {
-        let shut = self.source == "container";
-        if shut {
-            source::say("left out: the server is shut in a container");
+        let in_container = self.source == "container";
+        if in_container {
+            say("SKIPPED: a test does not work with a server in a container");
         }
-        shut
+        in_container
     }
 
-    /// A new connection that may do everything.
+    /// Opens a connection as the admin user, who has all permissions.
     ///
     /// # Panics
-    /// When the server does not answer.
+    /// If the server does not respond.
     pub async fn admin(&self) -> Admin {
-        match Admin::connect(&self.plain, &self.admin.name, &self.admin.password).await {
-            Ok(admin) => admin,
-            Err(error) => panic!("no admin connection to {}: {error}", self.plain),
-        }
+        let (address, admin) = (self.plain_address(), &self.users().admin);
+        let result = Admin::connect(address, &admin.name, &admin.password).await;
+        result.unwrap_or_else(|error| panic!("cannot open an admin connection to {address}: {error}"))
     }
 
-    /// A new connection as the library's user, by an address in front of this server: a relay's, a proxy's
-    /// or its own.
+    /// Opens a connection as the restricted user. `address` is that of the server, a relay or a proxy.
     ///
     /// # Errors
-    /// When nobody answers there.
+    /// If connecting or logging in fails.
     pub async fn login(&self, address: &str) -> io::Result<Admin> {
-        Admin::connect(address, &self.lease.name, &self.lease.password).await
+        let user = &self.users().restricted;
+        Admin::connect(address, &user.name, &user.password).await
     }
 
-    /// Kills the process and starts it again on its port, as after a power cut: what it comes back with is
-    /// what it had written (nothing, without `.arg("appendonly", "yes")`). Also starts a killed one.
+    /// Kills the server if it is running, and starts it again on the same port. It restarts empty, unless it was
+    /// configured with `.arg("appendonly", "yes")`.
     ///
     /// # Panics
-    /// When it does not come back, or is not this test's own.
+    /// If the server is shared or does not restart.
     pub async fn restart(&self) {
-        let mut seat = self.seat.lock().await;
-        must("restart", seat.kill().await);
-        must("restart", seat.start().await);
-        must("restart", self.ready(&mut seat).await);
+        let mut instance = self.instance.lock().await;
+        or_panic("restart", instance.kill().await);
+        or_panic("restart", instance.start(&self.endpoint).await);
     }
 
-    /// How far the append-only file is written now: see [`Server::lose_power`].
+    /// Returns the current end of the append-only file, for [`lose_power`](Self::lose_power).
     ///
     /// # Panics
-    /// When the server was not started with `.arg("appendonly", "yes")`, or not as a process.
-    pub async fn synced(&self) -> Synced {
-        must("look into the files of", self.seat.lock().await.synced())
+    /// If the server is not a local process that was configured with `.arg("appendonly", "yes")`.
+    // RENAME: aof_position
+    pub async fn synced(&self) -> AofPosition {
+        or_panic("read the append-only file of", self.instance.lock().await.aof_position())
     }
 
-    /// As [`Server::restart`], with no more in the append-only file than it had at `synced`: what was
-    /// answered since had not reached the disk.
+    /// Simulates a power failure: kills the server, truncates its append-only file to `position` and restarts it.
     ///
     /// # Panics
-    /// When it does not come back.
-    pub async fn lose_power(&self, synced: &Synced) {
-        let mut seat = self.seat.lock().await;
-        must("kill", seat.kill().await);
-        must("cut the file of", synced.cut());
-        must("restart", seat.start().await);
-        must("restart", self.ready(&mut seat).await);
+    /// If the server does not restart.
+    pub async fn lose_power(&self, position: &AofPosition) {
+        let mut instance = self.instance.lock().await;
+        or_panic("kill", instance.kill().await);
+        or_panic("truncate the append-only file of", position.truncate());
+        or_panic("restart", instance.start(&self.endpoint).await);
     }
 
-    /// A server that follows this one, for the same users, and has what this one has. It is asked in this
-    /// one's place through [`Relay::lead_to`](crate::Relay::lead_to).
+    /// Promotes this replica to a primary. It no longer receives writes from its old primary.
     ///
     /// # Panics
-    /// When it cannot be started, or does not come to follow.
-    pub async fn replica(&self) -> Self {
-        self.replica_with(None).await
-    }
-
-    /// One whose time is this clock's.
-    ///
-    /// # Panics
-    /// As [`replica`](Self::replica).
-    pub async fn replica_by(&self, clock: &Clock) -> Self {
-        self.replica_with(Some(clock.clone())).await
-    }
-
-    async fn replica_with(&self, clock: Option<Clock>) -> Self {
-        // It would wait for more replicas to come.
-        let mut admin = self.admin().await;
-        admin.call(&["CONFIG", "SET", "repl-diskless-sync-delay", "0"]).await;
-        let mut builder = Self::builder().prefix(&self.prefix);
-        (builder.users, builder.clock) = (Some(self.users()), clock);
-        let replica = builder
-            .arg("replicaof", &self.plain.replace(':', " "))
-            .arg("masteruser", &self.admin.name)
-            .arg("masterauth", &self.admin.password)
-            .start()
-            .await;
-        let mut admin = replica.admin().await;
-        eventually("the replica follows", Duration::from_secs(15), async || {
-            admin.call(&["INFO", "replication"]).await.text().contains("master_link_status:up")
-        })
-        .await;
-        replica
-    }
-
-    /// Makes a replica a primary. What its old one writes from now on never comes to it.
-    ///
-    /// # Panics
-    /// When it refuses.
+    /// If the server rejects the command.
     pub async fn promote(&self) {
         let reply = self.admin().await.call(&["REPLICAOF", "NO", "ONE"]).await;
         assert_eq!(reply.error(), None, "cannot promote the server");
     }
 
-    /// Stops the process where it is; its connections stay open and silent.
+    /// Suspends the server. Its connections stay open, but it does not reply.
     ///
     /// # Panics
-    /// When the server is not this test's own, or is not running.
+    /// If the server is shared or not running.
     pub async fn pause(&self) {
-        must("pause", self.seat.lock().await.pause().await);
+        or_panic("pause", self.instance.lock().await.pause().await);
     }
 
-    /// Lets a paused process go on.
+    /// Resumes a paused server.
     ///
     /// # Panics
-    /// When the server is not this test's own, or is not running.
+    /// If the server is shared or not running.
     pub async fn resume(&self) {
-        must("resume", self.seat.lock().await.resume().await);
+        or_panic("resume", self.instance.lock().await.resume().await);
     }
 
-    /// Ends the process at once; its port then refuses connections.
+    /// Kills the server. Its port then refuses connections.
     ///
     /// # Panics
-    /// When the server is not this test's own.
+    /// If the server is shared.
     pub async fn kill(&self) {
-        must("kill", self.seat.lock().await.kill().await);
-    }
-
-    async fn ready(&self, seat: &mut Seat) -> Result<(), Error> {
-        source::ready(seat, &self.plain, &self.admin).await
+        or_panic("kill", self.instance.lock().await.kill().await);
     }
 }
 
-fn must<T>(what: &str, done: Result<T, Error>) -> T {
-    match done {
-        Ok(value) => value,
-        Err(error) => panic!("cannot {what} the server: {error}"),
-    }
+fn or_panic<T>(action: &str, result: Result<T, Error>) -> T {
+    result.unwrap_or_else(|error| panic!("cannot {action} the server: {error}"))
 }
 
-fn built_without_tls(error: &Error) -> bool {
-    let text = error.to_string();
-    // Redis does not know the directive; Valkey does, and misses what it stands for.
-    text.contains("tls-port") || text.contains("Failed finding TLS support")
+fn is_tls_unsupported(error: &Error) -> bool {
+    let message = error.to_string();
+    // Redis rejects the directive as unknown. Valkey accepts it and then fails to load its TLS support.
+    message.contains("tls-port") || message.contains("Failed finding TLS support")
 }

@@ -1,10 +1,19 @@
-//! Who logs in.
+//! Server credentials.
 
 use std::fmt::Write as _;
 
-use crate::port::fresh_word;
+use crate::random::random_id;
 
-/// Somebody who can log in.
+/// The two users of a test server.
+#[derive(Clone, Debug)]
+pub(crate) struct Users {
+    /// The user of the client under test, limited by an ACL rule.
+    pub(crate) restricted: User,
+    /// The testkit's user, who has all permissions.
+    pub(crate) admin: User,
+}
+
+/// A user name and password. An empty name means the default user.
 #[derive(Clone, Debug)]
 pub(crate) struct User {
     pub(crate) name: String,
@@ -12,25 +21,25 @@ pub(crate) struct User {
 }
 
 impl User {
-    pub(crate) fn fresh(name: &str) -> Self {
-        Self { name: name.to_owned(), password: fresh_word() }
+    pub(crate) fn with_random_password(name: &str) -> Self {
+        Self { name: name.to_owned(), password: random_id() }
     }
 
-    /// `user:password@`, with what has a meaning in a URL escaped.
-    pub(crate) fn credentials(&self) -> String {
+    /// Returns `user:password@`, percent-encoded, or an empty string if there are no credentials.
+    pub(crate) fn url_userinfo(&self) -> String {
         if self.name.is_empty() && self.password.is_empty() {
             return String::new();
         }
-        let escaped = |word: &str| {
-            word.bytes().fold(String::new(), |mut text, byte| {
+        let encode = |part: &str| {
+            part.bytes().fold(String::new(), |mut encoded, byte| {
                 if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-                    text.push(char::from(byte));
+                    encoded.push(char::from(byte));
                 } else {
-                    let _always = write!(text, "%{byte:02X}");
+                    let _ = write!(encoded, "%{byte:02X}");
                 }
-                text
+                encoded
             })
         };
-        format!("{}:{}@", escaped(&self.name), escaped(&self.password))
+        format!("{}:{}@", encode(&self.name), encode(&self.password))
     }
 }

@@ -1,4 +1,4 @@
-//! What happens when a test process is killed and drops nothing.
+//! Cleans up after a test process that is killed and runs no destructors.
 
 use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
@@ -6,16 +6,18 @@ use std::process::{Child, Command, Stdio};
 
 use crate::error::Error;
 
-/// A shell that waits for the end of a pipe which only this process holds open, then runs its script.
+/// A shell that runs a cleanup script when this process exits. It waits for EOF on a pipe that only this process
+/// holds open.
 ///
-/// It has a process group of its own, so that a signal to the test's group spares it. Dropping this value
-/// ends it without running the script. (`PR_SET_PDEATHSIG` would be tied to the thread that started a
-/// server, not to the process, and there is no such thing elsewhere.)
+/// The shell has its own process group, so signals to the test's group do not reach it. Dropping this value stops the
+/// shell without running the script.
+///
+/// `PR_SET_PDEATHSIG` is not an alternative: it fires when the spawning thread exits, and exists only on Linux.
 pub(crate) struct Watchdog(Child);
 
 impl Watchdog {
-    /// `script` finds `args` as `$1` and on.
-    pub(crate) fn set(script: &str, args: &[&OsStr]) -> Result<Self, Error> {
+    /// Starts the shell. `script` receives `args` as `$1`, `$2` and so on.
+    pub(crate) fn spawn(script: &str, args: &[&OsStr]) -> Result<Self, Error> {
         let child = Command::new("sh")
             .args(["-c", &format!("read -r _; {script}"), "leasehold-test-watchdog"])
             .args(args)
@@ -24,15 +26,15 @@ impl Watchdog {
             .stderr(Stdio::null())
             .process_group(0)
             .spawn();
-        child.map(Self).map_err(|error| Error::new(format!("sh: {error}")))
+        child.map(Self).map_err(|error| Error::new(format!("cannot run sh: {error}")))
     }
 }
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        // Killed first: `wait` closes the pipe, and that would set it off.
-        // Both fail only when it is gone already, which is what is wanted.
-        let _gone = self.0.kill();
-        let _gone = self.0.wait();
+        // Kill the shell first, because `wait` closes the pipe and would trigger the script.
+        // These calls fail only if it has already exited.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }

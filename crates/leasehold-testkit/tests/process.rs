@@ -1,4 +1,4 @@
-//! What concerns a whole test process: it runs again as a child, with another environment or another end.
+//! Tests of process-wide behaviour. Each reruns itself as a child process, to change the environment or to kill it.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -6,53 +6,53 @@ use std::time::Duration;
 
 use leasehold_testkit::{Server, eventually, keys};
 
-const ROLE: &str = "LEASEHOLD_TESTKIT_CHILD";
+const CHILD_VAR: &str = "LEASEHOLD_TESTKIT_CHILD";
 
-/// This test binary again, running that one test in a role.
+/// Returns a command that runs only `test` from this binary, as a child.
 fn child(test: &str) -> std::io::Result<Command> {
     let mut child = Command::new(std::env::current_exe()?);
-    child.args(["--exact", test, "--nocapture"]).env(ROLE, test);
+    child.args(["--exact", test, "--nocapture"]).env(CHILD_VAR, test);
     Ok(child)
 }
 
 fn is_child() -> bool {
-    std::env::var_os(ROLE).is_some()
+    std::env::var_os(CHILD_VAR).is_some()
 }
 
 #[tokio::test]
-async fn a_killed_test_leaves_no_server_and_no_folder() -> std::io::Result<()> {
+async fn killed_test_leaves_no_server_or_directory() -> std::io::Result<()> {
     if is_child() {
         let server = Server::own().await;
-        let home = server.admin().await.call(&["CONFIG", "GET", "dir"]).await.texts().pop();
-        println!("\nserver {} {} {}", server.address(), home.unwrap_or_default(), server.source());
+        let dir = server.admin().await.call(&["CONFIG", "GET", "dir"]).await.texts().pop();
+        println!("\nserver {} {} {}", server.address(), dir.unwrap_or_default(), server.source());
         tokio::time::sleep(Duration::from_secs(60)).await;
         return Ok(());
     }
-    let mut child = child("a_killed_test_leaves_no_server_and_no_folder")?.stdout(Stdio::piped()).spawn()?;
+    let mut child = child("killed_test_leaves_no_server_or_directory")?.stdout(Stdio::piped()).spawn()?;
     let lines = BufReader::new(child.stdout.take().ok_or(std::io::ErrorKind::BrokenPipe)?).lines();
     let line = lines.map_while(Result::ok).find(|line| line.starts_with("server ")).unwrap_or_default();
-    let mut words = line.split(' ').skip(1).map(str::to_owned);
-    let (address, home) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let outside = words.next().is_some_and(|source| source != "container");
-    assert_eq!(std::fs::exists(&home)?, outside, "{line}");
+    let mut fields = line.split(' ').skip(1).map(str::to_owned);
+    let (address, dir) = (fields.next().unwrap_or_default(), fields.next().unwrap_or_default());
+    let on_host = fields.next().is_some_and(|source| source != "container");
+    assert_eq!(std::fs::exists(&dir)?, on_host, "{line}");
     child.kill()?;
     child.wait()?;
     let refused = async || tokio::net::TcpStream::connect(&address).await.is_err();
-    eventually("the server is gone", Duration::from_secs(5), refused).await;
-    let removed = async || std::fs::exists(&home).is_ok_and(|exists| !exists);
-    eventually("its folder is gone", Duration::from_secs(5), removed).await;
+    eventually("the server has stopped", Duration::from_secs(5), refused).await;
+    let removed = async || std::fs::exists(&dir).is_ok_and(|exists| !exists);
+    eventually("its directory is deleted", Duration::from_secs(5), removed).await;
     Ok(())
 }
 
 #[tokio::test]
-async fn an_address_gives_each_test_a_user_and_a_prefix_and_takes_them_back() -> std::io::Result<()> {
+async fn shared_server_isolates_tests_and_cleans_up() -> std::io::Result<()> {
     if is_child() {
         let (one, two) = (Server::start().await, Server::start().await);
         assert_eq!(one.address(), two.address());
         assert_ne!((one.prefix(), one.url()), (two.prefix(), two.url()));
-        let own = Server::own().await;
-        assert_ne!(own.address(), one.address());
-        own.restart().await;
+        let dedicated = Server::own().await;
+        assert_ne!(dedicated.address(), one.address());
+        dedicated.restart().await;
         let mut admin = one.admin().await;
         for prefix in [one.prefix(), two.prefix()] {
             admin.call(&["SET", &format!("{prefix}a"), "1"]).await;
@@ -63,15 +63,35 @@ async fn an_address_gives_each_test_a_user_and_a_prefix_and_takes_them_back() ->
     }
     let server = Server::own().await;
     server.admin().await.call(&["SET", "other", "1"]).await;
-    let output = child("an_address_gives_each_test_a_user_and_a_prefix_and_takes_them_back")?
+    let output = child("shared_server_isolates_tests_and_cleans_up")?
         .env("LEASEHOLD_TEST_ADDRESS", server.open_url())
         .env_remove("LEASEHOLD_TEST_SERVER")
         .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stdout));
-    assert!(said.contains(&format!("from address {}", server.address())), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}{}", String::from_utf8_lossy(&output.stdout));
+    assert!(stderr.contains(&format!("from address {}", server.address())), "{stderr}");
     assert_eq!(keys(&mut server.admin().await).await, ["other"]);
     let users = server.admin().await.call(&["ACL", "USERS"]).await.texts();
     assert_eq!(users, ["default", "lease", "testkit"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn require_all_fails_a_clock_test_that_would_be_skipped() -> std::io::Result<()> {
+    if is_child() {
+        assert!(Server::builder().with_clock().await.is_none());
+        return Ok(());
+    }
+    let mut child = child("require_all_fails_a_clock_test_that_would_be_skipped")?;
+    // Hides the C compiler.
+    child.env("PATH", "/nonexistent");
+
+    let skipped = child.env_remove("LEASEHOLD_REQUIRE_ALL").output()?;
+    let stderr = String::from_utf8_lossy(&skipped.stderr);
+    assert!(skipped.status.success() && stderr.contains("SKIPPED"), "{stderr}");
+
+    let required = child.env("LEASEHOLD_REQUIRE_ALL", "1").output()?;
+    let stderr = String::from_utf8_lossy(&required.stderr);
+    assert!(!required.status.success() && stderr.contains("LEASEHOLD_REQUIRE_ALL"), "{stderr}");
     Ok(())
 }

@@ -1,45 +1,45 @@
-//! The relay holds, cuts and refuses; nothing that it holds is lost.
+//! Tests of `Relay`.
 
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
 use leasehold_testkit::{Admin, Direction, Relay, Server, eventually, stats};
 
-/// Whether an answer to this stays away for a while.
-async fn silent(conn: &mut Admin, words: &[&str]) -> bool {
-    tokio::time::timeout(Duration::from_millis(100), conn.try_call(words)).await.is_err()
+/// Sends a command and returns `true` if no reply arrives within 100 ms.
+async fn times_out(conn: &mut Admin, args: &[&str]) -> bool {
+    tokio::time::timeout(Duration::from_millis(100), conn.try_call(args)).await.is_err()
 }
 
 #[tokio::test]
-async fn one_direction_of_one_connection_is_held() -> std::io::Result<()> {
+async fn pauses_one_direction_of_one_connection() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let (mut one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
     let key = format!("{}n", server.prefix());
 
     relay.conn(0).hold(Direction::ToClient);
-    assert!(silent(&mut one, &["INCR", &key]).await);
-    assert_eq!(two.call(&["GET", &key]).await.int(), 1, "the command went through, its reply did not");
+    assert!(times_out(&mut one, &["INCR", &key]).await);
+    assert_eq!(two.call(&["GET", &key]).await.int(), 1, "the command must reach the server");
     relay.conn(0).let_go();
     assert_eq!(one.next().await.int(), 1);
 
     relay.conn(0).hold(Direction::ToServer);
-    assert!(silent(&mut one, &["INCR", &key]).await);
-    assert_eq!(two.call(&["GET", &key]).await.int(), 1, "the command did not go through");
+    assert!(times_out(&mut one, &["INCR", &key]).await);
+    assert_eq!(two.call(&["GET", &key]).await.int(), 1, "the command must not reach the server");
     relay.let_go();
     assert_eq!(one.next().await.int(), 2);
     Ok(())
 }
 
 #[tokio::test]
-async fn what_is_held_when_a_connection_is_cut_never_arrives() -> std::io::Result<()> {
+async fn cut_discards_buffered_bytes() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let (mut one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
     let key = format!("{}n", server.prefix());
 
     relay.conn(0).hold(Direction::ToServer);
-    assert!(silent(&mut one, &["INCR", &key]).await);
+    assert!(times_out(&mut one, &["INCR", &key]).await);
     relay.conn(0).cut();
     assert!(one.try_next().await.is_err());
     relay.let_go();
@@ -50,19 +50,19 @@ async fn what_is_held_when_a_connection_is_cut_never_arrives() -> std::io::Resul
 }
 
 #[tokio::test]
-async fn a_hold_is_in_force_for_connections_to_come() -> std::io::Result<()> {
+async fn pause_applies_to_new_connections() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     relay.hold(Direction::Both);
-    let held = tokio::time::timeout(Duration::from_millis(100), server.login(&relay.address())).await;
-    assert!(held.is_err(), "a login went through");
+    let login = tokio::time::timeout(Duration::from_millis(100), server.login(&relay.address())).await;
+    assert!(login.is_err(), "the login must time out");
     relay.let_go();
     server.login(&relay.address()).await?;
     Ok(())
 }
 
 #[tokio::test]
-async fn refusing_spares_open_connections_and_cutting_ends_them() -> std::io::Result<()> {
+async fn refuse_keeps_open_connections_and_cut_closes_them() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let mut one = server.login(&relay.address()).await?;
@@ -74,12 +74,12 @@ async fn refusing_spares_open_connections_and_cutting_ends_them() -> std::io::Re
     assert_eq!(relay.accepted(), 2);
     relay.cut();
     assert!(one.try_call(&["PING"]).await.is_err());
-    eventually("nothing is open", Duration::from_secs(1), async || relay.conns().is_empty()).await;
+    eventually("all connections are closed", Duration::from_secs(1), async || relay.conns().is_empty()).await;
     Ok(())
 }
 
 #[tokio::test]
-async fn a_connection_is_found_by_what_the_server_says_of_it() -> std::io::Result<()> {
+async fn finds_a_connection_by_its_client_list_entry() -> std::io::Result<()> {
     let server = Server::own().await;
     let relay = Relay::to(&server);
     let (_one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
@@ -100,18 +100,18 @@ async fn commands_are_counted() {
 }
 
 #[tokio::test]
-async fn a_slow_connection_is_slow_in_each_direction() -> std::io::Result<()> {
+async fn throttles_both_directions() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let mut one = server.login(&relay.address()).await?;
     let long = "x".repeat(2_000);
     let key = format!("{}n", server.prefix());
     relay.throttle(NonZeroU32::new(4_000));
-    let begun = Instant::now();
+    let start = Instant::now();
     one.call(&["SET", &key, &long]).await;
-    assert!(begun.elapsed() >= Duration::from_millis(400), "{:?}", begun.elapsed());
+    assert!(start.elapsed() >= Duration::from_millis(400), "{:?}", start.elapsed());
     assert_eq!(one.call(&["GET", &key]).await.text(), long);
-    assert!(begun.elapsed() >= Duration::from_millis(800), "{:?}", begun.elapsed());
+    assert!(start.elapsed() >= Duration::from_millis(800), "{:?}", start.elapsed());
     relay.throttle(None);
     assert_eq!(one.call(&["GET", &key]).await.text(), long);
     Ok(())

@@ -1,11 +1,11 @@
-//! The server obeys.
+//! Tests of `Server` and `Builder`.
 
 use std::time::Duration;
 
 use leasehold_testkit::{Admin, Relay, Server, keys};
 
 #[tokio::test]
-async fn starts_alone_and_restarts_empty_on_its_port() {
+async fn restarts_empty_on_the_same_port() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     admin.call(&["SET", "t:a", "1"]).await;
@@ -16,7 +16,7 @@ async fn starts_alone_and_restarts_empty_on_its_port() {
 }
 
 #[tokio::test]
-async fn comes_back_with_what_it_wrote() {
+async fn keeps_data_across_a_restart_with_aof() {
     let server = Server::builder().arg("--appendonly", "yes").start().await;
     server.admin().await.call(&["SET", "t:a", "1"]).await;
     server.restart().await;
@@ -24,12 +24,12 @@ async fn comes_back_with_what_it_wrote() {
 }
 
 #[tokio::test]
-async fn a_paused_server_is_silent_and_a_killed_one_refuses() {
+async fn pause_delays_replies_and_kill_closes_the_port() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     server.pause().await;
-    let silent = tokio::time::timeout(Duration::from_millis(100), admin.try_call(&["PING"])).await;
-    assert!(silent.is_err());
+    let result = tokio::time::timeout(Duration::from_millis(100), admin.try_call(&["PING"])).await;
+    assert!(result.is_err());
     server.resume().await;
     assert_eq!(admin.next().await.text(), "PONG");
     server.kill().await;
@@ -39,30 +39,30 @@ async fn a_paused_server_is_silent_and_a_killed_one_refuses() {
 }
 
 #[tokio::test]
-async fn the_library_s_user_is_limited_to_its_prefix_and_its_commands() -> std::io::Result<()> {
+async fn restricted_user_is_limited_to_its_prefix_and_commands() -> std::io::Result<()> {
     let server = Server::start().await;
-    let mut lease = server.login(server.address()).await?;
+    let mut client = server.login(server.address()).await?;
     let prefix = server.prefix();
     for key in [format!("{prefix}a"), format!("{{{prefix}a}}:queue")] {
-        assert_eq!(lease.call(&["EXISTS", &key]).await.int(), 0);
+        assert_eq!(client.call(&["EXISTS", &key]).await.int(), 0);
     }
-    for words in [&["EXISTS", "a"][..], &["KEYS", "*"], &["SUBSCRIBE", "a"], &["CONFIG", "GET", "*"]] {
-        let reply = lease.call(words).await;
-        assert!(reply.error().is_some_and(|text| text.starts_with("NOPERM")), "{words:?}: {reply:?}");
+    for args in [&["EXISTS", "a"][..], &["KEYS", "*"], &["SUBSCRIBE", "a"], &["CONFIG", "GET", "*"]] {
+        let reply = client.call(args).await;
+        assert!(reply.error().is_some_and(|text| text.starts_with("NOPERM")), "{args:?}: {reply:?}");
     }
     Ok(())
 }
 
 #[tokio::test]
-async fn a_server_wants_a_password_or_listens_on_a_socket() -> std::io::Result<()> {
+async fn supports_password_login_and_unix_sockets() -> std::io::Result<()> {
     let server = Server::builder().password("p@ss word").start().await;
     assert!(server.url().starts_with("redis://:p%40ss%20word@127.0.0.1:"), "{}", server.url());
     assert!(Admin::connect(server.address(), "", "wrong").await.is_err());
-    let mut lease = Admin::connect(server.address(), "", "p@ss word").await?;
-    assert!(lease.call(&["EXISTS", "a"]).await.error().is_some());
+    let mut client = Admin::connect(server.address(), "", "p@ss word").await?;
+    assert!(client.call(&["EXISTS", "a"]).await.error().is_some());
 
     if server.source() == "container" {
-        return Ok(()); // A socket does not reach out of it.
+        return Ok(()); // A Unix socket in a container is not reachable from the host.
     }
     let server = Server::builder().unix().start().await;
     let url = server.url();
@@ -72,23 +72,27 @@ async fn a_server_wants_a_password_or_listens_on_a_socket() -> std::io::Result<(
 }
 
 #[tokio::test]
-async fn a_power_failure_takes_what_had_not_reached_the_disk() {
+async fn power_failure_loses_unsynced_writes() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     if server.shut_in() {
         return;
     }
     let mut admin = server.admin().await;
     admin.call(&["SET", "t:a", "1"]).await;
-    let synced = server.synced().await;
+    let position = server.synced().await;
     admin.call(&["SET", "t:a", "2"]).await;
     server.restart().await;
-    assert_eq!(server.admin().await.call(&["GET", "t:a"]).await.int(), 2, "a killed process loses nothing");
-    server.lose_power(&synced).await;
+    assert_eq!(
+        server.admin().await.call(&["GET", "t:a"]).await.int(),
+        2,
+        "a kill alone must not lose writes"
+    );
+    server.lose_power(&position).await;
     assert_eq!(server.admin().await.call(&["GET", "t:a"]).await.int(), 1);
 }
 
 #[tokio::test]
-async fn a_replica_is_promoted_without_the_last_writes_and_asked_in_its_primary_s_place() {
+async fn promoted_replica_serves_clients_without_later_writes() {
     let server = Server::own().await;
     if server.shut_in() {
         return;
@@ -102,14 +106,15 @@ async fn a_replica_is_promoted_without_the_last_writes_and_asked_in_its_primary_
     replica.promote().await;
     admin.call(&["SET", "t:a", "2"]).await;
     relay.lead_to(&replica);
-    let through = server.login(&relay.address()).await;
-    let mut through = through.unwrap_or_else(|error| panic!("the same users: {error}"));
-    assert_eq!(through.call(&["GET", "t:a"]).await.int(), 1);
-    assert_eq!(through.call(&["SET", "t:a", "3"]).await.text(), "OK");
+    let client = server.login(&relay.address()).await;
+    let mut client =
+        client.unwrap_or_else(|error| panic!("the replica must accept the primary's users: {error}"));
+    assert_eq!(client.call(&["GET", "t:a"]).await.int(), 1);
+    assert_eq!(client.call(&["SET", "t:a", "3"]).await.text(), "OK");
 }
 
 #[tokio::test]
-async fn the_clock_of_a_server_is_stepped_both_ways() {
+async fn clock_steps_in_both_directions() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let mut admin = server.admin().await;
     admin.call(&["SET", "t:a", "1", "PX", "30000"]).await;
@@ -120,7 +125,7 @@ async fn the_clock_of_a_server_is_stepped_both_ways() {
     server.restart().await;
     admin = server.admin().await;
     let time = async |admin: &mut Admin| admin.call(&["TIME"]).await.array()[0].int();
-    let ahead = time(&mut admin).await;
+    let time_ahead = time(&mut admin).await;
     clock.ahead(&server, Duration::ZERO).await;
-    assert!(ahead - time(&mut admin).await > 30, "it is the same clock after a restart");
+    assert!(time_ahead - time(&mut admin).await > 30, "the clock offset must survive a restart");
 }

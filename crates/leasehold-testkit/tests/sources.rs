@@ -1,4 +1,4 @@
-//! Wherever a server comes from, it is the same value.
+//! Tests that servers from every source behave the same.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,18 +12,18 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// Everything that a test may ask of a server of its own.
-async fn obeys(server: &Server) {
+/// Checks that the server can be paused, resumed, killed and restarted.
+async fn check_lifecycle(server: &Server) {
     let mut admin = server.admin().await;
     admin.call(&["SET", "t:a", "1"]).await;
     server.pause().await;
-    let silent = tokio::time::timeout(Duration::from_millis(100), admin.try_call(&["PING"])).await;
-    assert!(silent.is_err(), "a paused server answered");
+    let result = tokio::time::timeout(Duration::from_millis(100), admin.try_call(&["PING"])).await;
+    assert!(result.is_err(), "a paused server replied");
     server.resume().await;
     assert_eq!(admin.next().await.text(), "PONG");
     let port = server.port();
     server.kill().await;
-    assert!(admin.try_call(&["PING"]).await.is_err(), "a killed server answered");
+    assert!(admin.try_call(&["PING"]).await.is_err(), "a killed server replied");
     server.restart().await;
     assert_eq!(server.port(), port);
     assert_eq!(keys(&mut server.admin().await).await, Vec::<String>::new());
@@ -32,13 +32,13 @@ async fn obeys(server: &Server) {
     server.admin().await;
 }
 
-/// A server that speaks TLS, to those who trust its authority.
-async fn speaks_tls(server: &Server) -> std::io::Result<()> {
+/// Checks that a client that trusts the generated CA can connect with TLS.
+async fn check_tls(server: &Server) -> std::io::Result<()> {
     assert!(server.url().starts_with("rediss://"));
     let pem = server.authority().unwrap_or_default().as_bytes();
-    let authority = CertificateDer::from_pem_slice(pem).map_err(std::io::Error::other)?;
+    let ca = CertificateDer::from_pem_slice(pem).map_err(std::io::Error::other)?;
     let mut roots = RootCertStore::empty();
-    roots.add(authority).map_err(std::io::Error::other)?;
+    roots.add(ca).map_err(std::io::Error::other)?;
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(std::io::Error::other)?
@@ -55,26 +55,26 @@ async fn speaks_tls(server: &Server) -> std::io::Result<()> {
 }
 
 #[tokio::test]
-async fn a_binary() -> std::io::Result<()> {
+async fn binary_source() -> std::io::Result<()> {
     let Ok(server) = Server::builder().source("binary").tls().try_start().await else {
         say("SKIPPED: no server binary on the PATH");
         return Ok(());
     };
-    speaks_tls(&server).await?;
-    obeys(&server).await;
+    check_tls(&server).await?;
+    check_lifecycle(&server).await;
     Ok(())
 }
 
 #[tokio::test]
-async fn a_container() -> std::io::Result<()> {
-    let begun = Instant::now();
+async fn container_source() -> std::io::Result<()> {
+    let start = Instant::now();
     match Server::builder().source("container").tls().try_start().await {
         Ok(server) => {
-            say(&format!("a container answered after {:?}", begun.elapsed()));
-            speaks_tls(&server).await?;
-            obeys(&server).await;
+            say(&format!("a container was ready after {:?}", start.elapsed()));
+            check_tls(&server).await?;
+            check_lifecycle(&server).await;
         }
-        // CI starts an engine and sets this; elsewhere a machine without one is no failure.
+        // CI starts a container engine and sets this variable. Elsewhere a missing engine is not a failure.
         Err(error) if std::env::var_os("LEASEHOLD_TEST_IMAGE").is_none() => {
             say(&format!("SKIPPED, no container was tested: {error}"));
         }
@@ -84,12 +84,12 @@ async fn a_container() -> std::io::Result<()> {
 }
 
 #[tokio::test]
-async fn a_package() -> std::io::Result<()> {
+async fn package_source() -> std::io::Result<()> {
     match Server::builder().source("package").tls().try_start().await {
         Ok(server) => {
             assert!(server.version().starts_with("valkey 9"), "{}", server.version());
-            speaks_tls(&server).await?;
-            obeys(&server).await;
+            check_tls(&server).await?;
+            check_lifecycle(&server).await;
         }
         Err(error) if std::env::var_os("CI").is_none() => {
             say(&format!("SKIPPED, no package was tested: {error}"));

@@ -1,4 +1,4 @@
-//! The example, from end to end.
+//! Runs the `three_replicas` example and checks its output.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -6,60 +6,65 @@ use std::time::Duration;
 use leasehold_testkit::patience;
 use tokio::process::Command;
 
-/// One line of it: who, with which token, says what.
+/// One log line of the example.
 #[derive(Debug)]
 struct Line<'a> {
-    who: &'a str,
+    process: &'a str,
     token: u64,
-    text: &'a str,
+    message: &'a str,
 }
 
-fn line(text: &str) -> Option<Line<'_>> {
-    let (_time, rest) = text.split_once(" s  ")?;
-    let (who, rest) = rest.split_once("  token ")?;
-    let (token, text) = rest.split_once("  ")?;
-    Some(Line { who: who.trim_end(), token: token.parse().ok()?, text })
+fn parse_line(line: &str) -> Option<Line<'_>> {
+    let (_time, rest) = line.split_once(" s  ")?;
+    let (process, rest) = rest.split_once("  token ")?;
+    let (token, message) = rest.split_once("  ")?;
+    Some(Line { process: process.trim_end(), token: token.parse().ok()?, message })
 }
 
 #[tokio::test]
-async fn must_1_the_daily_report_is_written_once_and_the_invoices_go_out_in_turn() {
-    let play = Command::new(env!("CARGO_BIN_EXE_daily-report"))
+async fn example_writes_one_report_and_serves_waiters_in_order() {
+    let run = Command::new(env!("CARGO_BIN_EXE_three-replicas"))
         .env_remove("LEASEHOLD_URL")
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output();
-    let output =
-        tokio::time::timeout(patience(Duration::from_secs(90)), play).await.expect("it ends").unwrap();
-    let said = String::from_utf8(output.stdout).unwrap();
-    let wrong = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{said}{wrong}");
-    let lines: Vec<_> = said.lines().filter_map(line).collect();
-    let of = |what: &str| lines.iter().filter(|line| line.text.contains(what)).collect::<Vec<_>>();
+    let output = tokio::time::timeout(patience(Duration::from_secs(90)), run)
+        .await
+        .expect("the example timed out")
+        .unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.success(), "{stdout}{stderr}");
+    let lines: Vec<_> = stdout.lines().filter_map(parse_line).collect();
+    let matching = |part: &str| lines.iter().filter(|line| line.message.contains(part)).collect::<Vec<_>>();
 
-    // One writes the report, past several leases; the others skip, and know who does it.
-    let [winner] = of("writes the report")[..] else { panic!("{said}") };
-    let skips = of("skips the report");
-    assert_eq!(skips.len(), 2, "{said}");
+    // One replica writes the report, which takes several leases. The others skip it and name the holder.
+    let [winner] = matching("writes the report")[..] else { panic!("{stdout}") };
+    let skips = matching("skips the report");
+    assert_eq!(skips.len(), 2, "{stdout}");
     for skip in skips {
-        assert_ne!(skip.who, winner.who);
+        assert_ne!(skip.process, winner.process);
         assert_eq!(skip.token, winner.token);
-        assert!(skip.text.contains(&format!("held by {} (process ", winner.who)), "{said}");
-        assert!(skip.text.contains(" since "), "{said}");
+        assert!(skip.message.contains(&format!("held by {} (process ", winner.process)), "{stdout}");
+        assert!(skip.message.contains(" since "), "{stdout}");
     }
-    let pages = of("of the report is written");
-    assert_eq!(pages.len(), 10, "{said}");
-    assert!(pages.iter().all(|page| (page.who, page.token) == (winner.who, winner.token)), "{said}");
+    let pages = matching("wrote page");
+    assert_eq!(pages.len(), 10, "{stdout}");
+    assert!(
+        pages.iter().all(|page| (page.process, page.token) == (winner.process, winner.token)),
+        "{stdout}"
+    );
 
-    // They are served in the order in which they came, with growing tokens; one dies at it.
+    // Waiters acquire the lock in arrival order, with increasing tokens. The fourth holder is killed.
     let order = ["replica-3", "replica-1", "replica-2", "replica-3", "replica-1", "replica-2"];
-    let turns = of("has lock:invoices, its turn");
-    assert_eq!(turns.iter().map(|turn| turn.who).collect::<Vec<_>>(), order, "{said}");
-    assert!(turns.windows(2).all(|two| two[0].token < two[1].token), "{said}");
-    let waits: Vec<_> = of("waits at place").iter().map(|wait| wait.who).collect();
-    assert_eq!(waits, ["replica-3", "replica-1", "replica-2", "replica-1", "replica-2"], "{said}");
-    let [killed] = of("is killed (SIGKILL)")[..] else { panic!("{said}") };
-    assert_eq!((killed.who, killed.token), (turns[3].who, turns[3].token), "{said}");
-    let sent: Vec<_> = of("has sent").iter().map(|sent| sent.who).collect();
-    assert_eq!(sent, ["replica-3", "replica-1", "replica-2", "replica-1", "replica-2"], "{said}");
-    assert!(of("perhaps").is_empty() && of("lost").is_empty(), "{said}");
+    let turns = matching("sends its invoices");
+    assert_eq!(turns.iter().map(|turn| turn.process).collect::<Vec<_>>(), order, "{stdout}");
+    assert!(turns.windows(2).all(|pair| pair[0].token < pair[1].token), "{stdout}");
+    let waits: Vec<_> = matching("waits at position").iter().map(|wait| wait.process).collect();
+    assert_eq!(waits, ["replica-3", "replica-1", "replica-2", "replica-1", "replica-2"], "{stdout}");
+    let [killed] = matching("is killed (SIGKILL)")[..] else { panic!("{stdout}") };
+    assert_eq!((killed.process, killed.token), (turns[3].process, turns[3].token), "{stdout}");
+    let sent: Vec<_> = matching("sent 2 batches").iter().map(|sent| sent.process).collect();
+    assert_eq!(sent, ["replica-3", "replica-1", "replica-2", "replica-1", "replica-2"], "{stdout}");
+    assert!(matching("lost").is_empty(), "{stdout}");
 }

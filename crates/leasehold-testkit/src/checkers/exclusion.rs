@@ -1,7 +1,7 @@
-//! C1: those who believe at one moment that they hold one lock have no more of it than there is.
+//! C1: the holds of a lock that are valid at the same time never exceed its capacity.
 //!
-//! A lock with a lease is no mutex in the sense of linearizability: a hold also ends by time alone. So it is
-//! not calls that are ordered here, but intervals that are compared.
+//! A lock with a lease is not a linearizable mutex, because a hold can end by expiring. This checker therefore compares
+//! the intervals of holds instead of ordering calls.
 
 use std::collections::BTreeMap;
 
@@ -9,54 +9,54 @@ use crate::history::{History, Hold};
 
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut holds = history.holds();
-    // What ended before its acquisition returned was never believed in.
+    // A hold that expired before its acquisition returned was never valid for its holder.
     holds.retain(|hold| hold.acquired < hold.until);
     holds.sort_by(|a, b| (&a.lock, a.acquired).cmp(&(&b.lock, b.acquired)));
-    let mut broken = Vec::new();
-    let mut standing: Vec<&Hold> = Vec::new();
+    let mut violations = Vec::new();
+    let mut active: Vec<&Hold> = Vec::new();
     for hold in &holds {
-        standing.retain(|before| before.lock == hold.lock && hold.acquired < before.until);
-        // Whoever has entered again is one holder.
-        let others: BTreeMap<_, _> = standing
+        active.retain(|other| other.lock == hold.lock && hold.acquired < other.until);
+        // Re-entrant holds of one owner count once.
+        let others: BTreeMap<_, _> = active
             .iter()
-            .filter(|before| before.holder != hold.holder)
-            .map(|before| (&before.holder, *before))
+            .filter(|other| other.holder != hold.holder)
+            .map(|other| (&other.holder, *other))
             .collect();
-        let used: u64 = others.values().map(|before| before.share).sum();
-        if used + hold.share > hold.of {
+        let used: u64 = others.values().map(|other| other.share).sum();
+        if used + hold.share > hold.capacity {
             let others: Vec<_> =
-                others.values().map(|before| format!("{} with token {}", before.op, before.token)).collect();
-            broken.push(format!(
-                "{} holds {} with token {}, and so does {}: {} of {}",
+                others.values().map(|other| format!("{} with token {}", other.op, other.token)).collect();
+            violations.push(format!(
+                "{} holds {} with token {}, and so does {}; together they use {} of {}",
                 hold.op,
                 hold.lock,
                 hold.token,
                 others.join(", "),
                 used + hold.share,
-                hold.of
+                hold.capacity
             ));
         }
-        standing.push(hold);
+        active.push(hold);
     }
-    broken
+    violations
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::told::{acquire, acquired, told};
     use super::*;
+    use crate::checkers::fixtures::{acquire, acquired, history_of};
     use crate::history::Event;
 
     #[test]
-    fn one_after_the_other_is_sound() {
-        let history = told([
+    fn accepts_consecutive_holds() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "2", acquire()),
             (10, "1", acquired(1, 100)),
             (20, "1", Event::Release),
             (21, "2", acquired(2, 120)),
             (30, "2", Event::Held { until: 130 }),
-            // Its time is over, and it has not looked since.
+            // The second hold expires without its holder checking it again.
             (125, "3", acquire()),
             (130, "3", acquired(3, 200)),
             (140, "3", Event::Lost { reason: "gone".to_owned() }),
@@ -67,8 +67,8 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_that_reaches_into_the_next_hold_is_found() {
-        let history = told([
+    fn detects_a_lease_that_overlaps_the_next_hold() {
+        let history = history_of([
             (0, "1", acquire()),
             (10, "1", acquired(1, 100)),
             (50, "1", Event::Held { until: 160 }),
@@ -77,12 +77,12 @@ mod tests {
             (170, "3", acquire()),
             (199, "3", acquired(3, 300)),
         ]);
-        assert_eq!(check(&history).len(), 2, "the first two, and the last two");
+        assert_eq!(check(&history).len(), 2, "the second hold overlaps the first and the third");
     }
 
     #[test]
-    fn a_long_hold_is_compared_with_more_than_its_neighbour() {
-        let history = told([
+    fn detects_every_overlap_with_a_long_hold() {
+        let history = history_of([
             (0, "1", acquire()),
             (10, "1", acquired(1, 1_000)),
             (11, "2", acquire()),
@@ -94,8 +94,8 @@ mod tests {
     }
 
     #[test]
-    fn what_was_over_when_it_was_told_was_no_hold() {
-        let history = told([
+    fn ignores_a_hold_that_expired_before_it_was_returned() {
+        let history = history_of([
             (0, "1", acquire()),
             (10, "1", acquired(1, 100)),
             (11, "2", acquire()),
@@ -105,12 +105,12 @@ mod tests {
     }
 
     #[test]
-    fn re_entry_and_other_locks_are_no_overlap() {
-        let elsewhere = Event::acquire("b");
-        let history = told([
+    fn accepts_reentry_and_holds_of_other_locks() {
+        let other_lock = Event::acquire("b");
+        let history = history_of([
             (0, "1", acquire()),
             (0, "2", acquire()),
-            (0, "3", elsewhere),
+            (0, "3", other_lock),
             (10, "1", acquired(1, 100)),
             (11, "2", acquired(1, 100)),
             (12, "3", acquired(2, 100)),
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn readers_overlap_only_readers() {
         const ALL: u64 = 1 << 32;
-        let history = told([
+        let history = history_of([
             (0, "1", share(1, ALL)),
             (0, "2", share(1, ALL)),
             (0, "3", share(ALL, ALL)),
@@ -136,14 +136,14 @@ mod tests {
         ]);
         assert_eq!(check(&history), Vec::<String>::new());
         for (at, until) in [(99, 150), (150, 250)] {
-            let one_more = told([(0, "4", share(1, ALL)), (at, "4", acquired(4, until))]);
-            assert_eq!(check(&history.clone().and(one_more)).len(), 1, "beside the writer");
+            let one_more = history_of([(0, "4", share(1, ALL)), (at, "4", acquired(4, until))]);
+            assert_eq!(check(&history.clone().and(one_more)).len(), 1, "a reader overlaps the writer");
         }
     }
 
     #[test]
     fn permits_in_use_never_exceed_the_size() {
-        let history = told([
+        let history = history_of([
             (0, "1", share(2, 3)),
             (0, "2", share(1, 3)),
             (0, "3", share(1, 3)),
@@ -152,7 +152,7 @@ mod tests {
             (50, "3", acquired(3, 70)),
         ]);
         assert_eq!(check(&history), Vec::<String>::new());
-        let one_more = told([(0, "4", share(1, 3)), (69, "4", acquired(4, 90))]);
+        let one_more = history_of([(0, "4", share(1, 3)), (69, "4", acquired(4, 90))]);
         assert_eq!(check(&history.and(one_more)).len(), 1);
     }
 }

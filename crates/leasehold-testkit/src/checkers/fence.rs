@@ -1,5 +1,5 @@
-//! C3: in a store that checks tokens, accepted writes have tokens that never fall, and none of an older
-//! holder was sent behind a newer one's claim.
+//! C3: the tokens of a fenced store's accepted writes never decrease, and the store accepts no write that an older
+//! holder sent after a newer holder's claim.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ pub(super) fn check(history: &History) -> Vec<String> {
     let holds: BTreeMap<String, Hold> =
         history.holds().into_iter().map(|hold| (hold.op.clone(), hold)).collect();
     let writes = history.writes();
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
 
     let tokens: BTreeMap<&str, &Hold> =
         writes.iter().filter_map(|write| Some((write.id.as_str(), holds.get(&write.op)?))).collect();
@@ -18,51 +18,53 @@ pub(super) fn check(history: &History) -> Vec<String> {
         let known: Vec<_> =
             writes.iter().filter_map(|id| Some((id, tokens.get(id.as_str())?.token))).collect();
         for pair in known.windows(2) {
-            let [(first, higher), (second, lower)] = pair else { continue };
-            if lower < higher {
-                broken.push(format!("{lock} has {second} (token {lower}) behind {first} (token {higher})"));
+            let [(first, first_token), (second, second_token)] = pair else { continue };
+            if second_token < first_token {
+                violations.push(format!(
+                    "{lock} stored {second} (token {second_token}) after {first} (token {first_token})"
+                ));
             }
         }
     }
 
     let accepted: BTreeSet<&str> =
         writes.iter().filter(|write| write.accepted == Some(true)).map(|write| write.id.as_str()).collect();
-    // The highest mark of each lock so far, and who raised it.
-    let mut marks: BTreeMap<&str, &Hold> = BTreeMap::new();
+    // For each lock, the hold with the highest token claimed so far.
+    let mut highest_claims: BTreeMap<&str, &Hold> = BTreeMap::new();
     for line in history.lines() {
         let Some(hold) = holds.get(&line.op) else { continue };
         match &line.event {
             Event::Claimed => {
-                let mark = marks.entry(&hold.lock).or_insert(hold);
-                if mark.token < hold.token {
-                    *mark = hold;
+                let highest = highest_claims.entry(&hold.lock).or_insert(hold);
+                if highest.token < hold.token {
+                    *highest = hold;
                 }
             }
             Event::Write { id } => {
-                if let Some(mark) = marks.get(hold.lock.as_str())
+                if let Some(highest) = highest_claims.get(hold.lock.as_str())
                     && accepted.contains(id.as_str())
-                    && hold.token < mark.token
+                    && hold.token < highest.token
                 {
-                    broken.push(format!(
-                        "{id} (token {}) was accepted though {} had claimed {} with {}",
-                        hold.token, mark.op, hold.lock, mark.token
+                    violations.push(format!(
+                        "{id} (token {}) was accepted after {} had claimed {} with token {}",
+                        hold.token, highest.op, hold.lock, highest.token
                     ));
                 }
             }
             _ => {}
         }
     }
-    broken
+    violations
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::told::{acquire, acquired, stored, told, write, wrote};
     use super::*;
+    use crate::checkers::fixtures::{acquire, acquired, history_of, stored, write, wrote};
 
     #[test]
-    fn writes_in_the_order_of_their_tokens_are_sound_and_refusals_are_too() {
-        let history = told([
+    fn accepts_writes_in_token_order_and_rejected_writes() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "1", acquired(1, 50)),
             (2, "1", Event::Claimed),
@@ -70,7 +72,7 @@ mod tests {
             (4, "2", acquire()),
             (5, "2", acquired(2, 50)),
             (6, "2", Event::Claimed),
-            // Sent before the claim, whenever it was answered.
+            // This write was sent before the claim, so it is valid even though its reply came later.
             (7, "1", wrote("x", Some(true))),
             (8, "1", write("late")),
             (9, "1", wrote("late", Some(false))),
@@ -84,8 +86,8 @@ mod tests {
     }
 
     #[test]
-    fn a_write_behind_a_newer_claim_is_found() {
-        let history = told([
+    fn detects_a_write_after_a_newer_claim() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "1", acquired(1, 50)),
             (2, "1", Event::Claimed),
@@ -99,8 +101,8 @@ mod tests {
     }
 
     #[test]
-    fn a_store_whose_tokens_fall_is_found() {
-        let history = told([
+    fn detects_decreasing_tokens_in_the_store() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "1", acquired(1, 50)),
             (2, "1", write("x")),

@@ -1,4 +1,4 @@
-//! C6: when all is over, no record stands without a holder, and nothing else is left.
+//! C6: at the end of a test, every hold on the server has a live holder, and no other state is left behind.
 
 use std::collections::BTreeSet;
 
@@ -7,39 +7,39 @@ use crate::history::{Event, History};
 pub(super) fn check(history: &History) -> Vec<String> {
     let holds = history.holds();
     let alive: BTreeSet<_> =
-        holds.iter().filter(|hold| !hold.over).map(|hold| (&hold.lock, &hold.holder)).collect();
-    let broken = history.lines().iter().filter_map(|line| match &line.event {
+        holds.iter().filter(|hold| !hold.ended).map(|hold| (&hold.lock, &hold.holder)).collect();
+    let violations = history.lines().iter().filter_map(|line| match &line.event {
         Event::Standing { lock, holder } if !alive.contains(&(lock, holder)) => {
-            Some(format!("{lock} is held by {holder}, which is nobody"))
+            Some(format!("{lock} is held by {holder}, but that owner has no live hold"))
         }
         Event::Left { what } => Some(format!("left behind: {what}")),
         _ => None,
     });
-    broken.collect()
+    violations.collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::told::{acquire, acquired, told};
     use super::*;
+    use crate::checkers::fixtures::{acquire, acquired, history_of};
 
-    fn standing() -> Event {
+    fn final_hold() -> Event {
         Event::Standing { lock: "a".to_owned(), holder: "owner 1".to_owned() }
     }
 
     #[test]
-    fn a_record_with_its_holder_is_sound() {
-        let history = told([(0, "1", acquire()), (1, "1", acquired(1, 50)), (9, "", standing())]);
+    fn accepts_a_record_with_a_live_holder() {
+        let history = history_of([(0, "1", acquire()), (1, "1", acquired(1, 50)), (9, "", final_hold())]);
         assert_eq!(check(&history), Vec::<String>::new());
     }
 
     #[test]
-    fn a_ghost_is_found_and_so_is_anything_else() {
-        let history = told([
+    fn detects_orphaned_records_and_other_leftovers() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "1", acquired(1, 50)),
             (2, "1", Event::Release),
-            (9, "", standing()),
+            (9, "", final_hold()),
             (9, "", Event::Left { what: "a queue".to_owned() }),
         ]);
         assert_eq!(check(&history).len(), 2);

@@ -1,4 +1,4 @@
-//! C5: nobody waits for ever, and no loss stays unknown.
+//! C5: every acquisition returns in time, every loss is reported in time, and a lost hold stays lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,78 +7,79 @@ use crate::history::{Event, History};
 
 pub(super) fn check(history: &History, bound: Duration) -> Vec<String> {
     let bound = u64::try_from(bound.as_micros()).unwrap_or(u64::MAX);
-    let mut broken = slow(history, bound);
-    broken.extend(untold(history, bound));
-    broken.extend(revived(history));
-    broken
+    let mut violations = slow_acquisitions(history, bound);
+    violations.extend(unreported_losses(history, bound));
+    violations.extend(revived_holds(history));
+    violations
 }
 
-/// Acquisitions without an answer, or with one that came too long after the last fault.
-fn slow(history: &History, bound: u64) -> Vec<String> {
-    let calm = history.lines().iter().rfind(|line| line.event == Event::Calm).map_or(0, |line| line.at);
-    let mut open = BTreeMap::new();
-    let mut broken = Vec::new();
+/// Finds acquisitions that never returned, or returned more than `bound` after both their start and the last fault.
+fn slow_acquisitions(history: &History, bound: u64) -> Vec<String> {
+    let faults_ended =
+        history.lines().iter().rfind(|line| line.event == Event::Calm).map_or(0, |line| line.at);
+    let mut pending = BTreeMap::new();
+    let mut violations = Vec::new();
     for line in history.lines() {
         match &line.event {
             Event::Acquire { lock, .. } => {
-                open.insert(line.op.as_str(), (line.at, lock));
+                pending.insert(line.op.as_str(), (line.at, lock));
             }
             Event::Acquired { .. } | Event::GaveUp { .. } => {
-                let Some((called, lock)) = open.remove(line.op.as_str()) else { continue };
-                let waited = line.at.saturating_sub(called.max(calm));
+                let Some((started, lock)) = pending.remove(line.op.as_str()) else { continue };
+                let waited = line.at.saturating_sub(started.max(faults_ended));
                 if waited > bound {
-                    broken.push(format!("{} waited {waited} us for {lock} without a reason", line.op));
+                    violations
+                        .push(format!("{} waited {waited} us for {lock} while no fault was active", line.op));
                 }
             }
             Event::Died { process } => {
-                let others = |op: &&str| op.rsplit_once('.').is_none_or(|(of, _)| of != process);
-                open.retain(|op, _| others(op));
+                pending.retain(|op, _| op.rsplit_once('.').is_none_or(|(prefix, _)| prefix != process));
             }
             _ => {}
         }
     }
-    broken
-        .extend(open.iter().map(|(op, (_, lock))| format!("{op} waits for {lock} and never had an answer")));
-    broken
+    violations
+        .extend(pending.iter().map(|(op, (_, lock))| format!("{op} waits for {lock} and never returned")));
+    violations
 }
 
-/// Holds whose record was taken away, and whose holders believed in them for too long.
-fn untold(history: &History, bound: u64) -> Vec<String> {
+/// Finds holds that were still considered valid more than `bound` after their record was deleted.
+fn unreported_losses(history: &History, bound: u64) -> Vec<String> {
     let holds = history.holds();
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
     for line in history.lines() {
         let Event::Removed { lock } = &line.event else { continue };
-        let believed = |until: u64| until.saturating_sub(line.at) > bound;
-        let robbed = holds.iter().filter(|hold| hold.lock == *lock && hold.acquired < line.at);
-        for hold in robbed.filter(|hold| believed(hold.until)) {
-            broken.push(format!("{} was not told that its hold of {lock} is gone", hold.op));
+        let valid_too_long = |until: u64| until.saturating_sub(line.at) > bound;
+        let affected = holds.iter().filter(|hold| hold.lock == *lock && hold.acquired < line.at);
+        for hold in affected.filter(|hold| valid_too_long(hold.until)) {
+            violations.push(format!("{} was not notified in time that it lost {lock}", hold.op));
         }
     }
-    broken
+    violations
 }
 
-/// A loss is for ever.
-fn revived(history: &History) -> Vec<String> {
+/// Finds holds that were reported as held after they were reported as lost.
+fn revived_holds(history: &History) -> Vec<String> {
     let mut lost = BTreeSet::new();
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
     for line in history.lines() {
         match &line.event {
             Event::Lost { .. } => {
                 lost.insert(line.op.as_str());
             }
             Event::Held { .. } if lost.contains(line.op.as_str()) => {
-                broken.push(format!("{} was lost, and held again", line.op));
+                violations.push(format!("{} was reported as held after it was lost", line.op));
             }
             _ => {}
         }
     }
-    broken
+    violations
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::told::{acquire, acquired, told};
     use super::*;
+    use crate::checkers::fixtures::{acquire, acquired, history_of};
 
     const BOUND: Duration = Duration::from_micros(100);
 
@@ -91,8 +92,8 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_counts_from_the_last_fault_and_the_dead_owe_none() {
-        let history = told([
+    fn measures_from_the_last_fault_and_ignores_killed_processes() {
+        let history = history_of([
             (0, "1.1", acquire()),
             (1, "1.2", acquire()),
             (2, "2.1", acquire()),
@@ -107,8 +108,8 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_taken_from_its_holder_and_from_nobody_else() {
-        let history = told([
+    fn a_deleted_record_affects_only_its_holder() {
+        let history = history_of([
             (0, "1", Event::acquire("b")),
             (1, "1", acquired(1, 900)),
             (2, "1", Event::Held { until: 990 }),
@@ -120,20 +121,20 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_too_long_or_for_ever_is_found() {
-        let history = told([(0, "1", acquire()), (0, "2", acquire()), (101, "1", acquired(1, 200))]);
+    fn detects_slow_and_unfinished_acquisitions() {
+        let history = history_of([(0, "1", acquire()), (0, "2", acquire()), (101, "1", acquired(1, 200))]);
         assert_eq!(check(&history, BOUND).len(), 2);
     }
 
     #[test]
-    fn a_loss_that_nobody_tells_is_found() {
-        let history = told([(0, "1", acquire()), (1, "1", acquired(1, 900)), (2, "", removed())]);
+    fn detects_an_unreported_loss() {
+        let history = history_of([(0, "1", acquire()), (1, "1", acquired(1, 900)), (2, "", removed())]);
         assert_eq!(check(&history, BOUND).len(), 1);
     }
 
     #[test]
-    fn a_hold_that_comes_back_to_life_is_found() {
-        let history = told([
+    fn detects_a_lost_hold_reported_as_held() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "1", acquired(1, 50)),
             (2, "1", gone()),

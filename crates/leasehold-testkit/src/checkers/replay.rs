@@ -1,5 +1,6 @@
-//! C4: what a store has in the end is what it accepted: each write once, and nothing else. Every write reads
-//! the list and writes it back with itself at its end, so that an update that is lost is missing here.
+//! C4: at the end of a test, the store contains each accepted write exactly once, and no rejected write.
+//!
+//! Each write reads the stored list, appends its own ID and writes the list back, so a lost update shows as a missing ID.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,34 +10,38 @@ pub(super) fn check(history: &History) -> Vec<String> {
     let locks: BTreeMap<String, String> =
         history.holds().into_iter().map(|hold| (hold.op, hold.lock)).collect();
     let writes = history.writes();
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
     for line in history.lines() {
         let Event::Stored { lock, writes: stored } = &line.event else { continue };
         let mut seen = BTreeSet::new();
         for id in stored {
             if !seen.insert(id) {
-                broken.push(format!("{lock} has {id} twice"));
+                violations.push(format!("{lock} stored {id} twice"));
             }
         }
         for write in writes.iter().filter(|write| locks.get(&write.op) == Some(lock)) {
             match (write.accepted, seen.remove(&write.id)) {
-                (Some(true), false) => broken.push(format!("{lock} has lost {}", write.id)),
-                (Some(false), true) => broken.push(format!("{lock} has {}, which it refused", write.id)),
+                (Some(true), false) => {
+                    violations.push(format!("{lock} lost the accepted write {}", write.id));
+                }
+                (Some(false), true) => {
+                    violations.push(format!("{lock} stored the rejected write {}", write.id));
+                }
                 _ => {}
             }
         }
-        broken.extend(seen.iter().map(|id| format!("{lock} has {id}, which nobody wrote")));
+        violations.extend(seen.iter().map(|id| format!("{lock} stored {id}, which was never written")));
     }
-    broken
+    violations
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::told::{acquire, acquired, stored, told, write, wrote};
     use super::*;
+    use crate::checkers::fixtures::{acquire, acquired, history_of, stored, write, wrote};
 
-    fn with(accepted: Option<bool>, stored: Event) -> Vec<String> {
-        check(&told([
+    fn check_write(accepted: Option<bool>, stored: Event) -> Vec<String> {
+        check(&history_of([
             (0, "1", acquire()),
             (1, "1", acquired(1, 50)),
             (2, "1", write("x")),
@@ -48,26 +53,26 @@ mod tests {
     }
 
     #[test]
-    fn accepted_once_refused_never_and_unknown_either_way() {
+    fn accepts_contents_that_match_the_replies() {
         for (accepted, stored) in [
             (Some(true), stored(["x", "y"])),
             (Some(false), stored(["y"])),
             (None, stored(["x", "y"])),
             (None, stored(["y"])),
         ] {
-            assert_eq!(with(accepted, stored), Vec::<String>::new());
+            assert_eq!(check_write(accepted, stored), Vec::<String>::new());
         }
     }
 
     #[test]
-    fn what_is_lost_refused_doubled_or_strange_is_found() {
+    fn detects_missing_rejected_duplicate_and_unknown_writes() {
         for (accepted, stored) in [
             (Some(true), stored(["y"])),
             (Some(false), stored(["x", "y"])),
             (None, stored(["x", "x", "y"])),
             (Some(true), stored(["x", "y", "z"])),
         ] {
-            assert_eq!(with(accepted, stored.clone()).len(), 1, "{stored:?}");
+            assert_eq!(check_write(accepted, stored.clone()).len(), 1, "{stored:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! C2: a hold that was won before another was asked for has the smaller token; no token has two holders.
+//! C2: an acquisition that starts after another has succeeded gets a larger token, and no token has two holders.
 
 use std::collections::BTreeMap;
 
@@ -9,33 +9,36 @@ pub(super) fn check(history: &History) -> Vec<String> {
     for hold in history.holds() {
         locks.entry(hold.lock.clone()).or_default().push(hold);
     }
-    locks.values().flat_map(|holds| twice(holds).into_iter().chain(falling(holds))).collect()
+    locks
+        .values()
+        .flat_map(|holds| duplicate_tokens(holds).into_iter().chain(out_of_order_tokens(holds)))
+        .collect()
 }
 
-fn twice(holds: &[Hold]) -> Vec<String> {
+fn duplicate_tokens(holds: &[Hold]) -> Vec<String> {
     let mut holders: BTreeMap<u64, &Hold> = BTreeMap::new();
-    let mut broken = Vec::new();
+    let mut violations = Vec::new();
     for hold in holds {
         let first = *holders.entry(hold.token).or_insert(hold);
         if first.holder != hold.holder {
-            broken.push(format!(
-                "{} and {} have one token of {}: {}",
+            violations.push(format!(
+                "{} and {} got the same token for {}: {}",
                 first.op, hold.op, hold.lock, hold.token
             ));
         }
     }
-    broken
+    violations
 }
 
-/// `holds` are in the order in which they were acquired.
-fn falling(holds: &[Hold]) -> Vec<String> {
-    let mut asked: Vec<&Hold> = holds.iter().collect();
-    asked.sort_by_key(|hold| hold.called);
-    let mut won = holds.iter().peekable();
+/// `holds` must be sorted by the time they were acquired.
+fn out_of_order_tokens(holds: &[Hold]) -> Vec<String> {
+    let mut by_start: Vec<&Hold> = holds.iter().collect();
+    by_start.sort_by_key(|hold| hold.started);
+    let mut by_completion = holds.iter().peekable();
     let mut highest: Option<&Hold> = None;
-    let mut broken = Vec::new();
-    for hold in asked {
-        while let Some(earlier) = won.next_if(|earlier| earlier.acquired < hold.called) {
+    let mut violations = Vec::new();
+    for hold in by_start {
+        while let Some(earlier) = by_completion.next_if(|earlier| earlier.acquired < hold.started) {
             if highest.is_none_or(|highest| highest.token < earlier.token) {
                 highest = Some(earlier);
             }
@@ -44,27 +47,27 @@ fn falling(holds: &[Hold]) -> Vec<String> {
             && hold.token <= highest.token
             && hold.holder != highest.holder
         {
-            broken.push(format!(
-                "{} asked for {} after {} had it, and its token is {}, not above {}",
+            violations.push(format!(
+                "{} requested {} after {} had acquired it, but its token {} is not greater than {}",
                 hold.op, hold.lock, highest.op, hold.token, highest.token
             ));
         }
     }
-    broken
+    violations
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::told::{acquire, acquired, told};
     use super::*;
+    use crate::checkers::fixtures::{acquire, acquired, history_of};
     use crate::history::Event;
 
     #[test]
-    fn growing_tokens_and_calls_that_overlap_are_sound() {
-        let history = told([
+    fn accepts_increasing_tokens_and_overlapping_calls() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "2", acquire()),
-            // Asked at one time: either may be the first.
+            // The two calls overlap, so either may get the smaller token.
             (5, "2", acquired(7, 6)),
             (9, "1", acquired(6, 10)),
             (11, "3", acquire()),
@@ -76,8 +79,8 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_falls_is_found_behind_others() {
-        let history = told([
+    fn detects_a_token_below_the_highest_earlier_one() {
+        let history = history_of([
             (0, "1", acquire()),
             (1, "1", acquired(7, 2)),
             (3, "2", acquire()),
@@ -85,16 +88,20 @@ mod tests {
             (6, "3", acquire()),
             (7, "3", acquired(8, 9)),
         ]);
-        let broken = check(&history);
-        assert_eq!(broken.len(), 1, "{broken:?}");
-        assert!(broken[0].starts_with("3 asked"), "{broken:?}");
+        let violations = check(&history);
+        assert_eq!(violations.len(), 1, "{violations:?}");
+        assert!(violations[0].starts_with("3 requested"), "{violations:?}");
     }
 
     #[test]
-    fn a_token_with_two_holders_is_found_even_if_they_overlap() {
-        let again = Event::Acquired { holder: "another".to_owned(), token: 5, until: 9 };
-        let history =
-            told([(0, "1", acquire()), (0, "2", acquire()), (1, "1", acquired(5, 2)), (3, "2", again)]);
+    fn detects_a_duplicate_token_in_overlapping_calls() {
+        let same_token = Event::Acquired { holder: "another".to_owned(), token: 5, until: 9 };
+        let history = history_of([
+            (0, "1", acquire()),
+            (0, "2", acquire()),
+            (1, "1", acquired(5, 2)),
+            (3, "2", same_token),
+        ]);
         assert_eq!(check(&history).len(), 1);
     }
 }

@@ -1,78 +1,79 @@
-//! Holds, put together from their lines.
+//! Reconstructs holds from the events of a history.
 
 use std::collections::BTreeMap;
 
-use super::{Event, History};
+use super::line::Event;
+use super::log::History;
 
-/// One hold, and for how long its holder believed in it.
+/// One hold, and the interval during which its holder considered it valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// Its acquisition.
+    /// The ID of the acquisition.
     pub op: String,
-    /// Its lock.
+    /// The name of the lock.
     pub lock: String,
-    /// How much of it,
+    /// The hold's share of `capacity`, such as its number of permits.
     pub share: u64,
-    /// and of how much.
-    pub of: u64,
-    /// Its owner id.
+    /// The lock's total capacity, which is 1 for an exclusive lock.
+    pub capacity: u64,
+    /// The owner ID.
     pub holder: String,
-    /// Its fencing token.
+    /// The fencing token.
     pub token: u64,
-    /// When the acquisition was called.
-    pub called: u64,
-    /// When it had returned.
+    /// When the acquisition started.
+    pub started: u64,
+    /// When the acquisition returned.
     pub acquired: u64,
-    /// Until when the holder was certain, by what it was told last: the end of that promise, the call of
-    /// its release, or the notice of its loss, whichever came first.
+    /// The end of the interval: the last lease deadline that the holder saw, the start of the release, or the time the
+    /// loss was reported, whichever is earliest.
     pub until: u64,
-    /// Whether its holder has ended it, or knows of its end.
-    pub over: bool,
+    /// Whether the holder has released the hold or learned that it is lost.
+    pub ended: bool,
 }
 
 impl History {
-    /// Every hold, in the order of their acquisition.
+    /// Returns all holds in the order in which they were acquired.
     #[must_use]
     pub fn holds(&self) -> Vec<Hold> {
-        let mut called = BTreeMap::new();
+        let mut starts = BTreeMap::new();
         let mut holds: Vec<Hold> = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut indexes = BTreeMap::new();
         for line in self.lines() {
             let op = line.op.as_str();
             match &line.event {
                 Event::Acquire { lock, share, of } => {
-                    called.insert(op, (line.at, lock, *share, *of));
+                    starts.insert(op, (line.at, lock, *share, *of));
                 }
                 Event::Acquired { holder, token, until } => {
-                    // A line without its beginning is one whose call is not known: it began at the latest now.
-                    let (since, lock, share, of) = called
+                    // Without a matching `Acquire` line, use the latest possible start time.
+                    let (started, lock, share, of) = starts
                         .get(op)
                         .map_or((line.at, "", 1, 1), |(at, lock, share, of)| (*at, lock, *share, *of));
-                    places.insert(op, holds.len());
+                    indexes.insert(op, holds.len());
                     holds.push(Hold {
                         op: op.to_owned(),
                         lock: lock.to_owned(),
                         share,
-                        of,
+                        capacity: of,
                         holder: holder.clone(),
                         token: *token,
-                        called: since,
+                        started,
                         acquired: line.at,
                         until: *until,
-                        over: false,
+                        ended: false,
                     });
                 }
                 Event::Held { until } => {
-                    if let Some(hold) = places.get(op).map(|place| &mut holds[*place])
-                        && !hold.over
+                    if let Some(hold) = indexes.get(op).map(|index| &mut holds[*index])
+                        && !hold.ended
                     {
                         hold.until = *until;
                     }
                 }
                 Event::Lost { .. } | Event::Release => {
-                    if let Some(hold) = places.get(op).map(|place| &mut holds[*place]) {
+                    if let Some(hold) = indexes.get(op).map(|index| &mut holds[*index]) {
                         hold.until = hold.until.min(line.at);
-                        hold.over = true;
+                        hold.ended = true;
                     }
                 }
                 _ => {}

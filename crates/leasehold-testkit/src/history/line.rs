@@ -4,13 +4,13 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// One thing that happened.
+/// A timestamped event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
-    /// Microseconds of the machine's monotonic clock, which all of its processes share. Read *before* a
-    /// call for a line that begins something, and *after* it for one that ends it.
+    /// Microseconds on the machine's monotonic clock, which all processes share. The clock is read *before* the call for
+    /// an event that starts an operation, and *after* the call for an event that completes one.
     pub at: u64,
-    /// The acquisition that it is about, `<process>.<number>`; empty for what is about none.
+    /// The ID of the acquisition, `<process>.<number>`, or empty if the event belongs to no acquisition.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub op: String,
     /// What happened.
@@ -18,12 +18,12 @@ pub struct Line {
     pub event: Event,
 }
 
-/// What can happen. Names and fields are those of the JSON.
+/// An event in a history. The serialized names are part of the file format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-#[allow(missing_docs, reason = "fields are described where they are not what their names say")]
+#[allow(missing_docs, reason = "each variant's documentation covers its fields")]
 pub enum Event {
-    /// An acquisition begins. It wants `share` of `of`: all there is, 1 of 1, where nothing is said.
+    /// An acquisition starts. It requests `share` out of a capacity of `of`. Both default to 1, an exclusive lock.
     Acquire {
         lock: String,
         #[serde(default = "one", skip_serializing_if = "is_one")]
@@ -31,46 +31,53 @@ pub enum Event {
         #[serde(default = "one", skip_serializing_if = "is_one")]
         of: u64,
     },
-    /// It ends with a hold, which is certain to last `until` that time if nothing lengthens it.
+    /// The acquisition succeeded. The hold is guaranteed to last until `until`, or longer if it is renewed.
     Acquired { holder: String, token: u64, until: u64 },
-    /// It ends without one: busy, an error, cancelled. The server may have changed all the same.
+    /// The acquisition ended without a hold: the lock was busy, or the call failed or was cancelled. It may still have
+    /// changed the server's state.
     GaveUp { why: String },
-    /// The holder looked, and holds for certain `until` then.
+    /// The holder checked its guard, and the hold is guaranteed to last until `until`.
     Held { until: u64 },
-    /// The holder was told, or looked and saw, that the hold is over.
+    /// The holder learned that the hold is lost.
     Lost { reason: String },
-    /// A release begins; or a guard is dropped, and nothing more is said.
+    /// A release starts, or the guard is dropped. No `Released` event follows a drop.
     Release,
-    /// The release answered.
+    /// The release returned.
     Released { outcome: String },
-    /// The store has answered that this hold's token is its mark now.
+    /// The store confirmed that this hold's token is the highest it has seen.
     Claimed,
-    /// A write to the store begins; `id` is its own.
+    /// A write to the store starts. `id` is unique to the write.
     Write { id: String },
-    /// The store answered; `accepted` is missing where its answer was lost: the outcome is unknown.
+    /// The write returned. `accepted` is `None` if the store's reply was lost and the outcome is unknown.
     Wrote {
         id: String,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         accepted: Option<bool>,
     },
-    /// A test took the lock's record away from its holder.
+    /// The test deleted the lock's record while it was held.
     Removed { lock: String },
-    /// A process was killed: what it had begun never ends.
+    /// A process was killed. Its pending operations never complete.
     Died { process: String },
-    /// No more faults from here on.
+    /// The test has stopped injecting faults.
+    #[serde(rename = "calm")]
+    // RENAME: FaultsEnded
     Calm,
-    /// What the store of the lock has in the end: the accepted writes, in their order.
+    /// The contents of the lock's store at the end of the test: the accepted writes, in order.
     Stored { lock: String, writes: Vec<String> },
-    /// The server has a hold of this lock in the end.
+    /// The server has a hold of this lock at the end of the test.
+    #[serde(rename = "standing")]
+    // RENAME: FinalHold
     Standing { lock: String, holder: String },
-    /// Something else is left in the end that should not be.
+    /// Some other state that should have been cleaned up remains at the end of the test.
+    #[serde(rename = "left")]
+    // RENAME: Leftover
     Left { what: String },
-    /// For readers: a fault that was struck, a seed.
+    /// A comment that the checkers ignore, such as an injected fault or a random seed.
     Note { text: String },
 }
 
 impl Event {
-    /// The beginning of an acquisition that wants the whole lock.
+    /// Returns the event that starts an exclusive acquisition of `lock`.
     #[must_use]
     pub fn acquire(lock: &str) -> Self {
         Self::Acquire { lock: lock.to_owned(), share: 1, of: 1 }
@@ -81,14 +88,31 @@ const fn one() -> u64 {
     1
 }
 
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "as serde calls it")]
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_one(count: &u64) -> bool {
     *count == 1
 }
 
-/// As JSON.
+/// Formats the line as JSON.
 impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// These events have a name in the file that differs from their variant's name.
+    #[test]
+    fn renamed_events_round_trip() {
+        for json in [
+            r#"{"at":1,"event":"calm"}"#,
+            r#"{"at":1,"event":"standing","lock":"a","holder":"b"}"#,
+            r#"{"at":1,"event":"left","what":"a key"}"#,
+        ] {
+            assert_eq!(serde_json::from_str::<Line>(json).unwrap().to_string(), json);
+        }
     }
 }

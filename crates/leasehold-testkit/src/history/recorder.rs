@@ -1,4 +1,4 @@
-//! Writes a history while it happens.
+//! Records a history while a test runs.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -6,9 +6,10 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::{Event, History, Line};
+use super::line::{Event, Line};
+use super::log::History;
 
-/// Takes down what happens in one process. Cheap to clone.
+/// Records the events of one process. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Recorder(Arc<Inner>);
 
@@ -21,26 +22,26 @@ struct Inner {
 }
 
 impl Recorder {
-    /// Keeps the lines in memory. `process` tells its acquisitions from those of others.
+    /// Creates a recorder that keeps its lines in memory. `process` is the prefix of its acquisition IDs.
     #[must_use]
     pub fn new(process: &str) -> Self {
-        Self::of(process, None)
+        Self::with_file(process, None)
     }
 
-    /// Writes each line to the end of a file at once, so that a process that is killed has said all.
+    /// Creates a recorder that appends each line to a file immediately, so no event is lost if the process is killed.
     ///
     /// # Errors
-    /// When the file cannot be opened.
+    /// If the file cannot be opened.
     pub fn to_file(process: &str, path: &Path) -> io::Result<Self> {
-        Ok(Self::of(process, Some(File::options().create(true).append(true).open(path)?)))
+        Ok(Self::with_file(process, Some(File::options().create(true).append(true).open(path)?)))
     }
 
-    fn of(process: &str, file: Option<File>) -> Self {
+    fn with_file(process: &str, file: Option<File>) -> Self {
         let (next, lines) = (AtomicU64::new(0), Mutex::default());
         Self(Arc::new(Inner { process: process.to_owned(), next, lines, file }))
     }
 
-    /// The machine's monotonic clock in microseconds.
+    /// Returns the machine's monotonic clock in microseconds.
     #[must_use]
     pub fn now() -> u64 {
         let at = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
@@ -48,34 +49,37 @@ impl Recorder {
         part(at.tv_sec) * 1_000_000 + part(at.tv_nsec) / 1_000
     }
 
-    /// A name for an acquisition that is about to begin.
+    /// Returns a unique ID for a new acquisition.
     #[must_use]
+    // RENAME: next_op_id
     pub fn op(&self) -> String {
         format!("{}.{}", self.0.process, self.0.next.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Takes down what happens now. `op` is empty for what is about no acquisition.
+    /// Records `event` at the current time. `op` is empty if the event belongs to no acquisition.
+    // RENAME: record
     pub fn note(&self, op: &str, event: Event) {
         self.note_at(Self::now(), op, event);
     }
 
-    /// Takes down what happened at `at`.
+    /// Records `event` with the timestamp `at`.
     ///
     /// # Panics
-    /// When the file cannot be written.
+    /// If the file cannot be written.
+    // RENAME: record_at
     pub fn note_at(&self, at: u64, op: &str, event: Event) {
         let line = Line { at, op: op.to_owned(), event };
         let Some(mut file) = self.0.file.as_ref() else {
             self.0.lines.lock().unwrap_or_else(PoisonError::into_inner).push(line);
             return;
         };
-        // One call for the whole line: other threads write, too.
+        // Write the whole line in one call, so that other threads' lines cannot interleave with it.
         if let Err(error) = file.write_all(format!("{line}\n").as_bytes()) {
-            panic!("the history cannot be written: {error}");
+            panic!("cannot write the history: {error}");
         }
     }
 
-    /// What was kept in memory so far.
+    /// Returns the lines recorded in memory so far.
     #[must_use]
     pub fn history(&self) -> History {
         History::new(self.0.lines.lock().unwrap_or_else(PoisonError::into_inner).clone())

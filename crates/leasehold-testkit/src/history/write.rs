@@ -1,38 +1,39 @@
-//! Writes to a store under a hold, put together from their lines.
+//! Reconstructs writes to a fenced store from the events of a history.
 
 use std::collections::BTreeMap;
 
-use super::{Event, History};
+use super::line::Event;
+use super::log::History;
 
-/// One write.
+/// One write to a fenced store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Write {
-    /// Its own name.
+    /// The unique ID of the write.
     pub id: String,
-    /// The acquisition it was made under.
+    /// The ID of the acquisition whose hold made the write.
     pub op: String,
-    /// When it was sent.
-    pub called: u64,
-    /// What the store said; `None`: nothing, so it may have been accepted or not.
+    /// When the write was sent.
+    pub sent: u64,
+    /// The store's reply, or `None` if there was no reply and the outcome is unknown.
     pub accepted: Option<bool>,
 }
 
 impl History {
-    /// Every write, in the order in which they were sent.
+    /// Returns all writes in the order in which they were sent.
     #[must_use]
     pub fn writes(&self) -> Vec<Write> {
         let mut writes: Vec<Write> = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut indexes = BTreeMap::new();
         for line in self.lines() {
             match &line.event {
                 Event::Write { id } => {
-                    places.insert(id, writes.len());
+                    indexes.insert(id, writes.len());
                     let (id, op) = (id.clone(), line.op.clone());
-                    writes.push(Write { id, op, called: line.at, accepted: None });
+                    writes.push(Write { id, op, sent: line.at, accepted: None });
                 }
                 Event::Wrote { id, accepted } => {
-                    if let Some(place) = places.get(id) {
-                        writes[*place].accepted = *accepted;
+                    if let Some(index) = indexes.get(id) {
+                        writes[*index].accepted = *accepted;
                     }
                 }
                 _ => {}

@@ -1,4 +1,4 @@
-//! One connection through a proxy: requests up, replies and pushes down.
+//! Forwards one connection through a proxy and applies the faults.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,117 +9,128 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::fault::{Fault, PushFault};
-use super::frame::{Frames, words};
-use super::{Shared, UnderWay};
+use super::frame::{Frames, strings};
+use super::shared::{InFlight, Shared};
 use crate::admin::Admin;
-use crate::keeper::keep;
+use crate::runtime;
 use crate::user::User;
 
-/// What is done with an answer that is still to come.
-enum Answer {
-    Pass,
-    Swallow,
-    /// The connection is cut in its place.
+/// What to do with a reply when it arrives.
+enum ReplyAction {
+    Forward,
+    Discard,
+    /// Close the connection instead of forwarding the reply.
     Cut,
 }
 
-/// The answers that the server owes, in their order; with each whatever ends when it comes.
+/// One entry per outstanding request, in order. An entry's guard is dropped when its reply arrives.
 #[derive(Default)]
-struct Owed(Mutex<VecDeque<(Answer, Option<UnderWay>)>>);
+struct PendingReplies(Mutex<VecDeque<(ReplyAction, Option<InFlight>)>>);
 
-impl Owed {
-    fn expect(&self, answer: Answer, way: Option<UnderWay>) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_back((answer, way));
+impl PendingReplies {
+    fn push(&self, action: ReplyAction, in_flight: Option<InFlight>) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_back((action, in_flight));
     }
 
-    fn next(&self) -> Answer {
+    fn pop(&self) -> ReplyAction {
         let next = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-        next.map_or(Answer::Pass, |(answer, _)| answer)
+        next.map_or(ReplyAction::Forward, |(action, _)| action)
     }
 }
 
-/// Connects to the server, and passes frames until the server ends or the connection is cut.
-pub(super) async fn carry(shared: Arc<Shared>, number: usize, client: TcpStream) {
+/// Connects to the server and forwards frames until the server closes the connection or the proxy cuts it.
+pub(super) async fn forward(shared: Arc<Shared>, number: usize, client: TcpStream) {
     let mut cut = shared.cut.subscribe();
     let Ok(server) = TcpStream::connect(&shared.target).await else { return };
-    // Both fail only on a socket that is gone, which shows soon enough.
-    let _quick = (client.set_nodelay(true), server.set_nodelay(true));
+    // These fail only on a closed socket, which the next read or write detects.
+    let _ = (client.set_nodelay(true), server.set_nodelay(true));
     let (client_reads, client_writes) = client.into_split();
     let (server_reads, server_writes) = server.into_split();
-    let owed = Owed::default();
+    let pending = PendingReplies::default();
     tokio::select! {
-        () = up(&shared, number, &owed, client_reads, server_writes) => {}
-        () = down(&shared, number, &owed, server_reads, client_writes) => {}
+        () = forward_requests(&shared, number, &pending, client_reads, server_writes) => {}
+        () = forward_replies(&shared, number, &pending, server_reads, client_writes) => {}
         _ = cut.changed() => {}
     }
 }
 
-/// Ends when the connection is to be cut. A client that has gone is no reason: what it sent still arrives.
-async fn up(shared: &Arc<Shared>, conn: usize, owed: &Owed, from: OwnedReadHalf, mut to: OwnedWriteHalf) {
-    let mut from = Frames::of(from);
+/// Returns when the connection must be cut. If the client disconnects, its earlier requests are still delivered.
+async fn forward_requests(
+    shared: &Arc<Shared>,
+    conn: usize,
+    pending: &PendingReplies,
+    from: OwnedReadHalf,
+    mut to: OwnedWriteHalf,
+) {
+    let mut from = Frames::new(from);
     while let Ok(Some(frame)) = from.next().await {
-        let words = words(&frame);
-        // Before the plan says that it was struck.
-        let way = UnderWay::begin(shared);
-        let fault = shared.plan.request(conn, &words);
-        let way = fault.is_some().then_some(way);
-        let mut answer = Answer::Pass;
-        let mut twice = false;
+        let args = strings(&frame);
+        // Create the guard before the fault is counted, so that a test that sees the count also waits for the request.
+        let in_flight = InFlight::new(shared);
+        let fault = shared.hooks.fault_for_request(conn, &args);
+        let in_flight = fault.is_some().then_some(in_flight);
+        let mut action = ReplyAction::Forward;
+        let mut duplicate = false;
         match fault {
             None => {}
             Some(Fault::Lost) => return,
-            Some(Fault::Unanswered) => answer = Answer::Cut,
-            Some(Fault::Late(span)) => sleep(span).await,
-            Some(Fault::Twice) => twice = true,
-            Some(Fault::Again(span)) => {
-                let (shared, way) = (Arc::clone(shared), UnderWay::begin(shared));
-                // Not this connection's business any more: it arrives even when this one is gone.
-                keep(async move {
-                    sleep(span).await;
-                    send(&shared, &shared.lease, &words).await;
-                    drop(way);
+            Some(Fault::Unanswered) => action = ReplyAction::Cut,
+            Some(Fault::Late(duration)) => sleep(duration).await,
+            Some(Fault::Twice) => duplicate = true,
+            Some(Fault::Again(duration)) => {
+                let (shared, in_flight) = (Arc::clone(shared), InFlight::new(shared));
+                // A separate task, so that the copy is delivered even if this connection closes.
+                runtime::spawn(async move {
+                    sleep(duration).await;
+                    send_separately(&shared, &shared.users.restricted, &args).await;
+                    drop(in_flight);
                 });
             }
-            Some(Fault::Overtaken(command)) => send(shared, &shared.admin, &command).await,
+            Some(Fault::Overtaken(command)) => send_separately(shared, &shared.users.admin, &command).await,
         }
-        owed.expect(answer, way);
-        if twice {
-            owed.expect(Answer::Swallow, Some(UnderWay::begin(shared)));
+        pending.push(action, in_flight);
+        if duplicate {
+            pending.push(ReplyAction::Discard, Some(InFlight::new(shared)));
         }
-        for _ in 0..=usize::from(twice) {
+        for _ in 0..=usize::from(duplicate) {
             if to.write_all(&frame).await.is_err() {
                 return;
             }
         }
     }
-    // Passed on; the server answers what it has, and closes.
-    let _gone = to.shutdown().await;
+    // Forward the client's EOF. The server sends its remaining replies and closes the connection.
+    let _ = to.shutdown().await;
     std::future::pending::<()>().await;
 }
 
-/// One command by a connection of its own. Nobody hears what becomes of it.
-async fn send<A: AsRef<[u8]>>(shared: &Shared, user: &User, words: &[A]) {
+/// Sends one command on a new connection and ignores the result.
+async fn send_separately<A: AsRef<[u8]>>(shared: &Shared, user: &User, args: &[A]) {
     if let Ok(mut conn) = Admin::connect(&shared.target, &user.name, &user.password).await {
-        let _unheard = conn.try_call(words).await;
+        let _ = conn.try_call(args).await;
     }
 }
 
-/// A push that is held back.
-struct Kept {
+struct DelayedPush {
     due: Instant,
-    /// It may go behind the next push, too.
+    /// Whether to deliver it right after the next push, even if it is not due yet.
     swapped: bool,
     frame: Vec<u8>,
-    _way: UnderWay,
+    _in_flight: InFlight,
 }
 
-/// Ends with the server's end, or when the connection is to be cut.
-async fn down(shared: &Arc<Shared>, conn: usize, owed: &Owed, from: OwnedReadHalf, mut to: OwnedWriteHalf) {
-    let mut from = Frames::of(from);
-    let mut kept: Vec<Kept> = Vec::new();
+/// Returns when the server closes the connection, or when the connection must be cut.
+async fn forward_replies(
+    shared: &Arc<Shared>,
+    conn: usize,
+    pending: &PendingReplies,
+    from: OwnedReadHalf,
+    mut to: OwnedWriteHalf,
+) {
+    let mut from = Frames::new(from);
+    let mut delayed: Vec<DelayedPush> = Vec::new();
     loop {
-        let due = kept.iter().map(|push| push.due).min();
-        let later = async {
+        let due = delayed.iter().map(|push| push.due).min();
+        let timer = async {
             match due {
                 Some(due) => sleep_until(due).await,
                 None => std::future::pending().await,
@@ -130,49 +141,49 @@ async fn down(shared: &Arc<Shared>, conn: usize, owed: &Owed, from: OwnedReadHal
                 Ok(Some(frame)) => frame,
                 _ => return,
             },
-            () = later => {
+            () = timer => {
                 let now = Instant::now();
-                for push in kept.extract_if(.., |push| push.due <= now) {
-                    pass(&mut to, &push.frame).await;
+                for push in delayed.extract_if(.., |push| push.due <= now) {
+                    send_to_client(&mut to, &push.frame).await;
                 }
                 continue;
             }
         };
-        let Some(text) = message(&frame) else {
-            match owed.next() {
-                Answer::Pass => pass(&mut to, &frame).await,
-                Answer::Swallow => {}
-                Answer::Cut => return,
+        let Some(payload) = message_payload(&frame) else {
+            match pending.pop() {
+                ReplyAction::Forward => send_to_client(&mut to, &frame).await,
+                ReplyAction::Discard => {}
+                ReplyAction::Cut => return,
             }
             continue;
         };
-        let mut keep = |span, swapped| {
-            let (due, way) = (Instant::now() + span, UnderWay::begin(shared));
-            kept.push(Kept { due, swapped, frame: frame.clone(), _way: way });
+        let mut delay = |duration, swapped| {
+            let (due, in_flight) = (Instant::now() + duration, InFlight::new(shared));
+            delayed.push(DelayedPush { due, swapped, frame: frame.clone(), _in_flight: in_flight });
         };
-        match shared.plan.push(conn, &text) {
+        match shared.hooks.fault_for_push(conn, &payload) {
             Some(PushFault::Lost) => {}
-            Some(PushFault::Late(span)) => keep(span, false),
-            Some(PushFault::Swapped(span)) => keep(span, true),
-            Some(PushFault::Twice) => pass(&mut to, &[&*frame, &*frame].concat()).await,
+            Some(PushFault::Late(duration)) => delay(duration, false),
+            Some(PushFault::Swapped(duration)) => delay(duration, true),
+            Some(PushFault::Twice) => send_to_client(&mut to, &[&*frame, &*frame].concat()).await,
             None => {
-                pass(&mut to, &frame).await;
-                for push in kept.extract_if(.., |push| push.swapped) {
-                    pass(&mut to, &push.frame).await;
+                send_to_client(&mut to, &frame).await;
+                for push in delayed.extract_if(.., |push| push.swapped) {
+                    send_to_client(&mut to, &push.frame).await;
                 }
             }
         }
     }
 }
 
-/// To a client that may have gone: then the server is heard out all the same.
-async fn pass(to: &mut OwnedWriteHalf, bytes: &[u8]) {
-    let _gone = to.write_all(bytes).await;
+/// Ignores errors, so that the server's remaining replies are still read after the client has disconnected.
+async fn send_to_client(to: &mut OwnedWriteHalf, bytes: &[u8]) {
+    let _ = to.write_all(bytes).await;
 }
 
-/// The text, if the frame is a message to a subscriber. The server's word that it has subscribed looks like one,
-/// and is an answer.
-fn message(frame: &[u8]) -> Option<Vec<u8>> {
-    let mut words = if matches!(frame.first(), Some(b'>' | b'*')) { words(frame) } else { return None };
-    (words.first().is_some_and(|kind| kind == b"message")).then(|| words.pop()).flatten()
+/// Returns the payload if the frame is a pub/sub message. A subscription confirmation has the same frame type, but is a
+/// reply.
+fn message_payload(frame: &[u8]) -> Option<Vec<u8>> {
+    let mut parts = if matches!(frame.first(), Some(b'>' | b'*')) { strings(frame) } else { return None };
+    (parts.first().is_some_and(|kind| kind == b"message")).then(|| parts.pop()).flatten()
 }

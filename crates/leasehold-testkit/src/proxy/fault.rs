@@ -1,34 +1,41 @@
-//! What can happen to one request, or to one push.
+//! The faults that a proxy can inject.
 
 use std::time::Duration;
 
-/// What happens to a request.
+/// A fault that affects one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// It never arrives: the connection is cut before it.
+    /// The connection is closed before the request reaches the server.
     Lost,
-    /// It is served, and the connection is cut before its answer.
+    /// The server executes the request, but the connection is closed before the reply reaches the client.
+    // RENAME: ReplyLost
     Unanswered,
-    /// It is held for so long, and all behind it on its connection. Then it arrives, even if the client
-    /// has closed the connection and gone on by another one.
+    /// The request, and all later ones on its connection, are delayed by this long. The request reaches the server
+    /// even if the client has closed the connection in the meantime.
+    // RENAME: Delayed
     Late(Duration),
-    /// It arrives twice, one behind the other; the second answer is swallowed.
+    /// The request reaches the server twice in a row. The second reply is discarded.
+    // RENAME: Duplicated
     Twice,
-    /// A copy of it arrives so much later, by a connection of its own that logs in by itself.
+    /// A copy of the request reaches the server this much later, on a separate connection.
+    // RENAME: Replayed
     Again(Duration),
-    /// Somebody who may do everything runs this command just before it arrives.
+    /// The admin user runs this command just before the request reaches the server.
+    // RENAME: PrecededBy
     Overtaken(Vec<String>),
 }
 
-/// What happens to a push: a message to a subscriber. It answers nothing, so it can be treated alone.
+/// A fault that affects one push, which is a pub/sub message from the server to a subscriber.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PushFault {
-    /// It never arrives.
+    /// The push is dropped.
     Lost,
-    /// It arrives so much later; others overtake it.
+    /// The push is delayed by this long. Later pushes can overtake it.
+    // RENAME: Delayed
     Late(Duration),
-    /// It arrives twice.
+    /// The push is delivered twice.
+    // RENAME: Duplicated
     Twice,
-    /// It arrives behind the next one, or after so long if there is none.
+    /// The push is delivered after the next one, or after this long if no other push follows.
     Swapped(Duration),
 }

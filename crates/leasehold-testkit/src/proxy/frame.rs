@@ -1,24 +1,24 @@
-//! Where a frame of RESP2 or RESP3 ends, and what it says.
+//! Splits a RESP2 or RESP3 stream into frames.
 
 use std::io;
 
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// A stream, read frame by frame.
+/// Reads a stream one frame at a time.
 pub(super) struct Frames<R> {
     from: R,
     bytes: Vec<u8>,
 }
 
 impl<R: AsyncRead + Unpin> Frames<R> {
-    pub(super) const fn of(from: R) -> Self {
+    pub(super) const fn new(from: R) -> Self {
         Self { from, bytes: Vec::new() }
     }
 
-    /// The next frame, as it came; `None` at the end. A dropped future loses nothing.
+    /// Returns the raw bytes of the next frame, or `None` at EOF. Cancel safe.
     pub(super) async fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
         loop {
-            if let Some(length) = whole(&self.bytes) {
+            if let Some(length) = frame_length(&self.bytes) {
                 return Ok(Some(self.bytes.drain(..length).collect()));
             }
             self.bytes.reserve(16 * 1024);
@@ -29,55 +29,55 @@ impl<R: AsyncRead + Unpin> Frames<R> {
     }
 }
 
-/// The length of the first frame; `None` while it is not whole. An inline command is one line.
-fn whole(bytes: &[u8]) -> Option<usize> {
-    let (mut at, mut missing) = (0, 1);
-    while missing > 0 {
-        let (line, next) = line(bytes, at)?;
-        at = next;
-        missing -= 1;
+/// Returns the length of the first frame, or `None` if it is incomplete. An inline command is one line.
+fn frame_length(bytes: &[u8]) -> Option<usize> {
+    let (mut offset, mut remaining) = (0, 1);
+    while remaining > 0 {
+        let (line, next) = line(bytes, offset)?;
+        offset = next;
+        remaining -= 1;
         match line.first() {
-            Some(b'*' | b'~' | b'>') => missing += size(line).unwrap_or(0),
-            Some(b'%') => missing += 2 * size(line).unwrap_or(0),
-            // What it describes follows, as a frame of its own.
-            Some(b'|') => missing += 2 * size(line).unwrap_or(0) + 1,
-            Some(b'$' | b'!' | b'=') => at += size(line).map_or(0, |length| length + 2),
+            Some(b'*' | b'~' | b'>') => remaining += size(line).unwrap_or(0),
+            Some(b'%') => remaining += 2 * size(line).unwrap_or(0),
+            // An attribute is followed by the value that it annotates.
+            Some(b'|') => remaining += 2 * size(line).unwrap_or(0) + 1,
+            Some(b'$' | b'!' | b'=') => offset += size(line).map_or(0, |length| length + 2),
             _ => {}
         }
     }
-    (at <= bytes.len()).then_some(at)
+    (offset <= bytes.len()).then_some(offset)
 }
 
-/// The texts in a frame, in their order, however they are nested.
-pub(super) fn words(frame: &[u8]) -> Vec<Vec<u8>> {
-    let mut words = Vec::new();
-    let mut at = 0;
-    while let Some((line, next)) = line(frame, at) {
-        at = next;
+/// Returns the bulk strings of a frame in order, at any depth, or the arguments of an inline command.
+pub(super) fn strings(frame: &[u8]) -> Vec<Vec<u8>> {
+    let mut strings = Vec::new();
+    let mut offset = 0;
+    while let Some((line, next)) = line(frame, offset) {
+        offset = next;
         match line.first() {
             Some(b'$' | b'=') => {
                 let Some(length) = size(line) else { continue };
-                words.extend(frame.get(at..at + length).map(<[u8]>::to_vec));
-                at += length + 2;
+                strings.extend(frame.get(offset..offset + length).map(<[u8]>::to_vec));
+                offset += length + 2;
             }
-            // Inline: every type of a frame is a sign.
+            // An inline command: no RESP type marker is a letter.
             Some(letter) if letter.is_ascii_alphabetic() => {
-                words.extend(line.split(|byte| *byte == b' ').map(<[u8]>::to_vec));
+                strings.extend(line.split(|byte| *byte == b' ').map(<[u8]>::to_vec));
             }
             _ => {}
         }
     }
-    words
+    strings
 }
 
-/// The line that begins at `at`, and where the next one does.
-fn line(bytes: &[u8], at: usize) -> Option<(&[u8], usize)> {
-    let rest = bytes.get(at..)?;
-    let length = rest.windows(2).position(|two| two == b"\r\n")?;
-    Some((&rest[..length], at + length + 2))
+/// Returns the line that starts at `offset`, and the offset of the next line.
+fn line(bytes: &[u8], offset: usize) -> Option<(&[u8], usize)> {
+    let rest = bytes.get(offset..)?;
+    let length = rest.windows(2).position(|pair| pair == b"\r\n")?;
+    Some((&rest[..length], offset + length + 2))
 }
 
-/// The number behind the type; `None` for the nulls of RESP2.
+/// Parses the length after the type marker. Returns `None` for a RESP2 null.
 fn size(line: &[u8]) -> Option<usize> {
     std::str::from_utf8(&line[1..]).ok()?.parse().ok()
 }
@@ -86,9 +86,9 @@ fn size(line: &[u8]) -> Option<usize> {
 mod tests {
     use super::*;
 
-    /// Each of them whole, with something behind it, and at no byte before its end.
+    /// No prefix of a frame counts as complete, and bytes after the frame are not included.
     #[test]
-    fn a_frame_ends_where_it_ends() {
+    fn finds_frame_boundaries() {
         let frames: [&[u8]; 12] = [
             b"+OK\r\n",
             b"-ERR no\r\n",
@@ -105,20 +105,20 @@ mod tests {
         ];
         for frame in frames {
             for end in 0..frame.len() {
-                assert_eq!(whole(&frame[..end]), None, "{:?}", String::from_utf8_lossy(&frame[..end]));
+                assert_eq!(frame_length(&frame[..end]), None, "{:?}", String::from_utf8_lossy(&frame[..end]));
             }
             let more = [frame, b"*1\r\n"].concat();
-            assert_eq!(whole(&more), Some(frame.len()), "{:?}", String::from_utf8_lossy(frame));
+            assert_eq!(frame_length(&more), Some(frame.len()), "{:?}", String::from_utf8_lossy(frame));
         }
     }
 
     #[test]
-    fn words_are_read_from_either_kind_of_request() {
-        let texts = |frame: &[u8]| -> Vec<String> {
-            words(frame).into_iter().map(|word| String::from_utf8(word).unwrap()).collect()
+    fn extracts_strings_from_resp_and_inline_frames() {
+        let parse = |frame: &[u8]| -> Vec<String> {
+            strings(frame).into_iter().map(|bytes| String::from_utf8(bytes).unwrap()).collect()
         };
-        assert_eq!(texts(b"*2\r\n$3\r\nGET\r\n$4\r\na\r\nb\r\n"), ["GET", "a\r\nb"]);
-        assert_eq!(texts(b"HELLO 3\r\n"), ["HELLO", "3"]);
-        assert_eq!(texts(b">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$0\r\n\r\n"), ["message", "c", ""]);
+        assert_eq!(parse(b"*2\r\n$3\r\nGET\r\n$4\r\na\r\nb\r\n"), ["GET", "a\r\nb"]);
+        assert_eq!(parse(b"HELLO 3\r\n"), ["HELLO", "3"]);
+        assert_eq!(parse(b">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$0\r\n\r\n"), ["message", "c", ""]);
     }
 }

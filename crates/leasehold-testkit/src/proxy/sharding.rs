@@ -7,9 +7,9 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::frame::{Frames, words};
-use crate::keeper::keep;
+use super::frame::{Frames, strings};
 use crate::port::listen;
+use crate::runtime;
 use crate::server::Server;
 use crate::user::User;
 
@@ -28,9 +28,11 @@ impl ShardingProxy {
     #[must_use]
     pub fn to(shards: &[Server]) -> Self {
         let (listener, address) = listen();
-        let shards: Vec<_> =
-            shards.iter().map(|shard| (shard.address().to_owned(), shard.users().0)).collect();
-        let task = keep(async move {
+        let shards: Vec<_> = shards
+            .iter()
+            .map(|shard| (shard.address().to_owned(), shard.users().restricted.clone()))
+            .collect();
+        let task = runtime::spawn(async move {
             let listener = TcpListener::from_std(listener);
             let listener = listener.unwrap_or_else(|error| panic!("the proxy cannot listen: {error}"));
             let mut connections = JoinSet::new();
@@ -66,7 +68,7 @@ impl Upstream {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
         let (replies, requests) = stream.into_split();
-        let mut upstream = Self { replies: Frames::of(replies), requests };
+        let mut upstream = Self { replies: Frames::new(replies), requests };
         upstream.call(format!("AUTH {} {}\r\n", user.name, user.password).as_bytes()).await?;
         Ok(upstream)
     }
@@ -84,9 +86,9 @@ async fn serve(client: TcpStream, shards: Vec<(String, User)>) -> io::Result<()>
     }
     client.set_nodelay(true)?;
     let (requests, mut replies) = client.into_split();
-    let mut requests = Frames::of(requests);
+    let mut requests = Frames::new(requests);
     while let Some(request) = requests.next().await? {
-        let reply = match &words(&request)[..] {
+        let reply = match &strings(&request)[..] {
             [command, _script, _count, first_key, ..] if command.starts_with(b"EVAL") => {
                 upstreams[shard_of(first_key, shards.len())].call(&request).await?
             }

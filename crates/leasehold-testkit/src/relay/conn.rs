@@ -1,4 +1,4 @@
-//! One connection through a relay, and the gate that its bytes pass.
+//! Forwards one connection through a relay.
 
 use std::collections::VecDeque;
 use std::io;
@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-/// Which bytes.
+/// A direction of traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
     /// From the client to the server: commands.
@@ -24,19 +24,18 @@ pub enum Direction {
     Both,
 }
 
-/// What may pass.
+/// The simulated network conditions of one connection.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Gate {
-    to_server_held: bool,
-    to_client_held: bool,
+pub(super) struct Link {
+    to_server_paused: bool,
+    to_client_paused: bool,
     closed: bool,
-    /// Bytes a second.
-    pub(super) pace: Option<NonZeroU32>,
+    pub(super) bytes_per_second: Option<NonZeroU32>,
     to_server_delay: Duration,
     to_client_delay: Duration,
 }
 
-impl Gate {
+impl Link {
     pub(super) fn set_delay(&mut self, direction: Direction, delay: Duration) {
         if direction != Direction::ToClient {
             self.to_server_delay = delay;
@@ -50,31 +49,31 @@ impl Gate {
         if direction == Direction::ToServer { self.to_server_delay } else { self.to_client_delay }
     }
 
-    pub(super) fn turn(&mut self, direction: Direction, held: bool) {
+    pub(super) fn set_paused(&mut self, direction: Direction, paused: bool) {
         if direction != Direction::ToClient {
-            self.to_server_held = held;
+            self.to_server_paused = paused;
         }
         if direction != Direction::ToServer {
-            self.to_client_held = held;
+            self.to_client_paused = paused;
         }
     }
 
-    fn holds(self, direction: Direction) -> bool {
+    fn is_paused(self, direction: Direction) -> bool {
         match direction {
-            Direction::ToServer => self.to_server_held,
-            Direction::ToClient => self.to_client_held,
-            Direction::Both => self.to_server_held && self.to_client_held,
+            Direction::ToServer => self.to_server_paused,
+            Direction::ToClient => self.to_client_paused,
+            Direction::Both => self.to_server_paused && self.to_client_paused,
         }
     }
 }
 
-/// One connection that a relay accepted; a handle, cheap to clone.
+/// A handle to a connection that a relay accepted. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Conn {
     number: usize,
     client: Option<SocketAddr>,
     server_side: Arc<OnceLock<SocketAddr>>,
-    gate: Arc<watch::Sender<Gate>>,
+    link: Arc<watch::Sender<Link>>,
     to_server: Arc<AtomicU64>,
     to_client: Arc<AtomicU64>,
     round_trips: Arc<AtomicU64>,
@@ -82,12 +81,12 @@ pub struct Conn {
 }
 
 impl Conn {
-    pub(super) fn new(number: usize, client: Option<SocketAddr>, gate: Gate) -> Self {
+    pub(super) fn new(number: usize, client: Option<SocketAddr>, link: Link) -> Self {
         Self {
             number,
             client,
             server_side: Arc::default(),
-            gate: Arc::new(watch::Sender::new(gate)),
+            link: Arc::new(watch::Sender::new(link)),
             to_server: Arc::default(),
             to_client: Arc::default(),
             round_trips: Arc::default(),
@@ -95,43 +94,47 @@ impl Conn {
         }
     }
 
-    /// Its place in the order in which connections were accepted, from 0.
+    /// Returns the connection's index, counted from 0 in the order of acceptance.
     #[must_use]
     pub const fn number(&self) -> usize {
         self.number
     }
 
-    /// The client's end, as the relay sees it.
+    /// Returns the client's address.
     #[must_use]
+    // RENAME: client_addr
     pub const fn client(&self) -> Option<SocketAddr> {
         self.client
     }
 
-    /// The relay's end, as the server sees it: the `addr` of `CLIENT LIST`. None until it is connected.
+    /// Returns the relay's address as the server sees it (`addr` in `CLIENT LIST`), or `None` until it has connected.
     #[must_use]
+    // RENAME: upstream_addr
     pub fn server_side(&self) -> Option<SocketAddr> {
         self.server_side.get().copied()
     }
 
-    /// Whether it still stands.
+    /// Returns `true` until the connection is closed.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        !self.gate.borrow().closed
+        !self.link.borrow().closed
     }
 
-    /// Bytes that went on to the server.
+    /// Returns the number of bytes forwarded to the server.
     #[must_use]
+    // RENAME: bytes_to_server
     pub fn to_server(&self) -> u64 {
         self.to_server.load(Ordering::Relaxed)
     }
 
-    /// Bytes that went on to the client.
+    /// Returns the number of bytes forwarded to the client.
     #[must_use]
+    // RENAME: bytes_to_client
     pub fn to_client(&self) -> u64 {
         self.to_client.load(Ordering::Relaxed)
     }
 
-    /// How often the client has sent something after a reply, or for the first time. Pipelined requests count once.
+    /// Returns the number of round trips that the client has started. Pipelined requests count as one.
     #[must_use]
     pub fn round_trips(&self) -> u64 {
         self.round_trips.load(Ordering::Relaxed)
@@ -139,87 +142,88 @@ impl Conn {
 
     /// Delays the bytes of this connection. See [`Relay::delay`](crate::Relay::delay).
     pub fn delay(&self, direction: Direction, delay: Duration) {
-        self.change(|gate| gate.set_delay(direction, delay));
+        self.update_link(|link| link.set_delay(direction, delay));
     }
 
-    /// Closes it, now.
+    /// Closes the connection.
     pub fn cut(&self) {
-        self.gate.send_modify(|gate| gate.closed = true);
+        self.link.send_modify(|link| link.closed = true);
     }
 
-    /// Stops passing bytes in that direction.
+    /// Stops forwarding in `direction`. Buffered bytes are delivered when forwarding resumes.
+    // RENAME: pause
     pub fn hold(&self, direction: Direction) {
-        self.turn(direction, true);
+        self.set_paused(direction, true);
     }
 
-    /// Passes bytes again, in both directions.
+    /// Resumes forwarding in both directions.
+    // RENAME: resume
     pub fn let_go(&self) {
-        self.turn(Direction::Both, false);
+        self.set_paused(Direction::Both, false);
     }
 
-    fn turn(&self, direction: Direction, held: bool) {
-        self.change(|gate| gate.turn(direction, held));
+    fn set_paused(&self, direction: Direction, paused: bool) {
+        self.update_link(|link| link.set_paused(direction, paused));
     }
 
-    pub(super) fn change(&self, change: impl FnOnce(&mut Gate)) {
-        self.gate.send_modify(change);
+    pub(super) fn update_link(&self, update: impl FnOnce(&mut Link)) {
+        self.link.send_modify(update);
     }
 }
 
-/// Connects to the server and passes bytes until one side ends or the connection is cut.
-pub(super) async fn carry(conn: &Conn, client: TcpStream, target: &str) {
-    // A failing connection ends like a closed one: for the client it is the same.
-    let _over = carry_on(conn, client, target).await;
+/// Connects to the server and forwards bytes until both sides have closed or the connection is cut.
+pub(super) async fn forward(conn: &Conn, client: TcpStream, target: &str) {
+    // The client sees an error as a closed connection.
+    let _ = try_forward(conn, client, target).await;
     conn.cut();
 }
 
-async fn carry_on(conn: &Conn, client: TcpStream, target: &str) -> io::Result<()> {
-    let mut cut = conn.gate.subscribe();
+async fn try_forward(conn: &Conn, client: TcpStream, target: &str) -> io::Result<()> {
+    let mut cut = conn.link.subscribe();
     let server = tokio::select! {
         server = TcpStream::connect(target) => server?,
-        _ = cut.wait_for(|gate| gate.closed) => return Ok(()),
+        _ = cut.wait_for(|link| link.closed) => return Ok(()),
     };
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
-    // Set once, here.
-    let _first = conn.server_side.set(server.local_addr()?);
+    let _ = conn.server_side.set(server.local_addr()?);
     let (client_reads, client_writes) = client.into_split();
     let (server_reads, server_writes) = server.into_split();
-    let up = pump(conn, Direction::ToServer, &conn.to_server, client_reads, server_writes);
-    let down = pump(conn, Direction::ToClient, &conn.to_client, server_reads, client_writes);
+    let requests = pump(conn, Direction::ToServer, &conn.to_server, client_reads, server_writes);
+    let replies = pump(conn, Direction::ToClient, &conn.to_client, server_reads, client_writes);
     tokio::select! {
-        // One side's end is passed on, and what the other still says is let through.
-        ended = async { tokio::try_join!(up, down) } => ended.map(|_| ()),
-        _ = cut.wait_for(|gate| gate.closed) => Ok(()),
+        // When one side closes, forward its EOF and keep forwarding the other direction.
+        ended = async { tokio::try_join!(requests, replies) } => ended.map(|_| ()),
+        _ = cut.wait_for(|link| link.closed) => Ok(()),
     }
 }
 
 async fn pump(
     conn: &Conn,
     direction: Direction,
-    passed: &AtomicU64,
+    forwarded: &AtomicU64,
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
 ) -> io::Result<()> {
-    let mut gate = conn.gate.subscribe();
+    let mut link = conn.link.subscribe();
     let mut bytes = vec![0; 16 * 1024];
     // Chunks that were read, and when each is due. An empty chunk is the end of the stream.
     let mut in_transit: VecDeque<(Instant, Vec<u8>)> = VecDeque::new();
     loop {
-        opened(&mut gate, direction).await;
+        wait_until_resumed(&mut link, direction).await;
         let due = in_transit.front().map(|(due, _)| *due);
         if due.is_none_or(|due| due > Instant::now()) {
             let ended = in_transit.back().is_some_and(|(_, chunk)| chunk.is_empty());
             tokio::select! {
                 count = from.read(&mut bytes), if !ended => {
-                    let (count, delay) = (count?, conn.gate.borrow().delay(direction));
+                    let (count, delay) = (count?, conn.link.borrow().delay(direction));
                     in_transit.push_back((Instant::now() + delay, bytes[..count].to_vec()));
                     if direction == Direction::ToServer && !conn.awaits_reply.swap(true, Ordering::Relaxed) {
                         conn.round_trips.fetch_add(1, Ordering::Relaxed);
                     }
                 }
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
-                _ = gate.wait_for(|gate| gate.holds(direction)) => {}
+                _ = link.wait_for(|link| link.is_paused(direction)) => {}
             }
             continue;
         }
@@ -231,21 +235,22 @@ async fn pump(
         if direction == Direction::ToClient {
             conn.awaits_reply.store(false, Ordering::Relaxed);
         }
-        let pace = gate.borrow().pace;
-        // A tenth of a second's worth at a time: slow, and not in lumps.
-        let most =
-            pace.map_or(count, |pace| usize::try_from(pace.get() / 10).map_or(count, |most| most.max(1)));
-        for part in chunk.chunks(most) {
+        let rate = link.borrow().bytes_per_second;
+        // Write a tenth of a second's worth at a time, so that throttled data flows evenly.
+        let part_size = rate.map_or(count, |rate| {
+            usize::try_from(rate.get() / 10).map_or(count, |part_size| part_size.max(1))
+        });
+        for part in chunk.chunks(part_size) {
             to.write_all(part).await?;
-            passed.fetch_add(u64::try_from(part.len()).unwrap_or(0), Ordering::Relaxed);
-            if let (Some(pace), Ok(length)) = (pace, u32::try_from(part.len())) {
-                tokio::time::sleep(Duration::from_secs(1) * length / pace.get()).await;
+            forwarded.fetch_add(u64::try_from(part.len()).unwrap_or(0), Ordering::Relaxed);
+            if let (Some(rate), Ok(length)) = (rate, u32::try_from(part.len())) {
+                tokio::time::sleep(Duration::from_secs(1) * length / rate.get()).await;
             }
         }
     }
 }
 
-async fn opened(gate: &mut watch::Receiver<Gate>, direction: Direction) {
-    // Fails only when the sender is gone, and `conn` holds it.
-    let _open = gate.wait_for(|gate| !gate.holds(direction)).await;
+async fn wait_until_resumed(link: &mut watch::Receiver<Link>, direction: Direction) {
+    // This cannot fail, because the `Conn` keeps the sender alive.
+    let _ = link.wait_for(|link| !link.is_paused(direction)).await;
 }

@@ -1,4 +1,4 @@
-//! A relay's thread: takes connections, and orders.
+//! The relay's thread, which accepts connections and executes commands.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, mpsc};
@@ -7,36 +7,36 @@ use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::Shared;
-use super::conn::carry;
+use super::conn::forward;
+use super::registry::Registry;
 
-/// What a relay tells its thread; done when the sender inside is dropped.
-pub(super) enum Order {
+/// A command for the relay's thread. The thread acknowledges it by dropping the sender.
+pub(super) enum Command {
     Refuse(mpsc::Sender<()>),
     Accept(mpsc::Sender<()>),
-    End,
+    Stop,
 }
 
 pub(super) fn run(
-    shared: &Arc<Shared>,
+    registry: &Arc<Registry>,
     listener: std::net::TcpListener,
     address: SocketAddr,
-    orders: UnboundedReceiver<Order>,
+    commands: UnboundedReceiver<Command>,
 ) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.unwrap_or_else(|error| panic!("no runtime for a relay: {error}"));
-    runtime.block_on(serve(shared, listener, address, orders));
-    // Dropping the runtime drops every connection with it.
+    let runtime = runtime.unwrap_or_else(|error| panic!("cannot start the relay's runtime: {error}"));
+    runtime.block_on(serve(registry, listener, address, commands));
+    // Dropping the runtime closes all connections.
 }
 
 async fn serve(
-    shared: &Arc<Shared>,
+    registry: &Arc<Registry>,
     listener: std::net::TcpListener,
     address: SocketAddr,
-    mut orders: UnboundedReceiver<Order>,
+    mut commands: UnboundedReceiver<Command>,
 ) {
     let listener = TcpListener::from_std(listener);
-    let mut listener = Some(listener.unwrap_or_else(|error| panic!("a relay cannot listen: {error}")));
+    let mut listener = Some(listener.unwrap_or_else(|error| panic!("the relay cannot listen: {error}")));
     loop {
         let accepted = async {
             match &listener {
@@ -46,17 +46,17 @@ async fn serve(
         };
         tokio::select! {
             biased;
-            order = orders.recv() => match order {
-                // The sender goes with the arm: that is the answer.
-                Some(Order::Refuse(_done)) => listener = None,
-                Some(Order::Accept(_done)) => if listener.is_none() {
+            command = commands.recv() => match command {
+                // `_done` is dropped at the end of the arm, which acknowledges the command.
+                Some(Command::Refuse(_done)) => listener = None,
+                Some(Command::Accept(_done)) => if listener.is_none() {
                     listener = Some(listen_again(address).await);
                 },
-                Some(Order::End) | None => return,
+                Some(Command::Stop) | None => return,
             },
             Ok((client, _)) = accepted => {
-                let (conn, target) = shared.enter(&client);
-                tokio::spawn(async move { carry(&conn, client, &target).await });
+                let (conn, target) = registry.register(&client);
+                tokio::spawn(async move { forward(&conn, client, &target).await });
             }
         }
     }

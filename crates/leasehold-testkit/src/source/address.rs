@@ -1,109 +1,109 @@
-//! A running server that the environment names.
+//! The *address* source: a running server that all tests share.
 
+use super::endpoint::{Endpoint, wait_until_ready};
 use crate::admin::Admin;
-use crate::builder::Builder;
+use crate::config::Config;
 use crate::error::Error;
-use crate::port::fresh_word;
-use crate::source::{Begun, Seat, answers, say};
-use crate::user::User;
+use crate::inspect::keys;
+use crate::notice::say;
+use crate::random::random_id;
+use crate::user::{User, Users};
 
-/// Host and port, and a user who may do everything there.
+/// The server at `LEASEHOLD_TEST_ADDRESS`.
 #[derive(Clone, Debug)]
-pub(crate) struct Address {
-    at: String,
+pub(crate) struct SharedServer {
+    address: String,
     admin: User,
 }
 
-/// What one test made on a shared server, and takes away again.
-pub(crate) struct Guest {
-    address: Address,
+/// One test's user and keys on the shared server. They are deleted on drop.
+pub(crate) struct Tenant {
+    server: SharedServer,
     user: String,
     prefix: String,
 }
 
-pub(crate) fn find() -> Result<Option<Address>, Error> {
+/// Parses `LEASEHOLD_TEST_ADDRESS`. Returns `None` if it is unset or empty.
+pub(super) fn find() -> Result<Option<SharedServer>, Error> {
     let Ok(url) = std::env::var("LEASEHOLD_TEST_ADDRESS") else { return Ok(None) };
     if url.is_empty() {
         return Ok(None);
     }
-    let wrong = || Error::new("LEASEHOLD_TEST_ADDRESS is not like redis://user:password@host:port");
+    let invalid = || Error::new("LEASEHOLD_TEST_ADDRESS must have the form redis://user:password@host:port");
     let rest = url
         .split_once("://")
         .map_or(Some(url.as_str()), |(scheme, rest)| matches!(scheme, "redis" | "valkey").then_some(rest));
-    let rest = rest.ok_or_else(wrong)?.trim_end_matches('/');
-    let (login, at) = rest.rsplit_once('@').unwrap_or(("", rest));
-    let (name, password) = login.split_once(':').unwrap_or(("", login));
-    let at = if at.contains(':') { at.to_owned() } else { format!("{at}:6379") };
-    if at.contains('/') {
-        return Err(wrong());
+    let rest = rest.ok_or_else(invalid)?.trim_end_matches('/');
+    let (userinfo, host) = rest.rsplit_once('@').unwrap_or(("", rest));
+    let (name, password) = userinfo.split_once(':').unwrap_or(("", userinfo));
+    let address = if host.contains(':') { host.to_owned() } else { format!("{host}:6379") };
+    if address.contains('/') {
+        return Err(invalid());
     }
-    Ok(Some(Address { at, admin: User { name: name.to_owned(), password: password.to_owned() } }))
+    Ok(Some(SharedServer { address, admin: User { name: name.to_owned(), password: password.to_owned() } }))
 }
 
-impl Address {
-    /// Without the password.
-    pub(crate) fn shown(&self) -> &str {
-        &self.at
+impl SharedServer {
+    /// Returns `host:port`, without credentials.
+    pub(super) fn address(&self) -> &str {
+        &self.address
     }
 
-    pub(crate) async fn begin(&self, builder: &Builder, lease: User) -> Result<Begun, Error> {
-        answers(&self.at, &self.admin, async || None).await?;
-        let word = fresh_word();
-        // Two tests share this server: neither may see the other's keys.
-        let prefix = format!("{}{word}:", builder.prefix.as_deref().unwrap_or("t"));
-        let lease = User { name: format!("lease-{word}"), password: lease.password };
+    /// Creates a user and a key prefix for one test.
+    pub(super) async fn add_tenant(&self, config: &Config) -> Result<(Tenant, Endpoint), Error> {
+        wait_until_ready(&self.address, &self.admin, async || None).await?;
+        let id = random_id();
+        // A unique prefix keeps tests from seeing each other's keys.
+        let prefix = format!("{}{id}:", config.prefix.as_deref().unwrap_or("t"));
+        let restricted = User::with_random_password(&format!("lease-{id}"));
         let mut admin = self.connect().await?;
-        let mut words = vec!["ACL".to_owned(), "SETUSER".to_owned(), lease.name.clone()];
-        words.extend(["reset".to_owned(), "on".to_owned(), format!(">{}", lease.password)]);
-        words.extend(builder.rule_for(&prefix).split_whitespace().map(str::to_owned));
-        let reply = admin.try_call(&words).await.map_err(|error| Error::new(error.to_string()))?;
+        let mut args = vec!["ACL".to_owned(), "SETUSER".to_owned(), restricted.name.clone()];
+        args.extend(["reset".to_owned(), "on".to_owned(), format!(">{}", restricted.password)]);
+        args.extend(config.acl_rule(&prefix).split_whitespace().map(str::to_owned));
+        let reply = admin.try_call(&args).await.map_err(|error| Error::new(error.to_string()))?;
         if let Some(error) = reply.error() {
-            return Err(Error::new(format!("{}: ACL SETUSER: {error}", self.at)));
+            return Err(Error::new(format!("{}: ACL SETUSER failed: {error}", self.address)));
         }
-        let guest = Guest { address: self.clone(), user: lease.name.clone(), prefix: prefix.clone() };
-        Ok(Begun {
-            address: self.at.clone(),
-            tls: None,
-            socket: None,
-            prefix: Some(prefix),
-            admin: self.admin.clone(),
-            lease,
-            seat: Seat::Shared { _guest: guest },
-        })
+        let tenant = Tenant { server: self.clone(), user: restricted.name.clone(), prefix: prefix.clone() };
+        let users = Users { restricted, admin: self.admin.clone() };
+        Ok((
+            tenant,
+            Endpoint { address: self.address.clone(), tls_address: None, socket: None, prefix, users },
+        ))
     }
 
     async fn connect(&self) -> Result<Admin, Error> {
-        Admin::connect(&self.at, &self.admin.name, &self.admin.password)
+        Admin::connect(&self.address, &self.admin.name, &self.admin.password)
             .await
-            .map_err(|error| Error::new(format!("{}: {error}", self.at)))
+            .map_err(|error| Error::new(format!("{}: {error}", self.address)))
     }
 }
 
-impl Guest {
-    async fn leave(&self) -> Result<(), Error> {
-        let mut admin = self.address.connect().await?;
-        // A user's connections end with the user.
-        let mut gone = vec![admin.try_call(&["ACL", "DELUSER", &self.user]).await];
-        for key in crate::keys(&mut admin).await {
+impl Tenant {
+    async fn clean_up(&self) -> Result<(), Error> {
+        let mut admin = self.server.connect().await?;
+        // Deleting the user also closes its connections.
+        let mut results = vec![admin.try_call(&["ACL", "DELUSER", &self.user]).await];
+        for key in keys(&mut admin).await {
             if key.trim_start_matches('{').starts_with(&self.prefix) {
-                gone.push(admin.try_call(&["DEL", &key]).await);
+                results.push(admin.try_call(&["DEL", &key]).await);
             }
         }
-        gone.into_iter().collect::<Result<Vec<_>, _>>().map_err(|error| Error::new(error.to_string()))?;
+        results.into_iter().collect::<Result<Vec<_>, _>>().map_err(|error| Error::new(error.to_string()))?;
         Ok(())
     }
 }
 
-impl Drop for Guest {
+impl Drop for Tenant {
     fn drop(&mut self) {
-        // A thread with a runtime of its own: the test's may be ending, or not exist.
+        // Use a new thread and runtime, because the test's runtime may be shutting down or may not exist.
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
                 if let Ok(runtime) = runtime
-                    && let Err(error) = runtime.block_on(self.leave())
+                    && let Err(error) = runtime.block_on(self.clean_up())
                 {
-                    say(&format!("user {} stays: {error}", self.user));
+                    say(&format!("cannot delete the user {} and its keys: {error}", self.user));
                 }
             });
         });

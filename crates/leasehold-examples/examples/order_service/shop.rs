@@ -1,0 +1,190 @@
+//! The application code that each replica runs.
+
+use std::time::Duration;
+
+use leasehold::{Client, Guard, Outcome, Token};
+use leasehold_examples::replica::log;
+use leasehold_fencing::{FenceError, PgFence, SqliteFence};
+use sqlx::postgres::PgPoolOptions;
+use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
+use sqlx::{PgPool, SqlitePool, query, query_scalar};
+
+use crate::pause::pause_point;
+
+type Result<T, E = Box<dyn std::error::Error>> = std::result::Result<T, E>;
+
+/// The default is 30 s; this is shorter to keep the example quick.
+const LEASE: Duration = Duration::from_millis(600);
+
+pub(crate) async fn connect(url: &str, label: &str) -> Result<Client> {
+    Ok(Client::builder(url).label(label).lease(LEASE).connect().await?)
+}
+
+/// The shop's stock, in SQLite or PostgreSQL. Fencing works the same way in both.
+#[derive(Clone)]
+pub(crate) enum Stock {
+    Sqlite(SqlitePool, SqliteFence),
+    Postgres(PgPool, PgFence),
+}
+
+const READ: &str = "SELECT in_stock FROM article WHERE id = 42";
+/// Records a sale and the new stock level.
+const SELL: &str = "UPDATE article SET in_stock = $1, sold = sold + 1 WHERE id = 42";
+
+impl Stock {
+    pub(crate) async fn open(database: &str) -> Result<Self> {
+        if database.starts_with("postgres") {
+            let pool = PgPoolOptions::new().max_connections(4).connect(database).await?;
+            return Ok(Self::Postgres(pool, PgFence::new("orders")));
+        }
+        let file = SqliteConnectOptions::new().filename(database).create_if_missing(true);
+        let pool = SqlitePoolOptions::new().max_connections(4).connect_with(file).await?;
+        Ok(Self::Sqlite(pool, SqliteFence::new("orders")))
+    }
+
+    /// Returns the number of items left and the number sold.
+    pub(crate) async fn count(&self) -> Result<(i64, i64)> {
+        const COUNT: &str = "SELECT in_stock, sold FROM article WHERE id = 42";
+        Ok(match self {
+            Self::Sqlite(pool, _) => sqlx::query_as(COUNT).fetch_one(pool).await?,
+            Self::Postgres(pool, _) => sqlx::query_as(COUNT).fetch_one(pool).await?,
+        })
+    }
+
+    /// Recreates the table with one item in stock and no sales.
+    pub(crate) async fn reset(&self) -> Result<()> {
+        const TABLE: &str =
+            "CREATE TABLE article (id BIGINT PRIMARY KEY, in_stock BIGINT NOT NULL, sold BIGINT NOT NULL)";
+        const FILL: &str = "INSERT INTO article VALUES (42, 1, 0)";
+        const DROP: &str = "DROP TABLE IF EXISTS article";
+        match self {
+            Self::Sqlite(pool, fence) => {
+                fence.migrate(pool).await?;
+                for statement in [DROP, TABLE, FILL] {
+                    query(statement).execute(pool).await?;
+                }
+            }
+            Self::Postgres(pool, fence) => {
+                fence.migrate(pool).await?;
+                for statement in [DROP, TABLE, FILL] {
+                    query(statement).execute(pool).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn read(&self) -> Result<i64> {
+        Ok(match self {
+            Self::Sqlite(pool, _) => query_scalar(READ).fetch_one(pool).await?,
+            Self::Postgres(pool, _) => query_scalar(READ).fetch_one(pool).await?,
+        })
+    }
+
+    async fn write(&self, left: i64) -> Result<()> {
+        match self {
+            Self::Sqlite(pool, _) => query(SELL).bind(left).execute(pool).await?.rows_affected(),
+            Self::Postgres(pool, _) => query(SELL).bind(left).execute(pool).await?.rows_affected(),
+        };
+        Ok(())
+    }
+
+    /// Like `read`, but claims the token first. From then on, the database rejects writes from earlier holders.
+    async fn read_fenced(&self, token: &Token) -> Result<i64, FenceError<sqlx::Error>> {
+        match self {
+            Self::Sqlite(pool, fence) => {
+                let mut tx = fence.begin(pool, token).await?;
+                query_scalar(READ).fetch_one(&mut *tx).await
+            }
+            Self::Postgres(pool, fence) => {
+                let mut tx = fence.begin(pool, token).await?;
+                query_scalar(READ).fetch_one(&mut *tx).await
+            }
+        }
+        .map_err(FenceError::Store)
+    }
+
+    /// Like `write`, but fails if a later holder has claimed its token.
+    async fn write_fenced(&self, token: &Token, left: i64) -> Result<(), FenceError<sqlx::Error>> {
+        match self {
+            Self::Sqlite(pool, fence) => {
+                let mut tx = fence.begin(pool, token).await?;
+                query(SELL).bind(left).execute(&mut *tx).await.map_err(FenceError::Store)?;
+                tx.commit().await
+            }
+            Self::Postgres(pool, fence) => {
+                let mut tx = fence.begin(pool, token).await?;
+                query(SELL).bind(left).execute(&mut *tx).await.map_err(FenceError::Store)?;
+                tx.commit().await
+            }
+        }
+        .map_err(FenceError::Store)
+    }
+}
+
+/// Sells without a lock. Concurrent replicas can all sell the same item.
+pub(crate) async fn sell_without_lock(stock: &Stock) -> Result<()> {
+    let left = stock.read().await?;
+    if left == 0 {
+        log("finds the item sold out");
+        return Ok(());
+    }
+    take_payment().await;
+    stock.write(left - 1).await?;
+    log("sells the item");
+    Ok(())
+}
+
+/// Sells under a lock. This is correct only if the holder is never paused for longer than its lease.
+pub(crate) async fn sell_with_lock(client: &Client, stock: &Stock) -> Result<()> {
+    let guard = client.lock("orders:42")?.acquire().await?;
+    let left = stock.read().await?;
+    if left == 0 {
+        log("acquired the lock and finds the item sold out");
+    } else {
+        take_payment().await;
+        // This check is not enough: the process can be paused between the check and the write.
+        if guard.is_held() {
+            pause_point();
+            stock.write(left - 1).await?;
+            log("sells the item");
+        }
+    }
+    release(guard).await
+}
+
+/// Sells under a lock and sends the fencing token with each read and write. This is correct even after a pause.
+pub(crate) async fn sell_with_token(client: &Client, stock: &Stock) -> Result<()> {
+    let guard = client.lock("orders:42")?.acquire().await?;
+    let token = guard.token();
+    let left = stock.read_fenced(&token).await?;
+    if left == 0 {
+        log("acquired the lock and finds the item sold out");
+    } else {
+        take_payment().await;
+        if guard.is_held() {
+            pause_point();
+            match stock.write_fenced(&token, left - 1).await {
+                Ok(()) => log("sells the item"),
+                Err(refused) if refused.is_refused() => {
+                    log(&format!("is rejected by the database: {refused}"));
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+    release(guard).await
+}
+
+async fn release(guard: Guard) -> Result<()> {
+    match guard.release().await? {
+        Outcome::Released => log("released the lock"),
+        Outcome::Lost(reason) => log(&format!("had lost the lock: {reason}")),
+        _ => log("may have lost the lock"),
+    }
+    Ok(())
+}
+
+async fn take_payment() {
+    tokio::time::sleep(Duration::from_millis(500)).await;
+}

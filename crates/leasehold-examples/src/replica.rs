@@ -1,0 +1,151 @@
+//! Runs copies of the current program as child processes, called replicas.
+//!
+//! The parent sends commands to a replica's stdin, one per line. The replica writes two kinds of lines to stdout: log
+//! lines, which start with a tab, and status lines such as `ready` and `done`, which the parent waits for.
+
+use std::env;
+use std::error::Error;
+use std::process::Stdio;
+use std::sync::LazyLock;
+use std::time::Instant;
+
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{Child, ChildStdin, Command};
+use tokio::sync::mpsc;
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+const NAME_VAR: &str = "LEASEHOLD_EXAMPLE_REPLICA";
+
+/// The time that log timestamps count from: when the first replica was started.
+static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+
+/// Returns the name of this process if it is a replica, or `None` in the parent.
+#[must_use]
+pub fn name() -> Option<String> {
+    env::var(NAME_VAR).ok()
+}
+
+/// Sends a log line from a replica to the parent, which prints it.
+pub fn log(message: &str) {
+    println!("\t{message}");
+}
+
+/// Prints a log line in the parent, with a timestamp and the name of the process.
+pub fn print(process: &str, message: &str) {
+    println!("{:6.2} s  {process:<9}  {message}", START.elapsed().as_secs_f64());
+}
+
+/// Runs a replica's main loop: calls `handle` for each command until the parent closes stdin.
+///
+/// # Errors
+/// If stdin cannot be read or `handle` fails.
+pub async fn serve(mut handle: impl AsyncFnMut(&str) -> Result<()>) -> Result<()> {
+    let mut commands = BufReader::new(tokio::io::stdin()).lines();
+    println!("ready");
+    while let Some(command) = commands.next_line().await? {
+        handle(&command).await?;
+        println!("done");
+    }
+    Ok(())
+}
+
+/// The parent's handle to a replica. Dropping it kills the process.
+pub struct Replica {
+    name: &'static str,
+    process: Child,
+    commands: ChildStdin,
+    statuses: mpsc::UnboundedReceiver<String>,
+}
+
+impl Replica {
+    /// Starts three replicas with the environment variables `vars`, and waits until they are ready.
+    ///
+    /// # Errors
+    /// If a replica cannot be started or exits early.
+    pub async fn start_three(vars: &[(&str, &str)]) -> Result<[Self; 3]> {
+        LazyLock::force(&START);
+        let start = |name| Self::start(name, vars);
+        let mut replicas = [start("replica-1")?, start("replica-2")?, start("replica-3")?];
+        for replica in &mut replicas {
+            replica.wait_for("ready").await?;
+        }
+        Ok(replicas)
+    }
+
+    fn start(name: &'static str, vars: &[(&str, &str)]) -> Result<Self> {
+        let mut process = Command::new(env::current_exe()?)
+            .env(NAME_VAR, name)
+            .envs(vars.iter().copied())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        let commands = process.stdin.take().ok_or("the replica has no stdin")?;
+        let mut lines = BufReader::new(process.stdout.take().ok_or("the replica has no stdout")?).lines();
+        let (status_tx, statuses) = mpsc::unbounded_channel();
+        tokio::spawn(async move {
+            while let Ok(Some(line)) = lines.next_line().await {
+                match line.strip_prefix('\t') {
+                    Some(message) => print(name, message),
+                    None => drop(status_tx.send(line)),
+                }
+            }
+        });
+        Ok(Self { name, process, commands, statuses })
+    }
+
+    /// Returns the replica's name.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        self.name
+    }
+
+    /// Sends a command without waiting for the replica to finish it.
+    ///
+    /// # Errors
+    /// If the replica has exited.
+    pub async fn send(&mut self, command: &str) -> Result<()> {
+        Ok(self.commands.write_all(format!("{command}\n").as_bytes()).await?)
+    }
+
+    /// Waits for the replica's next status line.
+    ///
+    /// # Errors
+    /// If that line is not `expected`, or the replica exits first.
+    pub async fn wait_for(&mut self, expected: &str) -> Result<()> {
+        match self.statuses.recv().await {
+            Some(status) if status == expected => Ok(()),
+            Some(status) => Err(format!("{} reported {status} instead of {expected}", self.name).into()),
+            None => Err(format!("{} exited early", self.name).into()),
+        }
+    }
+
+    /// Sends a signal, such as `STOP` or `CONT`, with the `kill` command.
+    ///
+    /// # Errors
+    /// If the signal cannot be sent.
+    pub async fn signal(&self, signal: &str) -> Result<()> {
+        let pid = self.process.id().ok_or("the replica has exited")?.to_string();
+        let status = Command::new("kill").args([&format!("-{signal}"), &pid]).status().await?;
+        if status.success() { Ok(()) } else { Err(format!("kill -{signal} failed").into()) }
+    }
+
+    /// Kills the replica with `SIGKILL` and waits until it has exited.
+    ///
+    /// # Errors
+    /// If the signal cannot be sent.
+    pub async fn kill(&mut self) -> Result<()> {
+        Ok(self.process.kill().await?)
+    }
+
+    /// Closes the replica's stdin and waits until it has exited.
+    ///
+    /// # Errors
+    /// If its exit status is not zero.
+    pub async fn stop(mut self) -> Result<()> {
+        drop(self.commands);
+        let status = self.process.wait().await?;
+        if status.success() { Ok(()) } else { Err(format!("{} failed with {status}", self.name).into()) }
+    }
+}

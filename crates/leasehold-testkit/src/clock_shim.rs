@@ -1,0 +1,56 @@
+//! Builds the library that shifts a server's wall clock.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+
+use crate::error::Error;
+use crate::temp_dir::TempDir;
+
+/// A small C library for `LD_PRELOAD`, and the file from which it reads the clock offset. Cheap to clone.
+///
+/// libfaketime is not an alternative: Debian's build also replaces `clock_gettime`, and the server never started with it.
+#[derive(Clone, Debug)]
+pub(crate) struct ClockShim(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    dir: TempDir,
+    offset_file: File,
+}
+
+impl ClockShim {
+    /// Compiles the library. The offset starts at zero.
+    pub(crate) fn build() -> Result<Self, Error> {
+        let dir = TempDir::create()?;
+        dir.write("clock.c", include_str!("clock_shim.c"))?;
+        let output = Command::new("cc")
+            .args(["-shared", "-fPIC", "-O1", "-o", "clock.so", "clock.c"])
+            .current_dir(dir.path())
+            .stdin(Stdio::null())
+            .output()
+            .map_err(|error| Error::new(format!("cannot run cc: {error}")))?;
+        if !output.status.success() {
+            return Err(Error::new(format!("cc failed: {}", String::from_utf8_lossy(&output.stderr))));
+        }
+        let path = dir.path().join("offset");
+        let offset_file = File::create_new(&path).map_err(|error| Error::io(&path, &error))?;
+        let shim = Self(Arc::new(Inner { dir, offset_file }));
+        shim.set_offset(0);
+        Ok(shim)
+    }
+
+    /// Makes `command` preload the library.
+    pub(crate) fn preload(&self, command: &mut Command) {
+        command.env("LD_PRELOAD", self.0.dir.path().join("clock.so"));
+        command.env("LEASEHOLD_TEST_CLOCK", self.0.dir.path().join("offset"));
+    }
+
+    pub(crate) fn set_offset(&self, micros: i64) {
+        // Overwrite in place, because the server has the file mapped into memory.
+        if let Err(error) = self.0.offset_file.write_all_at(&micros.to_ne_bytes(), 0) {
+            panic!("cannot step the clock: {error}");
+        }
+    }
+}

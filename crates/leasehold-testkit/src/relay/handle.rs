@@ -1,0 +1,205 @@
+//! The handle through which a test controls a relay.
+
+use std::net::SocketAddr;
+use std::num::NonZeroU32;
+use std::sync::{Arc, mpsc};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+use super::conn::{Conn, Direction, Link};
+use super::registry::Registry;
+use super::serve::{Command, run};
+use crate::admin::Admin;
+use crate::port::listen;
+use crate::server::Server;
+
+/// A TCP relay that can pause, delay, throttle and close connections. Dropping it closes its port and connections.
+///
+/// The relay has its own thread, so it keeps running if the test blocks its runtime or has none. Pausing, cutting and
+/// refusing connections take effect before the method returns.
+pub struct Relay {
+    address: SocketAddr,
+    url: String,
+    user: String,
+    registry: Arc<Registry>,
+    commands: UnboundedSender<Command>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Relay {
+    /// Starts a relay that forwards to `server`.
+    ///
+    /// # Panics
+    /// If its thread cannot be started.
+    #[must_use]
+    pub fn to(server: &Server) -> Self {
+        let mut relay = Self::to_address(server.address());
+        server.user().clone_into(&mut relay.user);
+        relay.url = server.url_through(&relay.address());
+        relay
+    }
+
+    /// Starts a relay that forwards to the `host:port` in `target`.
+    ///
+    /// # Panics
+    /// If its thread cannot be started.
+    #[must_use]
+    pub fn to_address(target: &str) -> Self {
+        let (listener, address) = listen();
+        let registry = Arc::new(Registry::new(target));
+        let (commands, receiver) = unbounded_channel();
+        let thread = std::thread::Builder::new().name("relay".into()).spawn({
+            let registry = Arc::clone(&registry);
+            move || run(&registry, listener, address, receiver)
+        });
+        let thread = thread.unwrap_or_else(|error| panic!("cannot start the relay's thread: {error}"));
+        Self {
+            address,
+            url: format!("redis://{address}"),
+            user: "default".to_owned(),
+            registry,
+            commands,
+            thread: Some(thread),
+        }
+    }
+
+    /// Like [`Server::url`], but connects through this relay.
+    #[must_use]
+    pub fn url(&self) -> String {
+        self.url.clone()
+    }
+
+    /// Returns the relay's `host:port`.
+    #[must_use]
+    pub fn address(&self) -> String {
+        self.address.to_string()
+    }
+
+    /// Closes all open connections. The relay still accepts new ones.
+    pub fn cut(&self) {
+        for conn in self.conns() {
+            conn.cut();
+        }
+    }
+
+    /// Forwards new connections to `server`, like a DNS or virtual IP change. Open connections are not affected.
+    // RENAME: redirect_to
+    pub fn lead_to(&self, server: &Server) {
+        server.address().clone_into(&mut self.registry.lock().target);
+    }
+
+    /// Stops forwarding in `direction`, on open and future connections.
+    ///
+    /// Buffered bytes are delivered when forwarding resumes, unless their connection is cut first. With
+    /// [`Direction::Both`] the relay acts as a black hole: it accepts connections and never replies.
+    // RENAME: pause
+    pub fn hold(&self, direction: Direction) {
+        self.update_links(|link| link.set_paused(direction, true));
+    }
+
+    /// Resumes forwarding in both directions on all connections.
+    // RENAME: resume
+    pub fn let_go(&self) {
+        self.update_links(|link| link.set_paused(Direction::Both, false));
+    }
+
+    /// Limits the bandwidth of each direction of each open and future connection. `None` removes the limit.
+    pub fn throttle(&self, bytes_per_second: Option<NonZeroU32>) {
+        self.update_links(|link| link.bytes_per_second = bytes_per_second);
+    }
+
+    /// Adds latency in `direction`, on open and future connections. Order and throughput are unchanged. With
+    /// [`Direction::Both`] the round trip grows by twice the delay.
+    pub fn delay(&self, direction: Direction, delay: Duration) {
+        self.update_links(|link| link.set_delay(direction, delay));
+    }
+
+    fn update_links(&self, update: impl Fn(&mut Link)) {
+        let mut state = self.registry.lock();
+        update(&mut state.initial_link);
+        for conn in &state.conns {
+            conn.update_link(&update);
+        }
+    }
+
+    /// Refuses new connections. Open connections are not affected.
+    pub fn refuse(&self) {
+        self.execute(Command::Refuse);
+    }
+
+    /// Accepts new connections again.
+    pub fn accept(&self) {
+        self.execute(Command::Accept);
+    }
+
+    /// Sends a command to the relay's thread and waits until it has been executed.
+    fn execute(&self, command: impl FnOnce(mpsc::Sender<()>) -> Command) {
+        let (done_tx, done_rx) = mpsc::channel();
+        // Sending fails only if the thread has panicked, and then its message has been printed.
+        let _ = self.commands.send(command(done_tx));
+        let _ = done_rx.recv();
+    }
+
+    /// Returns the number of connections accepted so far, including closed ones.
+    #[must_use]
+    pub fn accepted(&self) -> usize {
+        self.registry.lock().conns.len()
+    }
+
+    /// Returns the open connections, in the order in which they were accepted.
+    #[must_use]
+    pub fn conns(&self) -> Vec<Conn> {
+        self.registry.lock().conns.iter().filter(|conn| conn.is_open()).cloned().collect()
+    }
+
+    /// Returns the first open connection whose `CLIENT LIST` entry contains `attribute`, such as `sub=1` for a
+    /// subscriber or `name=x` for a named connection.
+    ///
+    /// Entries are matched to connections by address. A container engine's port forwarding changes the addresses, so in
+    /// that case the restricted user's entries are matched by order. This requires that the user connects only through
+    /// this relay.
+    // RENAME: find_conn
+    pub async fn conn_of(&self, admin: &mut Admin, attribute: &str) -> Option<Conn> {
+        let list = admin.call(&["CLIENT", "LIST"]).await.text();
+        let field = |entry: &'_ str, name: &str| -> String {
+            entry.split(' ').find_map(|field| field.strip_prefix(name)).unwrap_or_default().to_owned()
+        };
+        let conns = self.conns();
+        let by_address = |entry: &str| {
+            let address = field(entry, "addr=").parse().ok();
+            address.and_then(|address| conns.iter().find(|conn| conn.server_side() == Some(address)))
+        };
+        // The server lists clients in the order in which they connected.
+        let entries: Vec<_> = list
+            .lines()
+            .filter(|entry| by_address(entry).is_some() || field(entry, "user=") == self.user)
+            .collect();
+        let (index, entry) =
+            entries.iter().enumerate().find(|(_, entry)| entry.split(' ').any(|field| field == attribute))?;
+        by_address(entry).or_else(|| conns.get(index).filter(|_| conns.len() == entries.len())).cloned()
+    }
+
+    /// Returns the `nth` accepted connection, counted from 0. It may be closed.
+    ///
+    /// # Panics
+    /// If there is no such connection.
+    #[must_use]
+    pub fn conn(&self, nth: usize) -> Conn {
+        let conns = &self.registry.lock().conns;
+        conns
+            .get(nth)
+            .unwrap_or_else(|| panic!("no connection {nth}; only {} were accepted", conns.len()))
+            .clone()
+    }
+}
+
+impl Drop for Relay {
+    fn drop(&mut self) {
+        let _ = self.commands.send(Command::Stop);
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
+    }
+}

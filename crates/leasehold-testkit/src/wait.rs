@@ -1,0 +1,29 @@
+//! Timeouts and polling.
+
+use std::time::{Duration, Instant};
+
+/// Multiplies `timeout` by `LEASEHOLD_TEST_PATIENCE`, which defaults to 1. Set the variable on slow machines.
+#[must_use]
+// RENAME: scale_timeout
+pub fn patience(timeout: Duration) -> Duration {
+    let factor = std::env::var("LEASEHOLD_TEST_PATIENCE").ok().and_then(|value| value.parse::<f64>().ok());
+    timeout.mul_f64(factor.filter(|factor| factor.is_finite() && *factor > 0.0).unwrap_or(1.0))
+}
+
+/// Polls `check` every 5 ms until it returns `true`. The last poll starts after the timeout has elapsed.
+///
+/// # Panics
+/// If `check` still returns `false` after `timeout`, scaled by `LEASEHOLD_TEST_PATIENCE`. The message contains
+/// `condition`.
+pub async fn eventually(condition: &str, timeout: Duration, mut check: impl AsyncFnMut() -> bool) {
+    let start = Instant::now();
+    let timeout = patience(timeout);
+    loop {
+        let timed_out = start.elapsed() >= timeout;
+        if check().await {
+            return;
+        }
+        assert!(!timed_out, "condition not met within {timeout:?}: {condition}");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
