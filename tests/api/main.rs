@@ -14,8 +14,8 @@ mod semaphore;
 mod support;
 mod waiting;
 
-/// The entry point of [`leasehold_tests::child`], which selects this test by its exact name. It must therefore
-/// stay in the crate root.
+/// The entry point of [`leasehold_tests::child`], which selects this test by its exact name. It must
+/// therefore stay in the crate root.
 #[test]
 fn child_process() {
     leasehold_tests::child::play();

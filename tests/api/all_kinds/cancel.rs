@@ -73,8 +73,8 @@ async fn every_kind_cancels_at_any_poll_when_contended() {
     .await;
 }
 
-/// Polls an acquire up to `polls` times while a conflicting hold lasts until the acquire is queued or has
-/// ended. Returns whether the acquire completed.
+/// Polls an acquire up to `polls` times and returns whether it completed. A conflicting hold is released once
+/// the acquire is queued or has ended.
 async fn poll_contended(fixture: &Fixture, when: Cut, polls: usize) -> bool {
     let conflicting = fixture.rival().take().await;
     let ended = Arc::new(AtomicBool::new(false));

@@ -39,7 +39,7 @@ async fn cancel_acquire(method: Method, lock: &Lock) {
             );
         }
         Method::Select => tokio::select! {
-            attempt = lock.acquire_within(TIMEOUT) => panic!("the acquire should still be pending: {attempt:?}"),
+            attempt = lock.acquire_within(TIMEOUT) => panic!("the acquire returned early: {attempt:?}"),
             () = tokio::time::sleep(CANCEL_AFTER) => {}
         },
         Method::Abort => {

@@ -7,7 +7,8 @@ use leasehold_testkit::{Relay, Server, eventually};
 
 use crate::support::{options_at, task_count};
 
-/// The time limit for a cleanup. It is well below the default 30 s lease, whose expiry would hide a missing one.
+/// The time limit for a cleanup. It is well below the default 30 s lease, whose expiry would hide a
+/// missing cleanup.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waits until the current runtime has at most `limit` live tasks.

@@ -22,7 +22,7 @@ fn multi_thread() -> Runtime {
     Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
 }
 
-/// A server, and a runtime for the test itself that outlives the client's runtime.
+/// A server, and a separate runtime that outlives the client's and is used to observe the server.
 struct Fixture {
     runtime: Runtime,
     server: Server,

@@ -161,7 +161,9 @@ async fn repeated_push_reconnects_starve_no_lock() {
         }
     };
     tokio::select! {
-        served = within("all waiters are served", TIMEOUT, waiters.join_all()) => assert_eq!(served.len(), LOCKS / 2),
+        served = within("all waiters are served", TIMEOUT, waiters.join_all()) => {
+            assert_eq!(served.len(), LOCKS / 2);
+        }
         () = keep_cutting => {}
     }
     assert!(blocked.try_join_next().is_none() && kept.iter().all(|guard| guard.is_held()));

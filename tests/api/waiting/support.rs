@@ -6,8 +6,8 @@ use leasehold::{Guard, Lock};
 use leasehold_tests::inspector::Inspector;
 use tokio::task::JoinHandle;
 
-/// Far longer than any operation takes, but shorter than the 30 s after which a waiter that missed its wake-up
-/// rechecks.
+/// Far longer than any operation takes, but shorter than the 30 s after which a waiter that missed its
+/// wake-up rechecks.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Spawns a task that acquires `lock`, and returns once the queue of `name` has `position` entries.
