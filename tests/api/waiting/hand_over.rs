@@ -63,6 +63,7 @@ async fn subscribed_clients(server: &Server, count: usize) -> Vec<Client> {
         waiters.spawn(async move { lock.acquire().await.unwrap().release().await.unwrap() });
     }
     inspector.queue_is("warm", count).await;
+    inspector.none_polls("warm").await;
     drop(guard);
     within("every client has waited once", TIMEOUT, waiters.join_all()).await;
     inspector.nothing_left(TIMEOUT).await;

@@ -95,6 +95,7 @@ async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
     let two = two.command_timeout(Duration::from_secs(10)).connect().await.unwrap();
     let guard = take(&one.lock("a").unwrap()).await;
     let warm = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
+    inspector.none_polls("a").await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     drop(within("the first wait completes", TIMEOUT, warm).await.unwrap());
     inspector.nothing_left(TIMEOUT).await;

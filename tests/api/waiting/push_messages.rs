@@ -21,6 +21,7 @@ async fn subscribed_client(server: &Server, inspector: &mut Inspector) -> (Relay
     let waiting = options.command_timeout(TIMEOUT).connect().await.unwrap();
     let guard = take(&client(server).await.lock("warm").unwrap()).await;
     let waiter = spawn_waiter(inspector, "warm", &waiting.lock("warm").unwrap(), 1).await;
+    inspector.none_polls("warm").await;
     let _ = guard.release().await.unwrap();
     drop(within("the first wait completes", TIMEOUT, waiter).await.unwrap());
     inspector.nothing_left(TIMEOUT).await;
