@@ -145,7 +145,7 @@ async fn extend_to_only_moves_the_deadline_later() {
     assert_eq!(fixed.extend_to(Duration::ZERO).await.unwrap_err().kind(), ErrorKind::Invalid);
     let before = ttl(&mut admin, "t:a").await;
     check_during(SECOND, async || {
-        assert!(ttl(&mut admin, "t:a").await <= before, "the fixed hold was renewed")
+        assert!(ttl(&mut admin, "t:a").await <= before, "the fixed hold was renewed");
     })
     .await;
 
