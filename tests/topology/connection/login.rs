@@ -45,7 +45,7 @@ async fn correct_wrong_and_missing_passwords() {
     .await;
 
     let wrong = format!("redis://:not-{ESCAPED}@{}", server.address());
-    let unknown = format!("redis://nobody:{ESCAPED}@{}", server.address());
+    let unknown = format!("redis://unknown:{ESCAPED}@{}", server.address());
     for (case, url) in [("wrong", wrong), ("unknown user", unknown), ("none", bare)] {
         let result = tokio::time::timeout(SOON, Client::connect(&url)).await.expect("connect timed out");
         let error = match result {

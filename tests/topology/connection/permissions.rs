@@ -91,7 +91,7 @@ async fn join_waiter(waiter: Waiter) -> Result<Guard, Error> {
 async fn acl_rule_in_the_error_permits_every_operation() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
-    let url = create_user(&server, &mut admin, "nobody", "~* &* -@all").await;
+    let url = create_user(&server, &mut admin, "denied", "~* &* -@all").await;
     let error = run_every_operation(&url, server.prefix(), &mut admin).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
     let message = error.to_string();

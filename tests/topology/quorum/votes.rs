@@ -175,7 +175,7 @@ async fn connect_rejects_too_few_distinct_or_reachable_servers() {
         assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
     }
     let other = Server::own().await;
-    let wrong_password = format!("redis://nobody:pw@{}", other.address());
+    let wrong_password = format!("redis://unknown:pw@{}", other.address());
     let down = servers(2).await;
     for server in &down {
         server.kill().await;
