@@ -29,7 +29,7 @@ impl Subscriber for DebugSubscriber {
         Some(LevelFilter::DEBUG)
     }
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.target() == "leasehold::lock"
+        metadata.target() == "leasehold::primitives::lock"
     }
     fn new_span(&self, span: &Attributes<'_>) -> Id {
         SPAN_NAMES.lock().unwrap().push(span.metadata().name());
