@@ -1,6 +1,6 @@
--- One row for each resource that a fence has seen: the highest token, and whose it was.
--- VARBINARY and BINARY: text collations of MySQL fold case and ignore spaces at the end.
--- InnoDB, by name: a table without transactions would protect nothing.
+-- One row per resource, with the sequence and holder of its newest token.
+-- The columns are binary because MySQL's text collations ignore case and trailing spaces.
+-- InnoDB is explicit because fencing needs transactions.
 CREATE TABLE IF NOT EXISTS fence_mark (
     resource VARBINARY(1024) NOT NULL PRIMARY KEY,
     seq BIGINT NOT NULL,

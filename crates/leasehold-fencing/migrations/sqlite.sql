@@ -1,4 +1,4 @@
--- One row for each resource that a fence has seen: the highest token, and whose it was.
+-- One row per resource, with the sequence and holder of its newest token.
 CREATE TABLE IF NOT EXISTS fence_mark (
     resource TEXT NOT NULL PRIMARY KEY COLLATE BINARY,
     seq INTEGER NOT NULL,

@@ -1,22 +1,26 @@
-//! Tokens in the environment of a process.
+//! Reads a token from the process environment.
 
 use crate::{MalformedToken, Token};
 
 impl Token {
-    /// The variable in which `leasehold run` hands its token to the command.
+    /// The environment variable in which `leasehold run` passes the token to its command.
     pub const ENVIRONMENT: &'static str = "LOCK_FENCE_TOKEN";
 
-    /// The token that this process was started with, if any.
-    ///
-    /// ```
-    /// use leasehold_fencing::Token;
-    ///
-    /// assert_eq!(Token::from_environment(), Ok(None), "this test holds no lock");
-    /// ```
+    /// Returns the token in [`Token::ENVIRONMENT`], or `None` if the variable is not set.
     ///
     /// # Errors
     ///
-    /// When there is one and it is malformed: going on without a token would go on unfenced.
+    /// Fails if the variable is set but malformed. Ignoring it would leave the process's writes unfenced.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// // `leasehold run` did not start this process, so there is no token.
+    /// assert_eq!(Token::from_environment()?, None);
+    /// # Ok(()) }
+    /// ```
     pub fn from_environment() -> Result<Option<Self>, MalformedToken> {
         let Some(text) = std::env::var_os(Self::ENVIRONMENT) else { return Ok(None) };
         match text.to_str() {

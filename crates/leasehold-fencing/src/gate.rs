@@ -1,4 +1,4 @@
-//! Marks in memory: for consumers of a queue, and for single processes.
+//! In-memory marks for queue consumers and single-process services.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -8,50 +8,58 @@ use std::task::{Poll, Waker};
 
 use crate::{FenceError, Mark, Token, Verdict};
 
-/// The highest token seen for each resource, in memory.
+/// Tracks the newest token of each resource in memory, and rejects older tokens.
 ///
-/// [`admit`](Gate::admit) is a filter: it says which messages to act on. [`enter`](Gate::enter) is for
-/// work that takes time: a newer token waits until the older holder's work that is already inside has
-/// left, so that a slow request cannot write behind its successor's back.
+/// Use [`admit`](Gate::admit) to filter messages. Use [`enter`](Gate::enter) for work that takes time: it
+/// makes a newer holder wait until the work of older holders has finished, so a slow request cannot write
+/// after the newer holder has read.
 ///
-/// The marks end with the process. A consumer that must remember them stores [`marks`](Gate::marks) with
-/// its offsets and comes back by [`from_marks`](Gate::from_marks).
+/// The marks are lost when the process exits. To keep them, save [`marks`](Gate::marks) together with the
+/// consumer's offsets and restore them with [`from_marks`](Gate::from_marks).
+///
+/// # Examples
 ///
 /// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::{FenceError, Gate, Token};
 ///
-/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let gate = Gate::new();
 /// let (old, new) = (Token::new("stock", 7, [1; 16])?, Token::new("stock", 8, [2; 16])?);
 /// gate.admit(&old)?;
 /// gate.admit(&new)?;
-/// gate.admit(&new)?; // many writes under one hold
+/// gate.admit(&new)?; // A holder can write many times.
 /// assert!(matches!(gate.admit(&old), Err(FenceError::Stale { .. })));
-/// # Ok(())
-/// # }
+/// # Ok(()) }
 /// ```
+#[doc(alias = "FencingFilter")]
 #[derive(Default)]
 pub struct Gate {
     entries: Mutex<HashMap<Arc<str>, Entry>>,
 }
 
-/// Invariants: `inside` counts the passages under `mark`, `older` those under lower marks; nobody gets a
-/// passage while `older` is not 0; whoever brings `older` to 0, or raises `mark`, wakes all `waiting`.
+/// The state of one resource.
+///
+/// Invariants:
+///
+/// 1. `current` counts the open passages with `mark`, and `older` those with lower marks.
+/// 2. No passage opens while `older` is above 0.
+/// 3. All `waiting` tasks are woken when `older` reaches 0 or `mark` is raised.
 struct Entry {
     mark: Mark,
-    inside: usize,
+    current: usize,
     older: usize,
     waiting: Vec<Waker>,
 }
 
 impl Entry {
     fn new(mark: Mark) -> Self {
-        Self { mark, inside: 0, older: 0, waiting: Vec::new() }
+        Self { mark, current: 0, older: 0, waiting: Vec::new() }
     }
 
     fn raise(&mut self, mark: Mark) {
         self.mark = mark;
-        self.older += std::mem::take(&mut self.inside);
+        self.older += std::mem::take(&mut self.current);
         self.wake();
     }
 
@@ -61,13 +69,26 @@ impl Entry {
 }
 
 impl Gate {
-    /// A gate that has seen nothing.
+    /// Creates an empty gate.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A gate that goes on from stored marks. Of several for one resource the newest counts.
+    /// Creates a gate from saved marks. If a resource appears more than once, its newest mark is used.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let gate = Gate::new();
+    /// gate.admit(&Token::new("stock", 8, [2; 16])?)?;
+    ///
+    /// let restored = Gate::from_marks(gate.marks());
+    /// assert!(restored.admit(&Token::new("stock", 7, [1; 16])?).is_err());
+    /// # Ok(()) }
+    /// ```
     pub fn from_marks<R: Into<Arc<str>>>(marks: impl IntoIterator<Item = (R, Mark)>) -> Self {
         let mut marks: Vec<_> = marks.into_iter().collect();
         marks.sort_by_key(|(_, mark)| mark.sequence());
@@ -75,35 +96,62 @@ impl Gate {
         Self { entries: Mutex::new(entries.collect()) }
     }
 
-    /// Compares the token with the mark of its resource, and raises the mark if the token is newer.
+    /// Checks the token against the mark of its resource, and raises the mark if the token is newer.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] and [`FenceError::Duplicate`].
+    /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] if the token is rejected.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let gate = Gate::new();
+    /// let token = Token::new("stock", 7, [1; 16])?;
+    /// assert_eq!(gate.admit(&token)?, Verdict::Newer);
+    /// assert_eq!(gate.admit(&token)?, Verdict::Same);
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias = "check")]
     pub fn admit(&self, token: &Token) -> Result<Verdict, FenceError> {
         admit(&mut self.lock(), token)
     }
 
-    /// Lets the token's holder in until the [`Passage`] is dropped.
+    /// Admits the token and keeps newer holders waiting until the returned [`Passage`] is dropped.
     ///
-    /// The mark is raised at once, so no older holder gets in any more; then this waits for those that
-    /// are in. Any number of passages under one token may be open at a time.
+    /// This raises the mark immediately, so that no older holder can enter, and then waits until the
+    /// passages of older holders are dropped. Any number of passages with the same token can be open at
+    /// once.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] and [`FenceError::Duplicate`]; stale also when a still newer token came
-    /// while this one waited.
+    /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] if the token is rejected. The token also
+    /// becomes stale if a newer one arrives during the wait.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future leaves the mark raised and nobody inside.
+    /// If the future is dropped, the mark stays raised and no passage is opened.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let gate = Gate::new();
+    /// let passage = gate.enter(&Token::new("stock", 7, [1; 16])?).await?;
+    /// // Read and write the resource here.
+    /// drop(passage);
+    /// # Ok(()) }
+    /// ```
     pub async fn enter(&self, token: &Token) -> Result<Passage<'_>, FenceError> {
         poll_fn(|context| {
             let mut entries = self.lock();
-            if let Err(refused) = admit(&mut entries, token) {
-                return Poll::Ready(Err(refused));
+            if let Err(rejected) = admit(&mut entries, token) {
+                return Poll::Ready(Err(rejected));
             }
-            // `admit` has made the entry, or found it; a missing one has nobody to wait for either.
+            // `admit` has created the entry if it did not exist.
             if let Some(entry) = entries.get_mut(token.resource()) {
                 if entry.older > 0 {
                     if !entry.waiting.iter().any(|waker| waker.will_wake(context.waker())) {
@@ -111,45 +159,58 @@ impl Gate {
                     }
                     return Poll::Pending;
                 }
-                entry.inside += 1;
+                entry.current += 1;
             }
             Poll::Ready(Ok(Passage { gate: self, token: token.clone() }))
         })
         .await
     }
 
-    /// The mark of one resource.
+    /// Returns the mark of `resource`, or `None` if the gate has not seen a token for it.
     #[must_use]
     pub fn mark(&self, resource: &str) -> Option<Mark> {
         self.lock().get(resource).map(|entry| entry.mark)
     }
 
-    /// All marks, in no order, for keeping elsewhere.
+    /// Returns all marks in arbitrary order, for use with [`from_marks`](Self::from_marks).
     #[must_use]
     pub fn marks(&self) -> Vec<(Arc<str>, Mark)> {
         self.lock().iter().map(|(resource, entry)| (Arc::clone(resource), entry.mark)).collect()
     }
 
-    /// Forgets a resource that nobody is inside of; says whether it is gone.
+    /// Removes the mark of `resource` unless a passage is open or waiting. Returns whether it was removed.
     ///
-    /// A gate grows by an entry with each resource it sees. Forgetting one opens the gate to every old
-    /// token of it, so forget only what is older than any holder or message can be.
+    /// A gate keeps one entry per resource, so this is the way to bound its memory. Afterwards the gate
+    /// accepts any old token of the resource. Remove a mark only when no older holder or message can still
+    /// arrive.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let gate = Gate::new();
+    /// gate.admit(&Token::new("stock", 7, [1; 16])?)?;
+    /// assert!(gate.forget("stock"));
+    /// assert_eq!(gate.mark("stock"), None);
+    /// # Ok(()) }
+    /// ```
     pub fn forget(&self, resource: &str) -> bool {
         let mut entries = self.lock();
         let idle = entries
             .get(resource)
-            .is_some_and(|entry| entry.inside == 0 && entry.older == 0 && entry.waiting.is_empty());
+            .is_some_and(|entry| entry.current == 0 && entry.older == 0 && entry.waiting.is_empty());
         idle && entries.remove(resource).is_some()
     }
 
-    /// No code of a caller runs under this lock, and each change is whole before anything can panic: a
-    /// poisoned map is as good as any.
+    /// Ignores poisoning: no caller code runs under this lock, and every update is complete before
+    /// anything can panic.
     fn lock(&self) -> MutexGuard<'_, HashMap<Arc<str>, Entry>> {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// One look-up where the resource is known: this is the hot path of a consumer.
+/// Needs only one map lookup for a known resource, because a consumer calls it for every message.
 fn admit(entries: &mut HashMap<Arc<str>, Entry>, token: &Token) -> Result<Verdict, FenceError> {
     let Some(entry) = entries.get_mut(token.resource()) else {
         entries.insert(token.resource_arc(), Entry::new(token.mark()));
@@ -168,16 +229,28 @@ impl fmt::Debug for Gate {
     }
 }
 
-/// Being inside a [`Gate`]; dropping it is leaving.
+/// A guard returned by [`Gate::enter`]. Newer holders wait until it is dropped.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let (gate, token) = (Gate::new(), Token::new("stock", 7, [1; 16])?);
+/// let passage = gate.enter(&token).await?;
+/// assert_eq!(passage.token(), &token);
+/// # Ok(()) }
+/// ```
 #[derive(Debug)]
-#[must_use = "the passage ends when it is dropped, and the next holder may come in"]
+#[must_use = "dropping the passage lets the next holder enter"]
 pub struct Passage<'a> {
     gate: &'a Gate,
     token: Token,
 }
 
 impl Passage<'_> {
-    /// The token that opened the gate.
+    /// Returns the token that opened this passage.
     #[must_use]
     pub fn token(&self) -> &Token {
         &self.token
@@ -189,7 +262,7 @@ impl Drop for Passage<'_> {
         let mut entries = self.gate.lock();
         let Some(entry) = entries.get_mut(self.token.resource()) else { return };
         if entry.mark == self.token.mark() {
-            entry.inside = entry.inside.saturating_sub(1);
+            entry.current = entry.current.saturating_sub(1);
         } else {
             entry.older = entry.older.saturating_sub(1);
             if entry.older == 0 {
@@ -215,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_survive_by_being_stored() {
+    fn restores_saved_marks() {
         let gate = Gate::new();
         gate.admit(&token(7, 1)).unwrap();
         let next = Gate::from_marks(gate.marks());
@@ -230,34 +303,36 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_holder_waits_for_the_work_that_is_inside() {
+    fn newer_holder_waits_for_open_passages() {
         let gate = Gate::new();
         let (old, new) = (token(1, 1), token(2, 2));
-        let Poll::Ready(Ok(inside)) = poll(pin!(gate.enter(&old))) else { panic!("free") };
-        let Poll::Ready(Ok(twice)) = poll(pin!(gate.enter(&old))) else { panic!("same token") };
+        let Poll::Ready(Ok(open)) = poll(pin!(gate.enter(&old))) else { panic!("the gate is free") };
+        let Poll::Ready(Ok(also_open)) = poll(pin!(gate.enter(&old))) else {
+            panic!("a token can enter twice")
+        };
         let mut waiting = pin!(gate.enter(&new));
         assert!(poll(waiting.as_mut()).is_pending());
         assert!(matches!(poll(pin!(gate.enter(&old))), Poll::Ready(Err(FenceError::Stale { .. }))));
-        assert!(!gate.forget("stock"), "somebody is inside");
-        drop(inside);
+        assert!(!gate.forget("stock"), "a passage is open");
+        drop(open);
         assert!(poll(waiting.as_mut()).is_pending());
-        drop(twice);
-        let Poll::Ready(Ok(passage)) = poll(waiting) else { panic!("all have left") };
+        drop(also_open);
+        let Poll::Ready(Ok(passage)) = poll(waiting) else { panic!("the older passages are closed") };
         drop(passage);
         assert!(gate.forget("stock"));
     }
 
     #[test]
-    fn a_waiter_that_was_overtaken_is_stale_and_leaves_no_trace() {
+    fn overtaken_waiter_is_stale() {
         let gate = Gate::new();
         let (first, second, third) = (token(1, 1), token(2, 2), token(3, 3));
-        let Poll::Ready(Ok(inside)) = poll(pin!(gate.enter(&first))) else { panic!("free") };
+        let Poll::Ready(Ok(open)) = poll(pin!(gate.enter(&first))) else { panic!("the gate is free") };
         let mut overtaken = pin!(gate.enter(&second));
         assert!(poll(overtaken.as_mut()).is_pending());
         let mut last = pin!(gate.enter(&third));
         assert!(poll(last.as_mut()).is_pending());
         assert!(matches!(poll(overtaken), Poll::Ready(Err(FenceError::Stale { .. }))));
-        drop(inside);
+        drop(open);
         assert!(matches!(poll(last), Poll::Ready(Ok(_))));
     }
 }

@@ -1,18 +1,42 @@
-//! A hold, as the client side of a store sees it.
+//! The trait through which clients of a store access a lock guard.
 
 use std::time::Duration;
 
 use crate::Token;
 
-/// Something that is held for a while and has a token: a lock's guard.
+/// A hold with a fencing token and a deadline, such as a lock guard.
 ///
-/// A holder whose time is over should not send a write at all. That is no safety, which is the store's
-/// business, but good manners: it spares the store the refusal, and the log the question.
+/// Clients use it to avoid sending writes after the hold has ended. That only saves the store from
+/// rejecting them. Safety still depends on the store checking the token.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use std::time::{Duration, Instant};
+///
+/// struct Leadership {
+///     token: Token,
+///     deadline: Instant,
+/// }
+///
+/// impl Holding for Leadership {
+///     fn token(&self) -> Token {
+///         self.token.clone()
+///     }
+///
+///     fn remaining(&self) -> Duration {
+///         self.deadline.saturating_duration_since(Instant::now())
+///     }
+/// }
+/// # Ok(()) }
+/// ```
 pub trait Holding {
-    /// The token of the hold. It may change while the hold lives, so ask for each write.
+    /// Returns the hold's token. It can change during the hold, so call this for each write.
     fn token(&self) -> Token;
 
-    /// How long it surely lasts. Zero: it is over, and stays over.
+    /// Returns how long the hold is guaranteed to last. Zero means that it has ended permanently.
     fn remaining(&self) -> Duration;
 }
 

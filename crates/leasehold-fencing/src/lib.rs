@@ -1,45 +1,73 @@
-//! Fencing tokens: numbers that only grow, and stores that check them.
+//! Fencing tokens for distributed locks, and stores that check them.
 //!
-//! A lock can be lost without its holder knowing: the process slept, the network was cut, the server
-//! lost its memory. A write that carries a [`Token`], checked by the store it goes to, is safe all the
-//! same, because a store that has seen the next holder's token refuses the last one's.
+//! A client can lose a lock without noticing, for example when its process is paused, the network fails or
+//! the lock server loses data. Fencing makes that harmless. The lock issues an increasing [`Token`] for
+//! each hold, the client sends it with every write, and the store rejects a token that is older than one
+//! it has already seen.
 //!
 //! ```
-//! use leasehold_fencing::{Mark, Token, Verdict};
+//! # use leasehold_fencing::*;
+//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! use leasehold_fencing::{Token, Verdict};
 //!
-//! # fn main() -> Result<(), leasehold_fencing::MalformedToken> {
-//! let first = Token::new("orders/42", 7, *b"the first holder")?;
-//! let second = Token::new("orders/42", 8, *b"the other holder")?;
+//! let first = Token::new("orders/42", 7, [1; 16])?;
+//! let second = Token::new("orders/42", 8, [2; 16])?;
 //!
-//! let stored: Option<Mark> = None; // what the store last accepted for "orders/42"
-//! assert_eq!(second.check(stored), Verdict::Newer);
+//! // The store has not seen a token for "orders/42" yet.
+//! assert_eq!(second.check(None), Verdict::Newer);
 //! let stored = Some(second.mark());
-//! assert_eq!(second.check(stored), Verdict::Same, "several writes under one hold work");
-//! assert_eq!(first.check(stored), Verdict::Stale, "the first holder woke up late");
-//! # Ok(())
-//! # }
+//! // A holder can write many times.
+//! assert_eq!(second.check(stored), Verdict::Same);
+//! // The previous holder is rejected.
+//! assert_eq!(first.check(stored), Verdict::Stale);
+//! # Ok(()) }
 //! ```
 //!
-//! The default features do no I/O and bring neither an async runtime nor a Redis client: a service that
-//! only checks tokens needs nothing else.
+//! # Terms
+//!
+//! - A *hold* is the time between acquiring a lock and releasing or losing it.
+//! - A *resource* is what a token protects. For a lock, it is the lock's name.
+//! - A *mark* is the newest token that a store has accepted for a resource. See [`Mark`].
+//! - To *claim* a resource is to record a token as its mark. A holder claims before it reads, so that the
+//!   previous holder cannot change the data after that read.
+//! - A fence's *scope* is the set of resources that it accepts. The scope `orders` covers `orders`,
+//!   `orders:42` and `orders/42`.
+//!
+//! # Features
+//!
+//! The default features do no I/O and depend on neither an async runtime nor a Redis client. They provide
+//! tokens, the in-memory [`Gate`] and [`Memory`], and [`conformance()`] for testing your own store.
+//!
+//! | Feature | Provides |
+//! |---|---|
+//! | `postgres`, `mysql`, `sqlite` | `SqlFence` and `RowFence`: fenced transactions and rows, using sqlx |
+//! | `redis` | `RedisFence`: fenced commands on Redis and Valkey, using fred |
+//! | `http` | `http::FenceLayer` and `http::AttachLayer`: tower layers for servers and clients |
+//! | `object-store` | `ObjectFence`: fenced objects, using conditional puts |
+//! | `issue` | `Issuer`: issues tokens without a lock, using fred |
+//! | `serde` | Serializes a token as a string |
+//! | `tracing` | Logs an error when a token is a duplicate or a counter has to be raised |
 #![forbid(unsafe_code)]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+#[cfg(any(feature = "redis", feature = "object-store"))]
+mod claim_id;
 mod conformance;
 mod environment;
+mod error;
 mod gate;
 mod holding;
 #[cfg(feature = "http")]
 pub mod http;
 #[cfg(feature = "issue")]
 mod issue;
+pub mod lua;
 mod malformed;
 mod memory;
 #[cfg(feature = "object-store")]
 mod object;
 #[cfg(feature = "redis")]
 mod redis;
-mod refused;
 mod repair;
 #[cfg(any(
     feature = "postgres",
@@ -62,6 +90,7 @@ mod token;
 mod verdict;
 
 pub use conformance::{Violation, conformance};
+pub use error::FenceError;
 pub use gate::{Gate, Passage};
 pub use holding::Holding;
 #[cfg(feature = "issue")]
@@ -72,7 +101,6 @@ pub use memory::{Memory, MemoryClaim};
 pub use object::{FencedObject, ObjectFence, content_of};
 #[cfg(feature = "redis")]
 pub use redis::{FencedCommand, RedisClaim, RedisFence};
-pub use refused::FenceError;
 pub use repair::{Reissue, RepairError, claim_repairing};
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 pub use sql::{Dialect, FencedTx, Isolation, RowClaim, RowFence, RowUpdate, SqlClaim, SqlFence};
@@ -86,20 +114,7 @@ pub use store::FencedStore;
 pub use token::Token;
 pub use verdict::{Mark, Verdict};
 
-/// The README's code, compiled.
-#[cfg(doctest)]
+/// Runs the README's examples as doctests.
+#[cfg(all(doctest, feature = "postgres"))]
 #[doc = include_str!("../README.md")]
 mod readme {}
-
-/// Lua texts for scripts that issue tokens themselves, to be spliced into them as they are.
-pub mod lua {
-    /// Issues one token: `INCR`, raised to the server's clock. Reads the locals `fence` (key), `now`
-    /// (microseconds) and `fence_ttl` (milliseconds as text, `'0'` for plain numbering); leaves
-    /// `token`, or `nil` and the error in `fault`. The counter expires `fence_ttl` after the server's clock
-    /// reaches the token.
-    pub const ISSUE: &str = include_str!("issue.lua");
-
-    /// Raises the counter to a number that a store has seen. Reads the same locals and `least`, the
-    /// number as text; leaves `count`, or `nil` and the error in `fault`.
-    pub const RAISE: &str = include_str!("raise.lua");
-}

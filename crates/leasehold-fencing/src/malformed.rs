@@ -1,27 +1,34 @@
-//! Why a text or a set of parts is not a token.
+//! The error for invalid tokens.
 
-use crate::Token;
-
-/// Why something is not a [`Token`].
+/// The reason why a string or a set of parts is not a valid [`Token`](crate::Token).
 ///
-/// None of the messages repeats the text itself: it comes from outside, can be of any length, and ends
-/// up in logs.
+/// The messages never include the input, because it is untrusted, can have any length and would end up in
+/// logs.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// assert_eq!("orders/42".parse::<Token>(), Err(MalformedToken::MissingSequence));
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MalformedToken {
-    /// The resource is empty: such a token would guard nothing, or everything.
+    /// The resource is empty.
     #[error("malformed token: the resource is empty")]
     EmptyResource,
-    /// The sequence is above [`Token::MAX_SEQUENCE`].
+    /// The sequence is above [`Token::MAX_SEQUENCE`](crate::Token::MAX_SEQUENCE).
     #[error("malformed token: the sequence {0} is above 2^53-1")]
     SequenceTooLarge(u64),
-    /// The text has no `@`, which ends the resource.
+    /// The string has no `@` after the resource.
     #[error("malformed token: there is no `@` between resource and sequence")]
     MissingSequence,
-    /// The text has no `:` behind the `@`; it ends the sequence.
+    /// The string has no `:` after the sequence.
     #[error("malformed token: there is no `:` between sequence and holder")]
     MissingHolder,
-    /// The sequence is not a decimal number without sign or leading zeros, or does not fit 64 bits.
+    /// The sequence is not a decimal number, has a sign or leading zeros, or does not fit in 64 bits.
     #[error("malformed token: the sequence is not a plain decimal number of at most 2^53-1")]
     InvalidSequence,
     /// The holder is not exactly 32 lower-case hexadecimal digits.
@@ -30,22 +37,20 @@ pub enum MalformedToken {
     /// A byte of the resource should have been percent-encoded.
     #[error("malformed token: byte {position} of the resource must be percent-encoded")]
     UnencodedByte {
-        /// Where in the text, counted from 0.
+        /// The zero-based byte offset in the string.
         position: usize,
     },
-    /// A `%` is not followed by two upper-case hexadecimal digits, or encodes a byte that stands for
-    /// itself. One token has one text, so that texts can be compared.
-    #[error("malformed token: the percent-encoding at byte {position} is not the canonical one")]
+    /// A `%` is not followed by two upper-case hexadecimal digits, or it encodes a byte that needs no
+    /// encoding. Each token has exactly one string form, so that strings can be compared.
+    #[error("malformed token: the percent-encoding at byte {position} is not canonical")]
     InvalidEscape {
-        /// Where in the text, counted from 0.
+        /// The zero-based byte offset in the string.
         position: usize,
     },
-    /// A header's value or an environment variable that is not even text.
-    #[error("malformed token: it is not text")]
+    /// A header value or environment variable is not valid text.
+    #[error("malformed token: the value is not valid text")]
     NotText,
     /// The percent-decoded resource is not UTF-8.
     #[error("malformed token: the resource is not UTF-8")]
     ResourceNotUtf8,
 }
-
-const _: () = assert!(Token::MAX_SEQUENCE == 9_007_199_254_740_991, "the messages above name it");

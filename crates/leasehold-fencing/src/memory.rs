@@ -1,4 +1,4 @@
-//! Values in memory that only the newest holder can change.
+//! A fenced in-memory store.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -7,24 +7,27 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::{FenceError, FencedStore, Mark, Token, Verdict};
 
-/// A value for each resource, with its mark under the same mutex: check and change are one step.
+/// An in-memory store with one value per resource, which only the newest holder can access.
 ///
-/// It is what a service needs that keeps its state in memory, and the smallest example of a
-/// [`FencedStore`].
+/// One mutex protects the marks and the values, so the check and the update are atomic. Use it for a
+/// service that keeps its state in memory, or read it as a minimal example of a [`FencedStore`]. Clones
+/// share their data.
+///
+/// # Examples
 ///
 /// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::{FenceError, Memory, Token};
 ///
-/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let stock = Memory::new();
 /// let old = stock.claim(&Token::new("stock/42", 7, [1; 16])?)?;
-/// old.update(|left| *left = Some(1))?;
+/// old.update(|quantity| *quantity = Some(1))?;
 ///
 /// let new = stock.claim(&Token::new("stock/42", 8, [2; 16])?)?;
 /// assert_eq!(new.read()?, Some(1));
-/// assert!(matches!(old.update(|left| *left = Some(0)), Err(FenceError::Stale { .. })));
-/// # Ok(())
-/// # }
+/// assert!(matches!(old.update(|quantity| *quantity = Some(0)), Err(FenceError::Stale { .. })));
+/// # Ok(()) }
 /// ```
 pub struct Memory<T> {
     values: Arc<Mutex<HashMap<Arc<str>, Slot<T>>>>,
@@ -36,17 +39,28 @@ struct Slot<T> {
 }
 
 impl<T> Memory<T> {
-    /// An empty one.
+    /// Creates an empty store.
     #[must_use]
     pub fn new() -> Self {
         Self { values: Arc::default() }
     }
 
-    /// Raises the mark of the token's resource, and opens the way to its value.
+    /// Raises the mark of the token's resource and returns a handle to its value.
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] and [`FenceError::Duplicate`].
+    /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] if the token is rejected.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let stock = Memory::<u32>::new();
+    /// stock.claim(&Token::new("stock/42", 8, [2; 16])?)?;
+    /// assert!(stock.claim(&Token::new("stock/42", 7, [1; 16])?).is_err());
+    /// # Ok(()) }
+    /// ```
     pub fn claim(&self, token: &Token) -> Result<MemoryClaim<T>, FenceError> {
         let mut values = lock(&self.values);
         match values.get_mut(token.resource()) {
@@ -63,19 +77,43 @@ impl<T> Memory<T> {
     }
 }
 
-/// The way to one value of a [`Memory`].
+/// A handle to one value in a [`Memory`], valid until a newer token claims the resource.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let claim = Memory::new().claim(&Token::new("stock/42", 7, [1; 16])?)?;
+/// claim.update(|quantity| *quantity = Some(10))?;
+/// assert_eq!(claim.read()?, Some(10));
+/// # Ok(()) }
+/// ```
 pub struct MemoryClaim<T> {
     values: Arc<Mutex<HashMap<Arc<str>, Slot<T>>>>,
     token: Token,
 }
 
 impl<T> MemoryClaim<T> {
-    /// Reads and changes the value under the mutex, if this is still the newest claim. `change` must not
-    /// come back to the same [`Memory`].
+    /// Calls `change` on the value if this is still the newest claim, and returns its result.
+    ///
+    /// `change` runs under the store's mutex, so it must not access the same [`Memory`].
     ///
     /// # Errors
     ///
-    /// [`FenceError::Stale`] and [`FenceError::Duplicate`]; then `change` was not called.
+    /// Returns [`FenceError::Stale`] or [`FenceError::Duplicate`] without calling `change` if the token is
+    /// rejected.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let claim = Memory::new().claim(&Token::new("visits", 7, [1; 16])?)?;
+    /// let visits = claim.update(|count| *count.insert(count.unwrap_or(0) + 1))?;
+    /// assert_eq!(visits, 1);
+    /// # Ok(()) }
+    /// ```
     pub fn update<R>(&self, change: impl FnOnce(&mut Option<T>) -> R) -> Result<R, FenceError> {
         let mut values = lock(&self.values);
         let Some(slot) = values.get_mut(self.token.resource()) else {
@@ -85,11 +123,11 @@ impl<T> MemoryClaim<T> {
         Ok(change(&mut slot.value))
     }
 
-    /// A copy of the value, if this is still the newest claim.
+    /// Returns a clone of the value if this is still the newest claim.
     ///
     /// # Errors
     ///
-    /// As [`update`](Self::update).
+    /// See [`update`](Self::update).
     pub fn read(&self) -> Result<Option<T>, FenceError>
     where
         T: Clone,
@@ -98,7 +136,7 @@ impl<T> MemoryClaim<T> {
     }
 }
 
-/// A `change` that panics leaves its value as far as it got, like any `&mut`; the marks are whole.
+/// Ignores poisoning. A panic in `change` can leave its value partly updated, but never a mark.
 fn lock<T>(values: &Mutex<T>) -> MutexGuard<'_, T> {
     values.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,60 +1,97 @@
-//! What to do when the store is ahead of the lock.
+//! Recovery when a store's mark is ahead of the lock's counter.
 
 use crate::{FenceError, Mark, Token};
 
-/// Rounds of [`claim_repairing`]. One is enough for a lost counter; a second meets another holder who
-/// repairs at the same time. What three do not cure is no lost counter.
+/// The maximum number of repairs in [`claim_repairing`]. A lost counter needs one, and a concurrent repair
+/// by another holder needs a second. If three are not enough, the cause is something else.
 const MAX_ROUNDS: u32 = 3;
 
-/// Whoever can raise a counter and issue a new token in place: a lock's guard, or an issuer.
+/// Raises a token counter and issues a new token for the same hold. Lock guards and `Issuer` implement
+/// this trait.
 ///
-/// An implementation must make sure that the holder still *is* the holder, in the same step that issues
-/// the token. A zombie that is given a newer token is not fenced any more.
+/// An implementation must verify that the caller still holds the lock, atomically with issuing the token.
+/// Giving a newer token to a stale holder would defeat fencing.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use std::sync::atomic::{AtomicU64, Ordering};
+///
+/// /// A counter for a process that is known to be the only writer.
+/// struct LocalCounter(AtomicU64);
+///
+/// impl Reissue for LocalCounter {
+///     type Error = MalformedToken;
+///
+///     async fn reissue(&self, refused: &Token, past: Mark) -> Result<Token, MalformedToken> {
+///         self.0.fetch_max(past.sequence(), Ordering::SeqCst);
+///         let sequence = self.0.fetch_add(1, Ordering::SeqCst).saturating_add(1);
+///         Token::new(refused.resource(), sequence, refused.holder())
+///     }
+/// }
+/// # Ok(()) }
+/// ```
 pub trait Reissue {
-    /// Why no new token could be had.
+    /// The error returned when no new token can be issued.
     type Error;
 
-    /// Raises the counter past the mark, and issues a new token to the same holder.
+    /// Raises the counter above the mark `past` and issues a new token to the holder of `refused`.
     fn reissue(&self, refused: &Token, past: Mark)
     -> impl Future<Output = Result<Token, Self::Error>> + Send;
 }
 
-/// Why a claim did not succeed, with repairs.
+/// The error returned by [`claim_repairing`].
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// fn is_still_rejected<E, R>(error: &RepairError<E, R>) -> bool {
+///     matches!(error, RepairError::Claim(cause) if cause.is_refused())
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RepairError<E, R> {
-    /// The store's answer: still a refusal after three rounds, or another error.
+    /// The store still rejected the token after three repairs, or failed for another reason.
     #[error("the claim failed: {0}")]
     Claim(FenceError<E>),
-    /// No new token could be had: usually because the hold is over, and then the store was right.
-    #[error("the store has seen a later token, and there is no new one: {0}")]
+    /// No new token could be issued. Usually the hold has ended, and the store was right to reject it.
+    #[error("the store rejected the token, and a new one could not be issued: {0}")]
     Reissue(R),
 }
 
-/// Claims, and if the store has seen a higher sequence than a holder who *still is* the holder, raises
-/// the counter past it, takes a new token, and claims again: at most three times.
+/// Calls `claim`, and retries up to three times with a new token if the store rejects it. Returns the
+/// accepted token and the claim.
 ///
-/// A store that is ahead of a live holder proves that the lock's server has lost its counter (flush,
-/// fail-over, a clock that went back). Safety does not depend on that counter; going on does. Each round
-/// is reported as an error-level event, if the feature `tracing` is on.
-///
-/// Answers the token that was accepted, and the claim.
-///
-/// ```
-/// # #[cfg(feature = "issue")] {
-/// use leasehold_fencing::{Issuer, Memory, Token, claim_repairing};
-///
-/// # async fn go(issuer: Issuer, stock: Memory<u32>, token: Token) -> Result<(), Box<dyn std::error::Error>> {
-/// let (token, claim) =
-///     claim_repairing(&issuer, token, async |token| stock.claim(&token)).await?;
-/// # Ok(())
-/// # }
-/// # }
-/// ```
+/// If a store rejects a holder that still has the lock, the lock server has lost its counter through a
+/// flush, a failover or a clock that was set back. The data stays safe, but no holder can write until the
+/// counter is raised. Each repair raises it above the store's mark and, with the `tracing` feature, logs
+/// an error.
 ///
 /// # Errors
 ///
 /// See [`RepairError`].
+///
+/// # Cancel safety
+///
+/// If the future is dropped, the counter may have been raised, a new token issued and the claim made.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(guard: impl Reissue<Error = std::io::Error> + Holding, stock: Memory<u32>)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// let (token, claim) =
+///     claim_repairing(&guard, guard.token(), async |token| stock.claim(&token)).await?;
+/// claim.update(|quantity| *quantity = Some(9))?;
+/// # Ok(()) }
+/// ```
 pub async fn claim_repairing<R: Reissue, C, E>(
     issuer: &R,
     mut token: Token,
@@ -62,30 +99,30 @@ pub async fn claim_repairing<R: Reissue, C, E>(
 ) -> Result<(Token, C), RepairError<E, R::Error>> {
     let mut rounds = 0;
     loop {
-        let refused = match claim(token.clone()).await {
+        let error = match claim(token.clone()).await {
             Ok(claimed) => return Ok((token, claimed)),
-            Err(refused) => refused,
+            Err(error) => error,
         };
-        let Some(stored) = refused.stored().filter(|_| rounds < MAX_ROUNDS) else {
-            return Err(RepairError::Claim(refused));
+        let Some(stored) = error.stored().filter(|_| rounds < MAX_ROUNDS) else {
+            return Err(RepairError::Claim(error));
         };
         rounds += 1;
-        report(&token, stored, rounds);
+        log_repair(&token, stored, rounds);
         token = issuer.reissue(&token, stored).await.map_err(RepairError::Reissue)?;
     }
 }
 
 #[cfg(feature = "tracing")]
-fn report(token: &Token, stored: Mark, round: u32) {
+fn log_repair(token: &Token, stored: Mark, round: u32) {
     tracing::error!(
         counter_regressed = true,
         resource = token.resource(),
         sequence = token.sequence(),
         stored = stored.sequence(),
         round,
-        "the store is ahead of the lock's counter, which has lost state; raising it"
+        "the store rejected the fencing token; trying to raise the lock's counter, which may have been lost"
     );
 }
 
 #[cfg(not(feature = "tracing"))]
-fn report(_: &Token, _: Mark, _: u32) {}
+fn log_repair(_: &Token, _: Mark, _: u32) {}

@@ -1,13 +1,13 @@
-//! What a fence guards.
+//! The set of resources that a fence accepts.
 
 use std::sync::Arc;
 
 use crate::{FenceError, Token};
 
-/// The resources that a fence takes tokens for: one name, and what is below it.
+/// A resource name and all names nested under it.
 ///
-/// `orders` takes `orders`, `orders:42` and `orders/42`, and nothing else. Without this check a token of
-/// any other lock would open the door: it has a number too.
+/// `orders` covers `orders`, `orders:42` and `orders/42`. Without this check, a fence would accept the
+/// token of any unrelated lock.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Scope(Arc<str>);
 
@@ -17,8 +17,8 @@ impl Scope {
     }
 
     pub(crate) fn check<E>(&self, token: &Token) -> Result<(), FenceError<E>> {
-        let below = token.resource().strip_prefix(&*self.0);
-        if below.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/'])) {
+        let suffix = token.resource().strip_prefix(&*self.0);
+        if suffix.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/'])) {
             return Ok(());
         }
         Err(FenceError::WrongResource { ours: token.clone(), scope: Arc::clone(&self.0) })
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_for_something_else_opens_no_door() {
+    fn rejects_tokens_outside_the_scope() {
         let scope = Scope::new("orders");
         let check = |resource| scope.check::<()>(&Token::new(resource, 1, [1; 16]).unwrap()).is_ok();
         for inside in ["orders", "orders:42", "orders/42", "orders:"] {

@@ -1,4 +1,4 @@
-//! Tokens in serde formats: their text, so that a JSON reader with doubles for numbers loses nothing.
+//! Serializes a token as a string, so that JSON parsers that use floating-point numbers lose no digits.
 
 use std::fmt;
 
@@ -15,17 +15,17 @@ impl Serialize for Token {
 
 impl<'de> Deserialize<'de> for Token {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(TokenText)
+        deserializer.deserialize_str(TokenVisitor)
     }
 }
 
-struct TokenText;
+struct TokenVisitor;
 
-impl Visitor<'_> for TokenText {
+impl Visitor<'_> for TokenVisitor {
     type Value = Token;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a fencing token as text, resource@sequence:holder")
+        f.write_str("a fencing token string of the form resource@sequence:holder")
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Token, E> {
@@ -43,8 +43,8 @@ mod tests {
         let json = serde_json::to_string(&token).unwrap();
         assert_eq!(json, format!("\"orders/42@9007199254740991:{}\"", "ab".repeat(16)));
         assert_eq!(serde_json::from_str::<Token>(&json).unwrap(), token);
-        let wrong = serde_json::from_str::<Token>("\"orders/42@7\"").unwrap_err().to_string();
-        assert!(wrong.contains("between sequence and holder"), "{wrong}");
+        let error = serde_json::from_str::<Token>("\"orders/42@7\"").unwrap_err().to_string();
+        assert!(error.contains("between sequence and holder"), "{error}");
         assert!(serde_json::from_str::<Token>("7").is_err());
     }
 }

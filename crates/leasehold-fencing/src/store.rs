@@ -1,27 +1,43 @@
-//! What a store must do, as a trait.
+//! The trait for fenced stores.
 
 use std::error::Error;
 
 use crate::{FenceError, Token};
 
-/// A store that keeps one value for each resource, and lets nobody reach it without a claim.
+/// A store with one value per resource, which can only be accessed through a claim.
 ///
-/// Implement it over your own store, with as much or as little of its API as one value needs, and run
-/// [`conformance`](crate::conformance) on it: it finds the usual mistakes.
+/// Implement it for your own store and run [`conformance`](crate::conformance()) to find common mistakes.
+/// The implementation only has to cover enough of the store's API to read and write one value.
 ///
-/// # The three rules
+/// # Requirements
 ///
-/// 1. `claim` compares by [`Token::check`] and records a newer token, in one atomic step. When it
-///    answers, every later `write` under an older claim is refused, and every write that was accepted
-///    before can be read.
-/// 2. `read` and `write` take a claim, and `Claim` cannot be made but by `claim`: give it private
-///    fields. A holder that reads first and claims later can lose its predecessor's last write.
-/// 3. `write` compares again, in one atomic step with the write: only the claim that is recorded *now*
-///    may write, as often as it likes.
+/// 1. `claim` applies [`Token::check`] and records a newer token in one atomic step. Once it returns,
+///    every `write` under an older claim is rejected, and every write accepted earlier is visible.
+/// 2. Only `claim` can create a `Claim`, so give that type private fields. A holder that reads before it
+///    claims can overwrite the previous holder's last write.
+/// 3. `write` checks the mark again, atomically with the write. Only the currently recorded claim can
+///    write, and it can do so any number of times.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// async fn append<S: FencedStore>(store: &S, token: &Token, byte: u8) -> Result<(), FenceError<S::Error>> {
+///     let claim = store.claim(token).await?;
+///     let mut value = store.read(&claim).await?.unwrap_or_default();
+///     value.push(byte);
+///     store.write(&claim, &value).await
+/// }
+///
+/// append(&Memory::new(), &Token::new("log", 7, [1; 16])?, b'a').await?;
+/// # Ok(()) }
+/// ```
 pub trait FencedStore: Sync {
     /// The store's own error.
     type Error: Error + Send + Sync + 'static;
-    /// The proof that the mark was raised.
+    /// Proof that the mark was raised.
     type Claim: Send + Sync;
 
     /// Raises the store's mark for the token's resource.
@@ -30,13 +46,13 @@ pub trait FencedStore: Sync {
         token: &Token,
     ) -> impl Future<Output = Result<Self::Claim, FenceError<Self::Error>>> + Send;
 
-    /// The value, if there is one. It may also refuse a claim that is not the recorded one any more.
+    /// Returns the value, if any. May reject a claim that is no longer the recorded one.
     fn read(
         &self,
         claim: &Self::Claim,
     ) -> impl Future<Output = Result<Option<Vec<u8>>, FenceError<Self::Error>>> + Send;
 
-    /// Replaces the value, if the claim is the recorded one.
+    /// Replaces the value if `claim` is the recorded one.
     fn write(
         &self,
         claim: &Self::Claim,

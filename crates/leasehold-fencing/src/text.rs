@@ -1,53 +1,43 @@
-//! The text form: `orders/42@1796102523062959:6f1c…`.
+//! The string form of a token: `orders/42@1796102523062959:6f1c…`.
 //!
-//! Invariant: `Display` is injective, and `FromStr` accepts exactly what `Display` writes. A lenient
-//! parser was rejected: two texts of one token would be two keys for every cache, log search and
-//! idempotency table behind it.
+//! Invariant: `Display` is injective, and `FromStr` accepts exactly what `Display` writes. With a lenient
+//! parser, one token could appear as two different keys in caches, logs and idempotency tables.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
 use std::str::FromStr;
 
 use crate::{MalformedToken, Token};
 
-/// Bytes that stand for themselves. `@` ends the resource and `%` begins an escape; what else is left
-/// out means something to a shell, to a header parser or to a list of cookies.
+/// Returns whether `byte` is written without percent-encoding. `@` ends the resource and `%` starts an
+/// escape. The other excluded bytes are special in shells, headers or cookies.
 const fn is_literal(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~' | b'/' | b':')
 }
 
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_resource(self, f)?;
-        write!(f, "@{}:", self.sequence())?;
-        write_holder(self, f)
+        write!(f, "{}@{}:{}", EncodedResource(self.resource()), self.sequence(), EncodedHolder(self.holder()))
     }
 }
 
-fn write_resource(token: &Token, f: &mut impl fmt::Write) -> fmt::Result {
-    token.resource().bytes().try_for_each(|byte| {
-        if is_literal(byte) { f.write_char(char::from(byte)) } else { write!(f, "%{byte:02X}") }
-    })
+/// Displays a resource name percent-encoded.
+pub(crate) struct EncodedResource<'a>(pub(crate) &'a str);
+
+impl fmt::Display for EncodedResource<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.bytes().try_for_each(|byte| {
+            if is_literal(byte) { f.write_char(char::from(byte)) } else { write!(f, "%{byte:02X}") }
+        })
+    }
 }
 
-fn write_holder(token: &Token, f: &mut impl fmt::Write) -> fmt::Result {
-    token.holder().iter().try_for_each(|byte| write!(f, "{byte:02x}"))
-}
+/// Displays a holder as 32 lower-case hexadecimal digits.
+pub(crate) struct EncodedHolder(pub(crate) [u8; 16]);
 
-/// The part before the `@`.
-#[cfg(feature = "redis")]
-pub(crate) fn encoded_resource(token: &Token) -> String {
-    let mut text = String::new();
-    // Writing to a String does not fail.
-    let _ = write_resource(token, &mut text);
-    text
-}
-
-/// The part behind the `:`.
-#[cfg(feature = "redis")]
-pub(crate) fn encoded_holder(token: &Token) -> String {
-    let mut text = String::new();
-    let _ = write_holder(token, &mut text);
-    text
+impl fmt::Display for EncodedHolder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", u128::from_be_bytes(self.0))
+    }
 }
 
 impl FromStr for Token {
@@ -65,8 +55,8 @@ fn parse_resource(text: &str) -> Result<String, MalformedToken> {
     let mut bytes = text.bytes().enumerate();
     while let Some((position, byte)) = bytes.next() {
         if byte == b'%' {
-            let high = bytes.next().and_then(|(_, digit)| hex_digit(digit, b'A'));
-            let low = bytes.next().and_then(|(_, digit)| hex_digit(digit, b'A'));
+            let high = bytes.next().and_then(|(_, digit)| upper_hex_digit(digit));
+            let low = bytes.next().and_then(|(_, digit)| upper_hex_digit(digit));
             match (high, low) {
                 (Some(high), Some(low)) if !is_literal(high << 4 | low) => {
                     decoded.push(high << 4 | low);
@@ -82,7 +72,7 @@ fn parse_resource(text: &str) -> Result<String, MalformedToken> {
     String::from_utf8(decoded).map_err(|_| MalformedToken::ResourceNotUtf8)
 }
 
-/// Digits only: `u64::from_str` would take `+7` and `007` as well.
+/// Accepts only canonical numbers. `u64::from_str` alone would also accept `+7` and `007`.
 fn parse_sequence(text: &str) -> Result<u64, MalformedToken> {
     let canonical = text == "0" || !text.starts_with('0');
     if !canonical || !text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -92,25 +82,17 @@ fn parse_sequence(text: &str) -> Result<u64, MalformedToken> {
 }
 
 pub(crate) fn parse_holder(text: &str) -> Result<[u8; 16], MalformedToken> {
-    let mut holder = [0; 16];
-    if text.len() != 2 * holder.len() {
+    if text.len() != 32 || !text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
         return Err(MalformedToken::InvalidHolder);
     }
-    for (byte, digits) in holder.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-        let mut value = 0;
-        for &digit in digits {
-            value = value << 4 | hex_digit(digit, b'a').ok_or(MalformedToken::InvalidHolder)?;
-        }
-        *byte = value;
-    }
-    Ok(holder)
+    u128::from_str_radix(text, 16).map(u128::to_be_bytes).map_err(|_| MalformedToken::InvalidHolder)
 }
 
-/// `ten` is the letter for 10: escapes are written in upper case (RFC 3986), holders in lower case.
-fn hex_digit(digit: u8, ten: u8) -> Option<u8> {
+/// Escapes are written in upper case, as RFC 3986 recommends.
+fn upper_hex_digit(digit: u8) -> Option<u8> {
     match digit {
         b'0'..=b'9' => Some(digit - b'0'),
-        _ if (ten..ten + 6).contains(&digit) => Some(digit - ten + 10),
+        b'A'..=b'F' => Some(digit - b'A' + 10),
         _ => None,
     }
 }
@@ -128,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_header_could_not_carry_is_encoded() {
+    fn encodes_bytes_that_are_unsafe_in_headers() {
         let token = Token::new("order:{42} @%\nключ", 0, [0xff; 16]).unwrap();
         let text = token.to_string();
         assert_eq!(
@@ -139,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn each_kind_of_malformed_text_has_its_reason() {
+    fn reports_why_a_string_is_malformed() {
         use MalformedToken as E;
         let too_large = Token::MAX_SEQUENCE + 1;
         let cases = [
@@ -162,6 +144,7 @@ mod tests {
             (format!("a@9223372036854775807:{HOLDER}"), E::SequenceTooLarge(i64::MAX as u64)),
             ("a@7:".into(), E::InvalidHolder),
             (format!("a@7:{}", HOLDER.to_uppercase()), E::InvalidHolder),
+            (format!("a@7:+{}", &HOLDER[1..]), E::InvalidHolder),
             (format!("a@7:{HOLDER}0"), E::InvalidHolder),
             (format!("a@7:{HOLDER} "), E::InvalidHolder),
             (format!("a@7:{}", &HOLDER[1..]), E::InvalidHolder),
@@ -174,8 +157,8 @@ mod tests {
             (format!("%61@7:{HOLDER}"), E::InvalidEscape { position: 0 }),
             (format!("%FF@7:{HOLDER}"), E::ResourceNotUtf8),
         ];
-        for (text, why) in cases {
-            assert_eq!(parse(&text), Err(why), "{text}");
+        for (text, expected) in cases {
+            assert_eq!(parse(&text), Err(expected), "{text}");
         }
     }
 
@@ -193,7 +176,7 @@ mod tests {
         }
 
         #[test]
-        fn no_text_panics_and_what_is_accepted_is_canonical(
+        fn accepts_only_canonical_strings(
             text in "\\PC*|[a%4@:0-9f]{0,48}|[a-c%]{1,4}@[0-9]{1,20}:[0-9a-f]{31,33}",
         ) {
             if let Ok(token) = parse(&text) {
@@ -202,7 +185,7 @@ mod tests {
         }
 
         #[test]
-        fn one_changed_byte_is_another_token_or_none(
+        fn changed_byte_never_parses_as_the_same_token(
             resource in "[a-z%@ ]{1,8}", sequence in 0..=Token::MAX_SEQUENCE, holder: [u8; 16],
             at: prop::sample::Index, byte in 0x20_u8..0x7f,
         ) {

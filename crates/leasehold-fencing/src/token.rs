@@ -1,4 +1,4 @@
-//! The token: which resource, which number, whose.
+//! The fencing token.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -6,41 +6,42 @@ use std::sync::Arc;
 
 use crate::{MalformedToken, Mark, Verdict};
 
-/// A fencing token: the right to write to one resource, until a newer one is seen there.
+/// A fencing token: permission to write to one resource until its store has seen a newer token.
 ///
-/// A lock issues one for each hold; re-entry keeps it. Its text form, for headers, logs and the
-/// environment of a child process, is `resource@sequence:holder` with the resource percent-encoded and
-/// the holder in hexadecimal; it is visible ASCII whatever the resource contains, and one token has
-/// exactly one text.
+/// A lock issues one token per hold, and re-entering the lock keeps it. The string form, for headers, logs
+/// and environment variables, is `resource@sequence:holder`, with the resource percent-encoded and the
+/// holder in hexadecimal. It is always printable ASCII, and each token has exactly one string form.
+///
+/// # Examples
 ///
 /// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::Token;
 ///
-/// # fn main() -> Result<(), leasehold_fencing::MalformedToken> {
 /// let token = Token::new("orders/42", 1_796_102_523_062_959, [0x6f; 16])?;
 /// let text = token.to_string();
 /// assert_eq!(text, "orders/42@1796102523062959:6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f6f");
 /// assert_eq!(text.parse::<Token>()?, token);
-/// # Ok(())
-/// # }
+/// # Ok(()) }
 /// ```
 ///
-/// # Order
+/// # Ordering
 ///
-/// Tokens of different resources have no order, and neither have two tokens of one resource with the
-/// same sequence and different holders: a number given out twice proves that the issuer lost state, and
-/// it would be wrong to call either of them the later one. `partial_cmp` answers `None` for both.
+/// Tokens of the same resource are ordered by sequence. `partial_cmp` returns `None` for tokens of
+/// different resources. It also returns `None` for the same sequence with different holders: the issuer
+/// has lost state, and neither token is newer.
 ///
 /// ```
-/// # use leasehold_fencing::Token;
-/// # fn main() -> Result<(), leasehold_fencing::MalformedToken> {
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let (a, b) = ([0xaa; 16], [0xbb; 16]);
 /// assert!(Token::new("stock", 2, b)? > Token::new("stock", 1, a)?);
-/// assert_eq!(Token::new("stock", 2, a)?.partial_cmp(&Token::new("till", 1, a)?), None);
+/// assert_eq!(Token::new("stock", 2, a)?.partial_cmp(&Token::new("orders", 1, a)?), None);
 /// assert_eq!(Token::new("stock", 2, a)?.partial_cmp(&Token::new("stock", 2, b)?), None);
-/// # Ok(())
-/// # }
+/// # Ok(()) }
 /// ```
+#[doc(alias("FencingToken", "FenceToken", "epoch"))]
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Token {
     resource: Arc<str>,
@@ -49,18 +50,29 @@ pub struct Token {
 }
 
 impl Token {
-    /// The largest sequence, 2^53-1: the last whole number that Lua, JSON and JavaScript keep exactly.
-    /// The server's clock in microseconds reaches it in the year 2255.
+    /// The largest sequence, 2^53-1. This is the largest integer that Lua, JSON and JavaScript handle
+    /// safely. The server's clock in microseconds reaches it in the year 2255.
     pub const MAX_SEQUENCE: u64 = (1 << 53) - 1;
 
-    /// Puts a token together.
+    /// Creates a token from its parts.
     ///
-    /// Only an issuer makes a new one; a store or a service that checks tokens gets them from outside,
-    /// as text or as parts.
+    /// Only an issuer should choose a new sequence. A store or service uses this to rebuild a token that
+    /// it received.
     ///
     /// # Errors
     ///
-    /// When the resource is empty or the sequence is above [`Token::MAX_SEQUENCE`].
+    /// Fails if the resource is empty or the sequence is above [`Token::MAX_SEQUENCE`].
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let token = Token::new("orders/42", 7, [1; 16])?;
+    /// assert_eq!((token.resource(), token.sequence(), token.holder()), ("orders/42", 7, [1; 16]));
+    /// assert!(Token::new("", 7, [1; 16]).is_err());
+    /// # Ok(()) }
+    /// ```
     pub fn new(
         resource: impl Into<Arc<str>>,
         sequence: u64,
@@ -76,55 +88,68 @@ impl Token {
         Ok(Self { resource, sequence, holder })
     }
 
-    /// [`new`](Self::new), for parts that it has accepted before: a lock client keeps the parts of 100,000 tokens, and
-    /// puts one together when it is asked for. A sequence that is too large counts as the largest.
+    /// Creates a token from parts that [`new`](Self::new) has already validated. The lock client stores
+    /// only the parts and builds the token on demand. Clamps the sequence to the maximum.
     #[doc(hidden)]
     #[must_use]
     pub fn known(resource: Arc<str>, sequence: u64, holder: [u8; 16]) -> Self {
         Self { resource, sequence: sequence.min(Self::MAX_SEQUENCE), holder }
     }
 
-    /// What the token is for: the name that the holder and every store agree on.
+    /// Returns the name of the resource that the token protects.
     #[must_use]
     pub fn resource(&self) -> &str {
         &self.resource
     }
 
-    /// The name, shared: a map of marks need not copy it.
+    /// Returns the resource name without copying it.
     pub(crate) fn resource_arc(&self) -> Arc<str> {
         Arc::clone(&self.resource)
     }
 
-    /// The number: of two tokens for one resource, the larger was issued later.
+    /// Returns the sequence number. Of two tokens for the same resource, the larger one was issued later.
     #[must_use]
     pub fn sequence(&self) -> u64 {
         self.sequence
     }
 
-    /// Who it was issued to. It tells two holders apart that were given one number by an issuer that
-    /// lost its memory.
+    /// Returns the holder's ID. It distinguishes two holders that got the same sequence from an issuer
+    /// that lost state.
     #[must_use]
     pub fn holder(&self) -> [u8; 16] {
         self.holder
     }
 
-    /// What a store keeps once it has accepted this token.
+    /// Returns the mark that a store records when it accepts this token.
     #[must_use]
     pub fn mark(&self) -> Mark {
         Mark::new(self.sequence, self.holder)
     }
 
-    /// Compares with what the store has for this token's resource; `None` if it has nothing yet.
+    /// Compares the token with the store's mark for its resource. Pass `None` if there is no mark yet.
     ///
-    /// This is the whole rule, and every store in this crate follows it:
+    /// Every store in this crate follows this rule:
     ///
-    /// | sequence | holder | verdict | the store must |
+    /// | Sequence | Holder | Verdict | The store must |
     /// |---|---|---|---|
-    /// | above the mark's, or no mark | any | [`Newer`](Verdict::Newer) | record the token, then accept |
+    /// | above the mark, or no mark | any | [`Newer`](Verdict::Newer) | record the token, then accept |
     /// | equal | equal | [`Same`](Verdict::Same) | accept |
-    /// | equal | different | [`Duplicate`](Verdict::Duplicate) | refuse, and tell somebody |
-    /// | below | any | [`Stale`](Verdict::Stale) | refuse |
-    #[must_use = "a verdict that nobody looks at protects nothing"]
+    /// | equal | different | [`Duplicate`](Verdict::Duplicate) | reject, and report the problem |
+    /// | below | any | [`Stale`](Verdict::Stale) | reject |
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let token = Token::new("stock", 7, [1; 16])?;
+    /// assert_eq!(token.check(Some(Mark::new(6, [2; 16]))), Verdict::Newer);
+    /// assert_eq!(token.check(Some(Mark::new(7, [2; 16]))), Verdict::Duplicate);
+    /// assert_eq!(token.check(Some(Mark::new(8, [2; 16]))), Verdict::Stale);
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias("validate", "compare"))]
+    #[must_use = "the write must be rejected unless the verdict accepts it"]
     pub fn check(&self, stored: Option<Mark>) -> Verdict {
         let Some(stored) = stored else { return Verdict::Newer };
         match self.sequence.cmp(&stored.sequence()) {
@@ -133,6 +158,14 @@ impl Token {
             Ordering::Equal if self.holder == stored.holder() => Verdict::Same,
             Ordering::Equal => Verdict::Duplicate,
         }
+    }
+}
+
+const _: () = assert!(Token::MAX_SEQUENCE == 9_007_199_254_740_991, "`MalformedToken` quotes this limit");
+
+impl From<&Token> for Mark {
+    fn from(token: &Token) -> Self {
+        token.mark()
     }
 }
 
@@ -163,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_out_of_range_are_refused() {
+    fn rejects_invalid_parts() {
         assert_eq!(Token::new("", 1, [0; 16]), Err(MalformedToken::EmptyResource));
         let last = Token::MAX_SEQUENCE;
         assert_eq!(token("a", last, 1).sequence(), last);
@@ -173,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rule_of_the_store() {
+    fn check_compares_sequence_and_holder() {
         let two = token("a", 2, 7);
         assert_eq!(two.check(None), Verdict::Newer);
         assert_eq!(two.check(Some(Mark::new(1, [7; 16]))), Verdict::Newer);

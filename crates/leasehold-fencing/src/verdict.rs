@@ -1,14 +1,22 @@
-//! What a store keeps, and what it says.
+//! A store's mark, and the result of comparing a token with it.
 
 use std::fmt;
 
-use crate::Token;
-
-/// The last token that a store accepted for one resource, without the resource's name: the two columns
-/// of a row.
+/// The sequence and holder of the newest token that a store has accepted for a resource.
 ///
-/// Any 64-bit number is accepted here, above [`Token::MAX_SEQUENCE`] too: a corrupt mark must be read
-/// to be refused.
+/// The sequence can be any 64-bit number, even above [`Token::MAX_SEQUENCE`](crate::Token::MAX_SEQUENCE),
+/// so that a store can still load a corrupt mark and reject tokens against it.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let token = Token::new("stock", 7, [1; 16])?;
+/// assert_eq!(token.mark(), Mark::new(7, [1; 16]));
+/// # Ok(()) }
+/// ```
+#[doc(alias("HighWaterMark", "watermark"))]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Mark {
     sequence: u64,
@@ -16,28 +24,22 @@ pub struct Mark {
 }
 
 impl Mark {
-    /// A mark as it was stored.
+    /// Creates a mark from its stored parts.
     #[must_use]
     pub const fn new(sequence: u64, holder: [u8; 16]) -> Self {
         Self { sequence, holder }
     }
 
-    /// The highest sequence that the store accepted.
+    /// Returns the highest sequence that the store has accepted.
     #[must_use]
     pub const fn sequence(self) -> u64 {
         self.sequence
     }
 
-    /// Whose it was.
+    /// Returns the holder of that sequence.
     #[must_use]
     pub const fn holder(self) -> [u8; 16] {
         self.holder
-    }
-}
-
-impl From<&Token> for Mark {
-    fn from(token: &Token) -> Self {
-        token.mark()
     }
 }
 
@@ -47,22 +49,33 @@ impl From<(u64, [u8; 16])> for Mark {
     }
 }
 
-/// What a store thinks of a token, by the one rule of [`Token::check`].
+/// The result of [`Token::check`](crate::Token::check).
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let token = Token::new("stock", 7, [1; 16])?;
+/// assert!(token.check(None).is_accepted());
+/// assert!(!token.check(Some(Mark::new(8, [2; 16]))).is_accepted());
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Verdict {
-    /// Above everything seen: record it, then accept.
+    /// The token is newer than the mark. Record it, then accept the write.
     Newer,
-    /// The token that was recorded last: accept. A holder may write many times.
+    /// The token matches the mark. Accept the write: a holder can write many times.
     Same,
-    /// The recorded number under another holder: refuse. One number was given to two holders, so the
-    /// issuer has lost state; that is worth an alarm.
+    /// The mark has the same sequence but another holder. Reject the write. The issuer has lost state,
+    /// which is worth an alert.
     Duplicate,
-    /// A later holder has been here: refuse.
+    /// The token is older than the mark. Reject the write.
     Stale,
 }
 
 impl Verdict {
-    /// Whether the write may go on.
+    /// Returns whether the store should accept the write.
     #[must_use]
     pub const fn is_accepted(self) -> bool {
         matches!(self, Self::Newer | Self::Same)

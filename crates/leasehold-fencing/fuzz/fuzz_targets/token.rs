@@ -1,4 +1,5 @@
-//! `cargo +nightly fuzz run token`: whatever is parsed is canonical, and nothing panics.
+//! Checks that parsing never panics and accepts only canonical tokens. Run with `cargo +nightly fuzz run
+//! token`.
 #![no_main]
 
 use leasehold_fencing::{Token, content_of};

@@ -1,4 +1,4 @@
-//! Stores with one mistake each: every rule must be able to fail.
+//! Stores with one deliberate bug each, which show that the conformance rules can fail.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -6,13 +6,14 @@ use std::pin::pin;
 use std::sync::Mutex;
 use std::task::{Context, Poll, Waker};
 
-use super::*;
-use crate::{Mark, Memory, Verdict};
+use super::harness::Violation;
+use super::rules::conformance;
+use crate::{FenceError, FencedStore, Mark, Memory, Token, Verdict};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Mistake {
+enum Bug {
     None,
-    RefusesEqual,
+    RejectsEqual,
     AcceptsDuplicate,
     WritesUnchecked,
     ClaimsUnchecked,
@@ -21,13 +22,13 @@ enum Mistake {
     Keeps32Bits,
     FoldsCase,
     TrimsNames,
-    CutsNames,
-    ForgetsHolderTail,
+    TruncatesNames,
+    TruncatesHolder,
     ReadsBeforeClaim,
 }
 
-struct Broken {
-    mistake: Mistake,
+struct BuggyStore {
+    bug: Bug,
     values: Mutex<HashMap<String, Slot>>,
 }
 
@@ -35,16 +36,16 @@ type Slot = (Mark, Option<Vec<u8>>);
 
 struct Claim {
     token: Token,
-    seen: Option<Vec<u8>>,
+    value_before_claim: Option<Vec<u8>>,
 }
 
-impl Broken {
+impl BuggyStore {
     fn name(&self, token: &Token) -> String {
         let name = token.resource();
-        match self.mistake {
-            Mistake::FoldsCase => name.to_lowercase(),
-            Mistake::TrimsNames => name.trim_end().to_owned(),
-            Mistake::CutsNames => name.chars().take(64).collect(),
+        match self.bug {
+            Bug::FoldsCase => name.to_lowercase(),
+            Bug::TrimsNames => name.trim_end().to_owned(),
+            Bug::TruncatesNames => name.chars().take(64).collect(),
             _ => name.to_owned(),
         }
     }
@@ -52,10 +53,10 @@ impl Broken {
     fn mark(&self, token: &Token) -> Mark {
         let mut holder = token.holder();
         let mut sequence = token.sequence();
-        if self.mistake == Mistake::ForgetsHolderTail {
+        if self.bug == Bug::TruncatesHolder {
             holder[8..].fill(0);
         }
-        if self.mistake == Mistake::Keeps32Bits {
+        if self.bug == Bug::Keeps32Bits {
             sequence &= 0xffff_ffff;
         }
         Mark::new(sequence, holder)
@@ -63,11 +64,11 @@ impl Broken {
 
     fn verdict(&self, token: &Token, stored: Option<Mark>) -> Result<Verdict, FenceError> {
         let ours = self.mark(token);
-        let cut = Token::new("cut", ours.sequence(), ours.holder()).unwrap();
-        let verdict = match (self.mistake, stored, cut.check(stored)) {
-            (Mistake::RefusesEqual, _, Verdict::Same) => Verdict::Stale,
-            (Mistake::AcceptsDuplicate, _, Verdict::Duplicate) => Verdict::Same,
-            (Mistake::ComparesText, Some(stored), Verdict::Newer | Verdict::Stale) => {
+        let truncated = Token::new("truncated", ours.sequence(), ours.holder()).unwrap();
+        let verdict = match (self.bug, stored, truncated.check(stored)) {
+            (Bug::RejectsEqual, _, Verdict::Same) => Verdict::Stale,
+            (Bug::AcceptsDuplicate, _, Verdict::Duplicate) => Verdict::Same,
+            (Bug::ComparesText, Some(stored), Verdict::Newer | Verdict::Stale) => {
                 let newer = ours.sequence().to_string() > stored.sequence().to_string();
                 if newer { Verdict::Newer } else { Verdict::Stale }
             }
@@ -81,49 +82,49 @@ impl Broken {
     }
 }
 
-/// Lets the others run: a store has many such points.
-async fn breathe() {
-    let mut once = false;
+/// Yields yielded, as a real store does during I/O.
+async fn yield_now() {
+    let mut yielded = false;
     std::future::poll_fn(|context| {
         context.waker().wake_by_ref();
-        if std::mem::replace(&mut once, true) { Poll::Ready(()) } else { Poll::Pending }
+        if std::mem::replace(&mut yielded, true) { Poll::Ready(()) } else { Poll::Pending }
     })
     .await;
 }
 
-impl FencedStore for Broken {
+impl FencedStore for BuggyStore {
     type Error = Infallible;
     type Claim = Claim;
 
     async fn claim(&self, token: &Token) -> Result<Claim, FenceError> {
         let name = self.name(token);
-        let seen = self.values.lock().unwrap().get(&name).and_then(|slot| slot.1.clone());
-        breathe().await;
+        let value_before_claim = self.values.lock().unwrap().get(&name).and_then(|slot| slot.1.clone());
+        yield_now().await;
         let mut values = self.values.lock().unwrap();
         let stored = values.get(&name).map(|slot| slot.0);
         let verdict = self.verdict(token, stored);
-        if self.mistake != Mistake::ClaimsUnchecked {
+        if self.bug != Bug::ClaimsUnchecked {
             verdict?;
         }
-        if self.mistake != Mistake::ClaimRecordsNothing || stored.is_none() {
+        if self.bug != Bug::ClaimRecordsNothing || stored.is_none() {
             values.entry(name).or_insert((self.mark(token), None)).0 = self.mark(token);
         }
-        Ok(Claim { token: token.clone(), seen })
+        Ok(Claim { token: token.clone(), value_before_claim })
     }
 
     async fn read(&self, claim: &Claim) -> Result<Option<Vec<u8>>, FenceError> {
-        breathe().await;
-        if self.mistake == Mistake::ReadsBeforeClaim {
-            return Ok(claim.seen.clone());
+        yield_now().await;
+        if self.bug == Bug::ReadsBeforeClaim {
+            return Ok(claim.value_before_claim.clone());
         }
         Ok(self.values.lock().unwrap()[&self.name(&claim.token)].1.clone())
     }
 
     async fn write(&self, claim: &Claim, value: &[u8]) -> Result<(), FenceError> {
-        breathe().await;
+        yield_now().await;
         let mut values = self.values.lock().unwrap();
         let slot = values.get_mut(&self.name(&claim.token)).unwrap();
-        if self.mistake != Mistake::WritesUnchecked {
+        if self.bug != Bug::WritesUnchecked {
             self.verdict(&claim.token, Some(slot.0))?;
             slot.0 = self.mark(&claim.token);
         }
@@ -141,34 +142,34 @@ fn run<S: FencedStore>(store: &S) -> Result<(), Violation> {
     }
 }
 
-fn broken(mistake: Mistake) -> Result<(), Violation> {
-    run(&Broken { mistake, values: Mutex::default() })
+fn run_with(bug: Bug) -> Result<(), Violation> {
+    run(&BuggyStore { bug, values: Mutex::default() })
 }
 
 #[test]
-fn sound_stores_pass() {
+fn correct_stores_pass() {
     run(&Memory::new()).unwrap();
-    broken(Mistake::None).unwrap();
+    run_with(Bug::None).unwrap();
 }
 
 #[test]
-fn each_mistake_is_found() {
-    use Mistake as M;
-    let mistakes = [
-        (M::RefusesEqual, "several writes under one hold"),
-        (M::AcceptsDuplicate, "one number under two holders is a duplicate"),
-        (M::WritesUnchecked, "a newer claim ends the older one"),
-        (M::ClaimsUnchecked, "a refused token leaves the mark alone"),
-        (M::ClaimRecordsNothing, "a newer claim ends the older one"),
-        (M::ComparesText, "sequences are compared as numbers"),
-        (M::Keeps32Bits, "sequences are compared as numbers"),
-        (M::FoldsCase, "resources with different names have nothing in common"),
-        (M::TrimsNames, "resources with different names have nothing in common"),
-        (M::CutsNames, "resources with different names have nothing in common"),
-        (M::ForgetsHolderTail, "one number under two holders is a duplicate"),
+fn detects_each_bug() {
+    use Bug as B;
+    let bugs = [
+        (B::RejectsEqual, "a holder can write repeatedly"),
+        (B::AcceptsDuplicate, "the same sequence from another holder is a duplicate"),
+        (B::WritesUnchecked, "a newer claim invalidates the older one"),
+        (B::ClaimsUnchecked, "a rejected token does not change the mark"),
+        (B::ClaimRecordsNothing, "a newer claim invalidates the older one"),
+        (B::ComparesText, "sequences are compared as numbers"),
+        (B::Keeps32Bits, "sequences are compared as numbers"),
+        (B::FoldsCase, "resources with different names are independent"),
+        (B::TrimsNames, "resources with different names are independent"),
+        (B::TruncatesNames, "resources with different names are independent"),
+        (B::TruncatesHolder, "the same sequence from another holder is a duplicate"),
     ];
-    for (mistake, rule) in mistakes {
-        assert_eq!(broken(mistake).map_err(|found| found.rule), Err(rule), "{mistake:?}");
+    for (bug, rule) in bugs {
+        assert_eq!(run_with(bug).map_err(|violation| violation.rule()), Err(rule), "{bug:?}");
     }
-    assert!(broken(M::ReadsBeforeClaim).is_err(), "stale reads are found");
+    assert!(run_with(B::ReadsBeforeClaim).is_err(), "stale reads are detected");
 }

@@ -1,4 +1,4 @@
-//! The client's side.
+//! The client side: adds the token to outgoing requests.
 
 use std::future::{Future, ready};
 use std::pin::Pin;
@@ -8,26 +8,51 @@ use http::{HeaderMap, Request};
 use tower_layer::Layer;
 use tower_service::Service;
 
-use super::header::{FENCE_TOKEN, value_of};
+use super::header::{FENCE_TOKEN, header_value};
 use crate::{Holding, Token};
 
-/// The hold was over before the request was sent. Nothing was sent.
+/// The error returned when a request was not sent because the hold had ended.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(guard: impl Holding)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// use leasehold_fencing::http::{NotHeld, attach};
+///
+/// if let Err(NotHeld { token }) = attach(&guard, &mut ::http::HeaderMap::new()) {
+///     eprintln!("lost the lock on {}", token.resource());
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not sent: the hold of token {token} is over")]
+#[error("the hold of token {token} has ended, so the request was not sent")]
 pub struct NotHeld {
     /// The token of the hold.
     pub token: Token,
 }
 
-/// Puts the hold's token into a request's headers, unless the hold is over. For clients that are no
-/// tower services: `reqwest` uses these headers too.
+/// Sets the [`FENCE_TOKEN`] header to the hold's token. Use this with clients that are not tower services,
+/// such as `reqwest`.
 ///
 /// # Errors
 ///
-/// [`NotHeld`], once the deadline has passed.
+/// Returns [`NotHeld`] and leaves the headers unchanged if the hold has ended.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(guard: impl Holding)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// let mut request = ::http::Request::post("/orders/42").body(())?;
+/// leasehold_fencing::http::attach(&guard, request.headers_mut())?;
+/// # Ok(()) }
+/// ```
 pub fn attach(held: &impl Holding, headers: &mut HeaderMap) -> Result<(), NotHeld> {
     let token = held.token();
-    match value_of(&token) {
+    match header_value(&token) {
         Some(value) if !held.remaining().is_zero() => {
             headers.insert(FENCE_TOKEN, value);
             Ok(())
@@ -36,18 +61,34 @@ pub fn attach(held: &impl Holding, headers: &mut HeaderMap) -> Result<(), NotHel
     }
 }
 
-/// A tower layer for clients: attaches the token, and refuses by itself once the hold is over.
+/// A tower layer for clients that adds the token to each request, and fails requests once the hold has
+/// ended.
 ///
-/// Put it *below* a layer that tries again, so that each attempt is checked. A request that is on its
-/// way when the deadline passes is the service's to refuse; a time limit of
-/// [`remaining`](Holding::remaining) keeps one from waiting for its answer.
+/// Place it below any retry layer, so that each attempt is checked. If the hold ends while a request is in
+/// flight, only the server can reject it. Use [`remaining`](Holding::remaining) as the timeout to avoid
+/// waiting for that response.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(guard: std::sync::Arc<impl Holding>)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// use leasehold_fencing::http::AttachLayer;
+/// use tower::{Layer, ServiceExt};
+///
+/// # let transport = tower::service_fn(async |_: ::http::Request<()>| Ok::<_, std::io::Error>(()));
+/// let client = AttachLayer::new(guard).layer(transport);
+/// client.oneshot(::http::Request::post("/orders/42").body(())?).await?;
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone)]
 pub struct AttachLayer<H> {
     held: H,
 }
 
 impl<H: Holding + Clone> AttachLayer<H> {
-    /// For one hold: a guard in an `Arc`, for one.
+    /// Creates a layer for one hold, such as a guard in an `Arc`.
     pub fn new(held: H) -> Self {
         Self { held }
     }
@@ -61,21 +102,34 @@ impl<S, H: Holding + Clone> Layer<S> for AttachLayer<H> {
     }
 }
 
-/// What [`AttachLayer`] makes.
+/// The service created by [`AttachLayer`]. See there for an example.
 #[derive(Debug, Clone)]
 pub struct AttachService<S, H> {
     inner: S,
     held: H,
 }
 
-/// Why a request failed.
+/// The error returned by [`AttachService`].
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use leasehold_fencing::http::AttachError;
+///
+/// fn should_retry<E>(error: &AttachError<E>) -> bool {
+///     !matches!(error, AttachError::NotHeld(_))
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AttachError<E> {
-    /// It was not sent.
+    /// The hold had ended, so the request was not sent.
     #[error(transparent)]
     NotHeld(#[from] NotHeld),
-    /// The service below failed.
+    /// The inner service failed.
     #[error("{0}")]
     Inner(E),
 }
@@ -97,10 +151,10 @@ where
     }
 
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
-        if let Err(over) = attach(&self.held, request.headers_mut()) {
-            return Box::pin(ready(Err(over.into())));
+        if let Err(not_held) = attach(&self.held, request.headers_mut()) {
+            return Box::pin(ready(Err(not_held.into())));
         }
-        let sent = self.inner.call(request);
-        Box::pin(async move { sent.await.map_err(AttachError::Inner) })
+        let response = self.inner.call(request);
+        Box::pin(async move { response.await.map_err(AttachError::Inner) })
     }
 }

@@ -1,33 +1,59 @@
-//! The header.
+//! The `Fence-Token` header.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 use crate::{MalformedToken, Token};
 
-/// `Fence-Token: orders/42@1796102523062959:6f1c…`. The name is this library's own; nothing is
-/// standardised.
+/// The `Fence-Token` request header. Its value is the string form of a [`Token`]. The name is specific to
+/// this library; there is no standard one.
 pub const FENCE_TOKEN: HeaderName = HeaderName::from_static("fence-token");
 
-/// Why a request carries no token.
+/// The reason why a request has no valid token.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use leasehold_fencing::http::{HeaderError, token_of};
+///
+/// assert_eq!(token_of(&::http::HeaderMap::new()), Err(HeaderError::Missing));
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum HeaderError {
-    /// There is no such header.
-    #[error("there is no Fence-Token header")]
+    /// The header is missing.
+    #[error("the Fence-Token header is missing")]
     Missing,
-    /// There is more than one: which of them counts, a proxy and a service may see differently.
-    #[error("there is more than one Fence-Token header")]
+    /// The header appears more than once. This is rejected because a proxy and the service might use
+    /// different values.
+    #[error("the Fence-Token header appears more than once")]
     Several,
-    /// It is not a token.
+    /// The value is not a valid token.
     #[error(transparent)]
     Malformed(#[from] MalformedToken),
 }
 
-/// The token that a request carries.
+/// Parses the token in a request's headers.
 ///
 /// # Errors
 ///
-/// When there is none, more than one, or a malformed one.
+/// Fails if the header is missing, repeated or malformed.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// use leasehold_fencing::http::{FENCE_TOKEN, token_of};
+///
+/// let mut headers = ::http::HeaderMap::new();
+/// headers.insert(FENCE_TOKEN, "orders/42@7:00112233445566778899aabbccddeeff".parse()?);
+/// assert_eq!(token_of(&headers)?.sequence(), 7);
+/// # Ok(()) }
+/// ```
+#[doc(alias = "extract")]
 pub fn token_of(headers: &HeaderMap) -> Result<Token, HeaderError> {
     let mut values = headers.get_all(FENCE_TOKEN).iter();
     let value = values.next().ok_or(HeaderError::Missing)?;
@@ -38,18 +64,25 @@ pub fn token_of(headers: &HeaderMap) -> Result<Token, HeaderError> {
     Ok(text.parse::<Token>()?)
 }
 
-/// Hands the header on, as it is, to a request that is made on behalf of the one that carried it. A
-/// service in the middle that forgets this unfences everything behind it.
+/// Copies the header unchanged from an incoming request to a request made on its behalf.
+///
+/// An intermediate service must do this, or the services that it calls cannot check the token.
+///
+/// # Examples
 ///
 /// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::http::{FENCE_TOKEN, forward};
 ///
-/// let mut incoming = http::HeaderMap::new();
-/// incoming.insert(FENCE_TOKEN, http::HeaderValue::from_static("a@7:00112233445566778899aabbccddeeff"));
-/// let mut outgoing = http::HeaderMap::new();
+/// let mut incoming = ::http::HeaderMap::new();
+/// incoming.insert(FENCE_TOKEN, "orders/42@7:00112233445566778899aabbccddeeff".parse()?);
+/// let mut outgoing = ::http::HeaderMap::new();
 /// forward(&incoming, &mut outgoing);
 /// assert_eq!(outgoing.get(FENCE_TOKEN), incoming.get(FENCE_TOKEN));
+/// # Ok(()) }
 /// ```
+#[doc(alias = "propagate")]
 pub fn forward(from: &HeaderMap, to: &mut HeaderMap) {
     to.remove(FENCE_TOKEN);
     for value in from.get_all(FENCE_TOKEN) {
@@ -57,7 +90,7 @@ pub fn forward(from: &HeaderMap, to: &mut HeaderMap) {
     }
 }
 
-/// The text of a token is visible ASCII, so it always is a header's value.
-pub(super) fn value_of(token: &Token) -> Option<HeaderValue> {
+/// Always returns `Some`, because a token's string form is printable ASCII.
+pub(super) fn header_value(token: &Token) -> Option<HeaderValue> {
     HeaderValue::try_from(token.to_string()).ok()
 }

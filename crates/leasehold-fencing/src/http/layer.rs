@@ -1,4 +1,4 @@
-//! The service's side.
+//! The server side: checks the token of incoming requests.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -16,64 +16,86 @@ use super::problem::{bad_header, problem};
 use crate::scope::Scope;
 use crate::{Gate, Token};
 
-/// A tower layer that lets no request through without a good token.
+/// A tower layer that rejects requests without a valid token.
 ///
-/// | request | answer |
+/// | Token | Response |
 /// |---|---|
-/// | without a token | 428 Precondition Required |
-/// | malformed, twice, or for another resource | 400 Bad Request |
-/// | stale or duplicate | 412 Precondition Failed, a problem+json body with the stored sequence |
+/// | missing | 428 Precondition Required |
+/// | malformed, repeated or for another resource | 400 Bad Request |
+/// | stale or duplicate (needs a [gate](Self::gate)) | 412 Precondition Failed, with the stored sequence in a problem+json body |
 ///
-/// The handler finds the [`Token`] in the request's extensions (in axum: `Extension<Token>`).
+/// The handler gets the [`Token`] from the request's extensions. In axum, use `Extension<Token>`.
+///
+/// # Examples
 ///
 /// ```
+/// # use leasehold_fencing::*;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use std::sync::Arc;
-/// use leasehold_fencing::{Gate, http::FenceLayer};
 ///
-/// let gate = Arc::new(Gate::new());
-/// let layer = FenceLayer::new("orders").gate(gate);
-/// # let app = axum::Router::<()>::new();
-/// let app = app.layer(layer);
+/// use axum::{Extension, Router, body::Body, http::Request, routing::post};
+/// use leasehold_fencing::{Gate, Token, http::FenceLayer};
+/// use tower::ServiceExt;
+///
+/// let app = Router::new()
+///     .route("/sell", post(async |Extension(token): Extension<Token>| token.to_string()))
+///     .layer(FenceLayer::new("orders").gate(Arc::new(Gate::new())));
+///
+/// let without_token = Request::post("/sell").body(Body::empty())?;
+/// assert_eq!(app.oneshot(without_token).await?.status(), 428);
+/// # Ok(()) }
 /// ```
 ///
-/// # A zombie
+/// # Stale holders
 ///
-/// *Before* it sends: its next request is refused. *In the middle of one*: with a [`Gate`], a newer
-/// holder's request waits until the older one's have been answered, so a slow handler cannot write
-/// behind its successor's back. Put a time limit (tower's `TimeoutLayer`) inside the fence, or a handler
-/// that hangs keeps its successor waiting. What a handler leaves running behind its answer is not
-/// fenced.
+/// With a [`Gate`], the next request of a stale holder is rejected. If one of its requests is already
+/// running, the newer holder's request waits for that response, so a slow handler cannot write after the
+/// newer holder has read. Put a timeout such as tower's `TimeoutLayer` inside this layer, or a hung
+/// handler blocks the newer holder. Work that a handler leaves running after its response is not fenced.
 ///
-/// The gate knows what this process has seen. Where a service has replicas, or restarts, the marks must
-/// be with the data: then use the layer without a gate, claim in the handler from
-/// `SqlFence` or another store, and answer refusals with
-/// [`problem`](super::problem()).
+/// A gate only knows the tokens that this process has seen. If the service has replicas or can restart,
+/// keep the marks with the data instead: use the layer without a gate, claim in the handler with
+/// `SqlFence` or another store, and convert errors with [`problem`](super::problem()).
+#[doc(alias = "middleware")]
 #[derive(Clone)]
 pub struct FenceLayer {
     scope: Scope,
     gate: Option<Arc<Gate>>,
-    readers_pass: bool,
+    allow_anonymous_reads: bool,
 }
 
 impl FenceLayer {
-    /// A layer for `scope` and what is below it, without a gate: it reads the token for the handler.
+    /// Creates a layer for tokens in [`scope`](crate#terms). Without a gate, it only parses the token,
+    /// checks its scope and passes it to the handler.
     #[must_use]
     pub fn new(scope: impl Into<Arc<str>>) -> Self {
-        Self { scope: Scope::new(scope), gate: None, readers_pass: false }
+        Self { scope: Scope::new(scope), gate: None, allow_anonymous_reads: false }
     }
 
-    /// Checks each token at this gate, and stays inside until the answer is there.
+    /// Checks each token with [`Gate::enter`], and keeps the passage open until the handler has responded.
     #[must_use]
     pub fn gate(mut self, gate: Arc<Gate>) -> Self {
         self.gate = Some(gate);
         self
     }
 
-    /// Lets GET, HEAD, OPTIONS and TRACE through without a token: for others who only look. A holder's
-    /// own reads should carry it: they claim before they read. Default: every request needs a token.
+    /// Allows GET, HEAD, OPTIONS and TRACE requests without a token, for clients that only read. By
+    /// default, every request needs a token.
+    ///
+    /// A holder should still send its token with reads, because that claims the resource before the read.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// let layer = leasehold_fencing::http::FenceLayer::new("orders").let_readers_pass();
+    /// # Ok(()) }
+    /// ```
     #[must_use]
     pub fn let_readers_pass(mut self) -> Self {
-        self.readers_pass = true;
+        self.allow_anonymous_reads = true;
         self
     }
 
@@ -83,7 +105,7 @@ impl FenceLayer {
                 Ok(()) => Ok(Some(token)),
                 Err(error) => Err(Box::new(problem(&error))),
             },
-            Err(HeaderError::Missing) if self.readers_pass && is_read(request.method()) => Ok(None),
+            Err(HeaderError::Missing) if self.allow_anonymous_reads && is_read(request.method()) => Ok(None),
             Err(error) => Err(Box::new(bad_header(&error))),
         }
     }
@@ -101,7 +123,7 @@ impl<S> Layer<S> for FenceLayer {
     }
 }
 
-/// What [`FenceLayer`] makes.
+/// The service created by [`FenceLayer`]. See there for an example.
 #[derive(Debug, Clone)]
 pub struct FenceService<S> {
     inner: S,
@@ -118,8 +140,8 @@ where
 {
     type Response = Response<R>;
     type Error = S::Error;
-    /// Boxed: a name for it would be a type parameter in every signature for the sake of one allocation
-    /// a request.
+    /// Boxed, because a named future would add a type parameter to every signature to save one allocation
+    /// per request.
     type Future = Pin<Box<dyn Future<Output = Result<Response<R>, S::Error>> + Send>>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
@@ -129,18 +151,18 @@ where
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
         let token = match self.layer.token(&request) {
             Ok(token) => token,
-            Err(refused) => return Box::pin(ready(Ok(refused.map(R::from)))),
+            Err(rejected) => return Box::pin(ready(Ok(rejected.map(R::from)))),
         };
         let Some(token) = token else { return Box::pin(self.inner.call(request)) };
         request.extensions_mut().insert(token.clone());
         let Some(gate) = self.layer.gate.clone() else { return Box::pin(self.inner.call(request)) };
-        // The one that was polled ready is the one to call; its clone waits for the next request.
-        let fresh = self.inner.clone();
-        let mut inner = std::mem::replace(&mut self.inner, fresh);
+        // Call the service that was polled ready, and keep its clone for the next request.
+        let clone = self.inner.clone();
+        let mut inner = std::mem::replace(&mut self.inner, clone);
         Box::pin(async move {
             let passage = match gate.enter(&token).await {
                 Ok(passage) => passage,
-                Err(refused) => return Ok(problem::<Infallible>(&refused).map(R::from)),
+                Err(rejected) => return Ok(problem::<Infallible>(&rejected).map(R::from)),
             };
             let response = inner.call(request).await;
             drop(passage);
@@ -154,7 +176,7 @@ impl fmt::Debug for FenceLayer {
         f.debug_struct("FenceLayer")
             .field("scope", &self.scope)
             .field("gate", &self.gate)
-            .field("readers_pass", &self.readers_pass)
+            .field("allow_anonymous_reads", &self.allow_anonymous_reads)
             .finish()
     }
 }

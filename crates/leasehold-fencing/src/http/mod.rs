@@ -1,4 +1,5 @@
-//! Tokens over HTTP: a tower layer for the service that checks, another for the client that sends.
+//! Fencing over HTTP: [`FenceLayer`] checks tokens in a server, and [`AttachLayer`] sends them from a
+//! client.
 
 mod attach;
 mod header;

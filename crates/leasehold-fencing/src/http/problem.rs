@@ -1,55 +1,63 @@
-//! Refusals as RFC 9457 says them.
+//! Error responses in the RFC 9457 problem details format.
 
 use http::{Response, StatusCode, header::CONTENT_TYPE};
 
-use super::HeaderError;
+use super::header::HeaderError;
 use crate::{FenceError, Mark};
 
-/// The answer to a request that a store refused, for handlers that keep their data in a fenced store.
+/// Converts a store's error into an `application/problem+json` response, for handlers that use a fenced
+/// store.
 ///
-/// | error | status |
+/// | Error | Status |
 /// |---|---|
-/// | stale, duplicate, claim lost | 412 Precondition Failed, with the stored sequence |
-/// | another resource's token, name too long | 400 Bad Request |
-/// | no such row | 404 Not Found |
-/// | the store failed | 503 Service Unavailable, without the store's own words |
+/// | `Stale`, `Duplicate` | 412 Precondition Failed, with the stored sequence |
+/// | `NoClaim` | 412 Precondition Failed |
+/// | `WrongResource`, `NameTooLong` | 400 Bad Request |
+/// | `NoSuchRow` | 404 Not Found |
+/// | `Store` | 503 Service Unavailable, without the store's error message |
 ///
-/// Never 409 Conflict: clients try that again.
+/// The status is never 409 Conflict, because clients tend to retry that.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let gate = Gate::new();
+/// gate.admit(&Token::new("stock", 8, [2; 16])?)?;
+/// let error = gate.admit(&Token::new("stock", 7, [1; 16])?).unwrap_err();
+///
+/// let response = leasehold_fencing::http::problem(&error);
+/// assert_eq!(response.status(), 412);
+/// assert!(response.body().contains(r#""stored":"8""#));
+/// # Ok(()) }
+/// ```
 #[must_use]
 pub fn problem<E>(error: &FenceError<E>) -> Response<String> {
-    let stored = error.stored();
-    match error {
-        FenceError::Stale { .. } => respond(
-            StatusCode::PRECONDITION_FAILED,
-            "stale fencing token",
-            "a later holder has been here",
-            stored,
-        ),
-        FenceError::Duplicate { .. } => respond(
+    let (status, title, detail) = match error {
+        FenceError::Stale { .. } => {
+            (StatusCode::PRECONDITION_FAILED, "stale fencing token", "the store has seen a newer token")
+        }
+        FenceError::Duplicate { .. } => (
             StatusCode::PRECONDITION_FAILED,
             "duplicate fencing token",
             "another holder was given the same sequence",
-            stored,
         ),
-        FenceError::NoClaim { .. } => respond(
-            StatusCode::PRECONDITION_FAILED,
-            "claim lost",
-            "the store has forgotten the claim; what was read under it is void",
-            None,
-        ),
+        FenceError::NoClaim { .. } => {
+            (StatusCode::PRECONDITION_FAILED, "claim lost", "the store lost the claim; repeat any reads")
+        }
         FenceError::WrongResource { .. } => {
-            respond(StatusCode::BAD_REQUEST, "wrong resource", "the token is for something else", None)
+            (StatusCode::BAD_REQUEST, "wrong resource", "the token is for another resource")
         }
         FenceError::NameTooLong { .. } => {
-            respond(StatusCode::BAD_REQUEST, "resource name too long", "the store cannot keep it", None)
+            (StatusCode::BAD_REQUEST, "resource name too long", "the name exceeds the store's limit")
         }
-        FenceError::NoSuchRow { .. } => {
-            respond(StatusCode::NOT_FOUND, "no such row", "there was nothing to compare with", None)
-        }
+        FenceError::NoSuchRow { .. } => (StatusCode::NOT_FOUND, "no such row", "the row does not exist"),
         FenceError::Store(_) => {
-            respond(StatusCode::SERVICE_UNAVAILABLE, "store unavailable", "asking again is safe", None)
+            (StatusCode::SERVICE_UNAVAILABLE, "store unavailable", "the same token can be used again")
         }
-    }
+    };
+    respond(status, title, detail, error.stored())
 }
 
 pub(super) fn bad_header(error: &HeaderError) -> Response<String> {
@@ -62,8 +70,9 @@ pub(super) fn bad_header(error: &HeaderError) -> Response<String> {
     respond(status, title, &error.to_string(), None)
 }
 
-/// JSON by hand: every text is one of this library's, which contain nothing that JSON escapes, but for
-/// the one check below. The sequence is text as well: a JSON reader may have doubles for numbers.
+/// Builds the JSON without a serializer. All strings come from this crate, so replacing quotes and
+/// backslashes in `detail` is enough. The sequence is a string because some JSON parsers use
+/// floating-point numbers.
 fn respond(status: StatusCode, title: &str, detail: &str, stored: Option<Mark>) -> Response<String> {
     let detail = detail.replace(['"', '\\'], "'");
     let stored = stored.map_or(String::new(), |mark| format!(",\"stored\":\"{}\"", mark.sequence()));

@@ -1,34 +1,47 @@
-//! Why no token was issued.
+//! The error returned by the issuer.
 
 use crate::MalformedToken;
 
-/// Why no token was issued.
+/// The error returned by [`Issuer`](crate::Issuer).
+///
+/// # Examples
+///
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(issuer: Issuer)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// match issuer.issue("reports", [1; 16]).await {
+///     Ok(token) => println!("issued {token}"),
+///     Err(IssueError::Server(error)) => eprintln!("try again: {error}"),
+///     Err(error) => return Err(error.into()),
+/// }
+/// # Ok(()) }
+/// ```
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IssueError {
-    /// The resource cannot be a name: empty, or with braces that would put its counter into another
-    /// cluster slot.
-    #[error("the resource {0:?} cannot be a key's name: it is empty, or its braces are not one hash tag")]
+    /// The resource name is empty, or its braces would put the counter in another cluster slot.
+    #[error("invalid resource name {0:?}: it must not be empty, and braces must form a hash tag within it")]
     BadResource(String),
-    /// The counter's key holds something else, or has come to the end of the numbers (2^53-2).
-    #[error("the counter is broken: {0}")]
+    /// The counter's key holds another kind of value, or the counter has reached its maximum of 2^53-2.
+    #[error("the fencing counter is invalid: {0}")]
     BrokenCounter(String),
-    /// The counter was not raised: the mark is further ahead than any clock can be wrong.
-    #[error("sequence {0} is absurdly far ahead; the mark is broken, or another numbering's")]
+    /// The counter was not raised, because the sequence is too far ahead to be explained by a wrong clock.
+    #[error("sequence {0} is too far ahead of the counter; it is corrupt or from another numbering scheme")]
     AbsurdMark(u64),
-    /// The server gave a number that is no sequence.
+    /// The server returned a number that is not a valid sequence.
     #[error(transparent)]
     Malformed(#[from] MalformedToken),
-    /// The server failed, or did not answer. A token may have been issued; a gap in the numbers is
-    /// normal.
+    /// The server failed or did not reply. A token may have been issued, which leaves a harmless gap in
+    /// the sequence.
     #[error("the server failed: {0}")]
     Server(#[source] fred::error::Error),
 }
 
 impl IssueError {
-    pub(super) fn server(error: fred::error::Error) -> Self {
+    pub(super) fn from_server(error: fred::error::Error) -> Self {
         match error.details().trim_start_matches('-').strip_prefix("COUNTER ") {
-            Some(why) => Self::BrokenCounter(why.to_owned()),
+            Some(reason) => Self::BrokenCounter(reason.to_owned()),
             None => Self::Server(error),
         }
     }

@@ -1,4 +1,4 @@
-//! The issuer.
+//! Issues tokens from a counter in Redis or Valkey.
 
 use std::fmt;
 use std::sync::{Arc, LazyLock};
@@ -8,49 +8,77 @@ use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 
-use super::IssueError;
+use super::error::IssueError;
 use super::key::counter_key;
 use crate::script::{self, Script};
-use crate::{Mark, Reissue, Token, lua};
+use crate::{Mark, Reissue, Token};
 
-static ISSUE: LazyLock<Script> =
-    LazyLock::new(|| Script::new(include_str!("issue_one.lua").replace("--@issue", lua::ISSUE)));
-static RAISE: LazyLock<Script> =
-    LazyLock::new(|| Script::new(include_str!("raise_one.lua").replace("--@raise", lua::RAISE)));
+static ISSUE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/issue.lua")));
+static RAISE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/raise.lua")));
 
-/// The same default as a lock's, which shares the counter.
+/// Matches the lock client's default, because both use the same counter.
 const KEEP_COUNTERS: Duration = Duration::from_secs(60);
 
 /// The length of the largest `u64` in decimal.
 const MAX_DIGITS: i64 = 20;
 
-/// Issues tokens from a counter on Redis or Valkey, for those who have another way than a lock to know
-/// that they are alone: a leader by election elsewhere, a batch that is started once.
+/// Issues tokens from a counter in Redis or Valkey, without a lock.
 ///
-/// The counter is that of a lock with the resource's name, and the numbers are issued by the same
-/// script text.
+/// Use it when something else provides mutual exclusion, such as an external leader election or a batch
+/// job that is started only once. It uses the same counter and Lua code as a lock with the resource's
+/// name.
 ///
-/// *Floored* numbering, the default, raises the counter to the server's clock in microseconds. A counter
-/// that was lost (fail-over, flush, eviction, restart) then still gives larger numbers, as long as the
-/// clock is not behind the last token. It may therefore expire. *Plain* numbering is 1, 2, 3 …, never
-/// expires, and begins again when the counter is lost; the stores then refuse its tokens until it is
-/// raised.
+/// # Numbering
+///
+/// By default, the counter is raised to the server's clock in microseconds. If the counter is lost in a
+/// failover, flush, eviction or restart, tokens still increase unless the clock is behind the last token.
+/// This also allows the counter to expire.
+///
+/// [Plain](Self::plain) numbering counts 1, 2, 3, ... and never expires. If the counter is lost, it
+/// restarts at 1, and stores reject its tokens until it is [raised](Self::raise).
+///
+/// # Examples
+///
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(client: fred::clients::Client)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// use leasehold_fencing::Issuer;
+///
+/// let issuer = Issuer::new(client);
+/// let first = issuer.issue("reports", [1; 16]).await?;
+/// let second = issuer.issue("reports", [2; 16]).await?;
+/// assert!(second > first);
+/// # Ok(()) }
+/// ```
+#[doc(alias("TokenGenerator", "sequencer"))]
 #[derive(Clone)]
 pub struct Issuer {
     client: Client,
     timeout: Duration,
-    /// `None`: plain.
+    /// How long counters are kept, or `None` for plain numbering.
     keep: Option<Duration>,
 }
 
 impl Issuer {
-    /// An issuer on a connected client of a primary.
+    /// Creates an issuer. The client must be connected to a primary.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS) }
     }
 
-    /// Plain numbering: 1, 2, 3 …, without an expiry.
+    /// Selects plain numbering: 1, 2, 3, ... with a counter that never expires.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(client: fred::clients::Client)
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// let issuer = Issuer::new(client).plain();
+    /// assert_eq!(issuer.issue("new-resource", [1; 16]).await?.sequence(), 1);
+    /// # Ok(()) }
+    /// ```
     #[must_use]
     pub fn plain(mut self) -> Self {
         self.keep = None;
@@ -59,89 +87,138 @@ impl Issuer {
 
     /// Sets how long a counter is kept after the server's clock has passed its last token.
     ///
-    /// Tokens keep rising as long as that clock is never set back by more than `keep`. At least a second.
-    /// Has no effect in plain numbering. Default: 1 min.
+    /// Tokens keep increasing as long as that clock is never set back by more than `keep`. The default is
+    /// 1 minute and the minimum 1 second. Has no effect with plain numbering.
     #[must_use]
     pub fn keep_counters(mut self, keep: Duration) -> Self {
         self.keep = self.keep.map(|_| keep.max(Duration::from_secs(1)));
         self
     }
 
-    /// How long a call may take. Default: 1 s.
+    /// Sets the timeout for each command. The default is 1 second.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Issues the next token. `holder` tells holders apart, so take a fresh one for each tenure, from a
-    /// random generator or from process and counter.
+    /// Issues the next token for `resource`.
+    ///
+    /// `holder` must be unique to this hold. Use random bytes, or a process ID combined with a counter.
     ///
     /// # Errors
     ///
-    /// Each [`IssueError`] but `AbsurdMark`.
+    /// Can return any [`IssueError`] except `AbsurdMark`.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future may leave a gap in the numbers.
+    /// Dropping the future may leave a gap in the sequence.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(issuer: Issuer, random_bytes: [u8; 16])
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// let token = issuer.issue("reports", random_bytes).await?;
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias = "next_token")]
     pub async fn issue(&self, resource: impl Into<Arc<str>>, holder: [u8; 16]) -> Result<Token, IssueError> {
         let resource = resource.into();
         let key = counter_key(&resource)?;
-        let life = self.life();
-        let (keys, arguments) = ([key.as_bytes()], [life.as_bytes()]);
-        let answer = ISSUE.call(&self.client, self.timeout, &keys, &arguments).await;
-        let sequence = number(&answer.map_err(IssueError::server)?)?;
+        let ttl = self.ttl_argument();
+        let (keys, arguments) = ([key.as_bytes()], [ttl.as_bytes()]);
+        let reply = ISSUE.call(&self.client, self.timeout, &keys, &arguments).await;
+        let sequence = parse_sequence(&reply.map_err(IssueError::from_server)?)?;
         Ok(Token::new(resource, sequence, holder)?)
     }
 
-    /// Raises the counter to at least this number, never lowers it, and says where it is then: what an
-    /// operator does with a store's mark after state was lost. A counter without an expiry does not get one.
+    /// Raises the counter to `at_least` and returns its new value. Never lowers the counter.
+    ///
+    /// After the counter was lost, call this with the store's mark. A counter without an expiry does not
+    /// get one.
     ///
     /// # Errors
     ///
-    /// [`AbsurdMark`](IssueError::AbsurdMark) where that would be ten years ahead of both the counter
-    /// and (in floored numbering) the clock.
+    /// Returns [`AbsurdMark`](IssueError::AbsurdMark) if `at_least` is more than ten years of microseconds
+    /// ahead of the counter and, unless numbering is plain, of the server's clock. Also fails if the name
+    /// or the counter is invalid, or the server fails.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the counter may have been raised.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(issuer: Issuer, mark: Mark)
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// issuer.raise("reports", mark.sequence()).await?;
+    /// assert!(issuer.issue("reports", [1; 16]).await?.sequence() > mark.sequence());
+    /// # Ok(()) }
+    /// ```
     pub async fn raise(&self, resource: &str, at_least: u64) -> Result<u64, IssueError> {
         let key = counter_key(resource)?;
-        let (life, least) = (self.life(), at_least.to_string());
-        let arguments = [life.as_bytes(), least.as_bytes()];
+        let (ttl, least) = (self.ttl_argument(), at_least.to_string());
+        let arguments = [ttl.as_bytes(), least.as_bytes()];
         match RAISE.call(&self.client, self.timeout, &[key.as_bytes()], &arguments).await {
-            Ok(answer) => number(&answer),
+            Ok(reply) => parse_sequence(&reply),
             Err(error) if error.details().trim_start_matches('-').starts_with("ABSURD") => {
                 Err(IssueError::AbsurdMark(at_least))
             }
-            Err(error) => Err(IssueError::server(error)),
+            Err(error) => Err(IssueError::from_server(error)),
         }
     }
 
-    /// The last number issued, if the counter is there: for looking at. It is not a token, and one above
-    /// it is not the next. Returns `None` once the counter has [expired](Self::keep_counters).
+    /// Returns the counter's value, or `None` if it does not exist or has [expired](Self::keep_counters).
+    ///
+    /// The value is for inspection only. It is not a token, and does not predict the next one.
     ///
     /// # Errors
     ///
-    /// [`BrokenCounter`](IssueError::BrokenCounter), and the server's.
+    /// Fails if the name or the counter is invalid, or the server fails.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method only reads, so it is safe to cancel.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(issuer: Issuer)
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// if let Some(sequence) = issuer.current("reports").await? {
+    ///     println!("the last sequence was {sequence}");
+    /// }
+    /// # Ok(()) }
+    /// ```
     pub async fn current(&self, resource: &str) -> Result<Option<u64>, IssueError> {
         let key = counter_key(resource)?;
-        let broken = || IssueError::BrokenCounter(format!("{key} is not a number"));
-        // GET would copy a long foreign string. The ACL does not have to allow STRLEN.
+        let invalid = || IssueError::BrokenCounter(format!("{key} is not a number"));
+        // GET would copy a large unrelated value. The ACL does not have to allow STRLEN.
         match script::read(&self.client, self.timeout, "STRLEN", &key).await {
-            Ok(Value::Integer(length)) if length > MAX_DIGITS => return Err(broken()),
-            Err(error) if !error.details().starts_with("NOPERM") => return Err(IssueError::server(error)),
+            Ok(Value::Integer(length)) if length > MAX_DIGITS => return Err(invalid()),
+            Err(error) if !error.details().starts_with("NOPERM") => {
+                return Err(IssueError::from_server(error));
+            }
             _ => {}
         }
         let value =
-            script::read(&self.client, self.timeout, "GET", &key).await.map_err(IssueError::server)?;
-        // Where another crate asks fred for it, nothing is an empty text as well.
+            script::read(&self.client, self.timeout, "GET", &key).await.map_err(IssueError::from_server)?;
+        // If another crate enables fred's `default-nil-types`, nil converts to a string too.
         let Some(text) = value.as_string().filter(|_| !value.is_null()) else { return Ok(None) };
-        text.parse().map(Some).map_err(|_| broken())
+        text.parse().map(Some).map_err(|_| invalid())
     }
 
-    fn life(&self) -> String {
+    fn ttl_argument(&self) -> String {
         self.keep.map_or(0, |keep| keep.as_millis()).to_string()
     }
 }
 
-/// For holders that know without a lock that they still are. It asks nobody.
+/// Does not verify that the caller is still the holder. The caller must know that by other means.
 impl Reissue for Issuer {
     type Error = IssueError;
 
@@ -151,13 +228,14 @@ impl Reissue for Issuer {
     }
 }
 
-/// Taken from the value by hand: fred's conversions read nil as 0 if any crate asks for it.
-fn number(value: &Value) -> Result<u64, IssueError> {
+/// Matches on the value directly, because fred converts nil to 0 if any crate enables its
+/// `default-nil-types` feature.
+fn parse_sequence(value: &Value) -> Result<u64, IssueError> {
     match value {
         Value::Integer(number) => u64::try_from(*number).ok(),
         _ => None,
     }
-    .ok_or_else(|| IssueError::Server(Error::new(ErrorKind::Parse, "the answer is no sequence")))
+    .ok_or_else(|| IssueError::Server(Error::new(ErrorKind::Parse, "the reply is not a sequence number")))
 }
 
 impl fmt::Debug for Issuer {

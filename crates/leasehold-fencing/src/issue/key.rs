@@ -1,9 +1,9 @@
-//! The counter's key: the one that a lock of this name uses.
+//! The key of a resource's counter.
 
-use super::IssueError;
+use super::error::IssueError;
 
-/// `{name}:fence`, or `name:fence` where the name has a hash tag. An issuer and a lock on one name must
-/// count in one place.
+/// Returns `{name}:fence`, or `name:fence` if the name has a hash tag. This must match the key that a lock
+/// with the same name uses.
 pub(super) fn counter_key(resource: &str) -> Result<String, IssueError> {
     let tag = resource
         .split_once('{')
@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counters_are_those_of_the_locks() {
+    fn matches_the_counter_key_of_a_lock() {
         assert_eq!(counter_key("lock:a").unwrap(), "{lock:a}:fence");
         assert_eq!(counter_key("order:{42}").unwrap(), "order:{42}:fence");
         for bad in ["", "{a}", "{}", "a{}", "a{b", "a}b", "}{"] {

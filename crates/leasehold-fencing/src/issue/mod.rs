@@ -1,4 +1,4 @@
-//! Issuing tokens without a lock.
+//! Issues tokens without a lock.
 
 mod error;
 mod issuer;

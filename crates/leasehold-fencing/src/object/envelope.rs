@@ -1,8 +1,8 @@
-//! What stands in an object: one line with the mark, then the content.
+//! The format of a fenced object: a header line with the mark, followed by the content.
 //!
-//! The mark is in the body, not in the object's metadata: the `ETag` of S3 is a digest of the body alone. A
-//! claim that changed only metadata would leave the `ETag` as it was, and a conditional put of the older
-//! holder would go through. For the same reason each put has an id of its own.
+//! The mark is in the body rather than the metadata because S3's `ETag` is a digest of the body alone. A
+//! claim that changed only metadata would keep the `ETag`, and the older holder's conditional put would
+//! succeed. For the same reason, every put has a unique ID in the header.
 
 use bytes::Bytes;
 
@@ -10,49 +10,62 @@ use crate::Token;
 
 const MAGIC: &[u8] = b"leasehold-fence/1 ";
 
-/// How far the end of the line is looked for.
+/// The maximum length of the header line.
 const MAX_LINE: usize = 4096;
 
-/// The longest resource name: encoded it grows threefold, and the line must end within [`MAX_LINE`].
+/// The maximum length of a resource name. Encoding can triple it, and the header must fit in [`MAX_LINE`].
 pub(super) const MAX_NAME_BYTES: usize = 1024;
 
-/// Who put it, by which put, and what.
+/// The parsed body of a fenced object.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Envelope {
     pub(super) token: Token,
-    pub(super) write: String,
-    /// `None`: claimed, and never written. An object cannot be claimed without being there.
+    pub(super) put_id: String,
+    /// `None` if the object was created by a claim and never written.
     pub(super) content: Option<Bytes>,
 }
 
 impl Envelope {
-    pub(super) fn line(&self) -> Bytes {
+    pub(super) fn header(&self) -> Bytes {
         let state = if self.content.is_some() { "present" } else { "absent" };
         let magic = String::from_utf8_lossy(MAGIC);
-        format!("{magic}{} {} {state}\n", self.token, self.write).into()
+        format!("{magic}{} {} {state}\n", self.token, self.put_id).into()
     }
 
-    /// `None`: an object that was never fenced.
-    pub(super) fn read(body: &Bytes) -> Option<Self> {
+    /// Returns `None` if the body has no valid header, which means that the object is not fenced.
+    pub(super) fn parse(body: &Bytes) -> Option<Self> {
         let line = body.strip_prefix(MAGIC)?;
         let end = line.iter().take(MAX_LINE).position(|byte| *byte == b'\n')?;
-        let mut words = std::str::from_utf8(&line[..end]).ok()?.split(' ');
-        let token = words.next()?.parse().ok()?;
-        let write = words.next()?.to_owned();
-        let content = match words.next()? {
+        let mut fields = std::str::from_utf8(&line[..end]).ok()?.split(' ');
+        let token = fields.next()?.parse().ok()?;
+        let put_id = fields.next()?.to_owned();
+        let content = match fields.next()? {
             "present" => Some(body.slice(MAGIC.len() + end + 1..)),
             "absent" => None,
             _ => return None,
         };
-        words.next().is_none().then_some(Self { token, write, content })
+        fields.next().is_none().then_some(Self { token, put_id, content })
     }
 }
 
-/// The content of a fenced object, for those who only read: everything behind the first line. `None`
-/// where it was claimed and never written; an object that was never fenced is all content.
+/// Strips the header line from the body of a fenced object, for clients that only read.
+///
+/// Returns `None` if the object was claimed but never written. Returns the whole body if the object is not
+/// fenced.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let body = "leasehold-fence/1 reports@7:01010101010101010101010101010101 a-b-1 present\nhello";
+/// assert_eq!(content_of(&body.into()).unwrap(), "hello");
+/// assert_eq!(content_of(&"not fenced".into()).unwrap(), "not fenced");
+/// # Ok(()) }
+/// ```
 #[must_use]
 pub fn content_of(body: &Bytes) -> Option<Bytes> {
-    match Envelope::read(body) {
+    match Envelope::parse(body) {
         Some(envelope) => envelope.content,
         None => Some(body.clone()),
     }
@@ -63,15 +76,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_comes_off_again() {
+    fn header_round_trips_and_is_stripped() {
         let token = Token::new("a b\n", 7, [1; 16]).unwrap();
         for content in [None, Some(Bytes::new()), Some(Bytes::from_static(b"x\ny"))] {
-            let envelope = Envelope { token: token.clone(), write: "1-2".into(), content: content.clone() };
-            let body: Bytes = [envelope.line(), content.clone().unwrap_or_default()].concat().into();
-            assert_eq!(Envelope::read(&body), Some(envelope));
+            let envelope = Envelope { token: token.clone(), put_id: "1-2".into(), content: content.clone() };
+            let body: Bytes = [envelope.header(), content.clone().unwrap_or_default()].concat().into();
+            assert_eq!(Envelope::parse(&body), Some(envelope));
             assert_eq!(content_of(&body), content);
         }
-        let foreign = [
+        let unfenced = [
             "",
             "plain",
             "leasehold-fence/1 ",
@@ -80,8 +93,8 @@ mod tests {
             "leasehold-fence/1 a@7:01010101010101010101010101010101 1 perhaps\n",
             "leasehold-fence/1 a@7:01010101010101010101010101010101 1 present more\n",
         ];
-        for foreign in foreign {
-            let body = Bytes::from_static(foreign.as_bytes());
+        for unfenced in unfenced {
+            let body = Bytes::from_static(unfenced.as_bytes());
             assert_eq!(content_of(&body), Some(body));
         }
     }

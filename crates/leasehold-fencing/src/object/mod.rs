@@ -1,4 +1,4 @@
-//! Objects in S3, Google Cloud Storage, Azure, or whatever else `object_store` knows.
+//! Fencing for objects in S3, Google Cloud Storage, Azure and other `object_store` backends.
 
 mod envelope;
 mod fence;

@@ -1,39 +1,48 @@
-//! A command that runs behind a fence.
+//! A Redis command to run under a claim.
 
-/// One command, word by word. Keys are named as such, so that a cluster and an ACL see them.
+/// A Redis command for [`RedisClaim::call`](crate::RedisClaim::call).
+///
+/// Add keys with [`key`](Self::key), so that cluster routing and ACL checks see them.
+///
+/// The command runs inside a Lua script, which limits it to about 7,900 arguments. Integer replies are
+/// exact only up to 2^53. Read larger values, such as a nanosecond counter changed with `INCR`, as strings
+/// with `GET`.
+///
+/// # Examples
 ///
 /// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::FencedCommand;
 ///
 /// let get = FencedCommand::new("GET").key("stock:{42}");
 /// let set = FencedCommand::new("SET").key("stock:{42}").arg("9");
-/// # let _ = (get, set);
+/// # Ok(()) }
 /// ```
-///
-/// About 7,900 words are the most that Lua can hand on. A number that comes back is exact up to 2^53: what may be larger
-/// (`INCR` of an id made of nanoseconds) is read as text, by `GET`.
 #[derive(Debug, Clone)]
-#[must_use = "a command runs when it is given to a claim"]
+#[must_use = "a command does nothing until it is passed to a claim"]
 pub struct FencedCommand {
     pub(super) keys: Vec<Vec<u8>>,
-    pub(super) words: Vec<Vec<u8>>,
+    /// The command name, followed by all keys and other arguments in order.
+    pub(super) arguments: Vec<Vec<u8>>,
 }
 
 impl FencedCommand {
-    /// A command by its name. What blocks, and what scripts may not do, is refused by the server.
+    /// Creates the command `name`. The server rejects blocking commands and others that scripts cannot
+    /// run.
     pub fn new(name: &str) -> Self {
-        Self { keys: Vec::new(), words: vec![name.into()] }
+        Self { keys: Vec::new(), arguments: vec![name.into()] }
     }
 
-    /// The next word, a key. In a cluster it must be in the mark's slot.
+    /// Appends a key. In a cluster, it must be in the same slot as the mark.
     pub fn key(mut self, key: impl AsRef<[u8]>) -> Self {
         self.keys.push(key.as_ref().to_vec());
         self.arg(key)
     }
 
-    /// The next word, no key.
+    /// Appends an argument that is not a key.
     pub fn arg(mut self, word: impl AsRef<[u8]>) -> Self {
-        self.words.push(word.as_ref().to_vec());
+        self.arguments.push(word.as_ref().to_vec());
         self
     }
 }

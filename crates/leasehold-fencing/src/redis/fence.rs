@@ -1,7 +1,6 @@
-//! Claims, and commands under them.
+//! Claims and fenced commands.
 
 use std::fmt;
-use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -9,39 +8,44 @@ use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::types::Value;
 
-use super::FencedCommand;
+use super::command::FencedCommand;
+use crate::claim_id::random_id;
 use crate::scope::Scope;
 use crate::script::Script;
-use crate::text::{encoded_holder, encoded_resource, parse_holder};
+use crate::text::{EncodedHolder, EncodedResource, parse_holder};
 use crate::{FenceError, Mark, Token};
 
-static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fenced.lua").to_owned()));
+static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fenced.lua")));
 
-/// A fence around data in Redis or Valkey: compare and command are one script, so there is no moment
-/// between them.
+/// A fence for data in Redis or Valkey. It checks the token and runs the command in one atomic script.
 ///
-/// The mark is a key of yours in the data's cluster slot. Lock, counter, mark and data under one hash
-/// tag are lost together, if they are lost; a mark elsewhere outlives them.
+/// You choose the key of the mark, which must be in the same cluster slot as the data. If the lock, its
+/// counter, the mark and the data share a hash tag, a failure loses them together. A mark on another
+/// server survives the loss of the lock's counter.
 ///
-/// ```
-/// use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token};
+/// # Examples
 ///
-/// # async fn sell(client: fred::clients::Client, token: &Token) -> Result<(), FenceError<fred::error::Error>> {
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(client: fred::clients::Client, token: Token)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// use leasehold_fencing::{FencedCommand, RedisFence};
+///
 /// let fence = RedisFence::new(client, "orders");
-/// // Claim and read in one script: a stale holder stops here.
-/// let read = FencedCommand::new("GET").key("stock:{42}");
-/// let (claim, left) = fence.claim_and_call(token, "mark:{42}", read).await?;
-/// let left = left.as_i64().unwrap_or(0);
-/// claim.call(FencedCommand::new("SET").key("stock:{42}").arg((left - 1).to_string())).await?;
-/// # Ok(())
-/// # }
+/// // Claims and reads in one round trip. Fails if the token is stale.
+/// let get = FencedCommand::new("GET").key("stock:{42}");
+/// let (claim, quantity) = fence.claim_and_call(&token, "mark:{42}", get).await?;
+/// let remaining = quantity.as_i64().unwrap_or(0) - 1;
+/// claim.call(FencedCommand::new("SET").key("stock:{42}").arg(remaining.to_string())).await?;
+/// # Ok(()) }
 /// ```
 ///
-/// # A zombie
+/// # Stale holders
 ///
-/// It cannot be *inside* anything: a script ends before the next begins. Its next call is refused.
-/// Bound a call with [`timeout`](Self::timeout); after a lost reply it is unknown whether the command
-/// ran, and nothing here sends it twice.
+/// Scripts run one at a time, so a stale holder never blocks a newer one, and its next call is rejected.
+/// If a call exceeds the [`timeout`](Self::timeout) or its reply is lost, the command may or may not have
+/// run. The fence never sends it twice.
+#[doc(alias = "ValkeyFence")]
 #[derive(Clone)]
 pub struct RedisFence {
     client: Client,
@@ -51,38 +55,65 @@ pub struct RedisFence {
 }
 
 impl RedisFence {
-    /// A fence for `scope` and what is below it, on a connected client. Use a client of a primary:
-    /// replicas lag, and marks with them.
+    /// Creates a fence for tokens in [`scope`](crate#terms). The client must be connected to a primary,
+    /// because a replica's marks can be out of date.
     #[must_use]
     pub fn new(client: Client, scope: impl Into<Arc<str>>) -> Self {
         Self { client, scope: Scope::new(scope), timeout: Duration::from_secs(1), keep: None }
     }
 
-    /// How long a call may take. Default: 1 s.
+    /// Sets the timeout for each call. The default is 1 second.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Lets a mark expire this long after its last use. It must be longer than any holder can be
-    /// stopped and wake up again. Default: marks stay.
+    /// Makes a mark expire `keep` after its last use. By default, marks never expire.
+    ///
+    /// `keep` must be longer than any holder can be paused, because an expired mark no longer rejects
+    /// stale tokens.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(client: fred::clients::Client)
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// use std::time::Duration;
+    ///
+    /// let fence = RedisFence::new(client, "orders").keep_marks(Duration::from_secs(7 * 24 * 3600));
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias = "ttl")]
     #[must_use]
     pub fn keep_marks(mut self, keep: Duration) -> Self {
         self.keep = Some(keep);
         self
     }
 
-    /// Raises the mark.
+    /// Raises the mark at the key `mark` to `token`.
     ///
     /// # Errors
     ///
-    /// [`Stale`](FenceError::Stale), [`Duplicate`](FenceError::Duplicate), and
-    /// [`WrongResource`](FenceError::WrongResource), also where the mark is another resource's.
+    /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
+    /// - [`WrongResource`](FenceError::WrongResource) if the token is outside the scope, or the mark
+    ///   belongs to another resource.
+    /// - [`Store`](FenceError::Store) if the server fails or the key does not hold a mark.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future may leave the claim.
+    /// If the future is dropped, the mark may have been raised.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(fence: RedisFence, token: Token)
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// let claim = fence.claim(&token, "mark:{42}").await?;
+    /// # Ok(()) }
+    /// ```
     pub async fn claim(
         &self,
         token: &Token,
@@ -95,11 +126,22 @@ impl RedisFence {
     ///
     /// # Errors
     ///
-    /// As [`claim`](Self::claim). If the command itself fails, the claim stays.
+    /// See [`claim`](Self::claim). If the command itself fails, the mark stays raised.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future may leave the claim, and the command done or not.
+    /// If the future is dropped, the mark may have been raised and the command may have run.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(fence: RedisFence, token: Token)
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// let get = FencedCommand::new("GET").key("stock:{42}");
+    /// let (claim, quantity) = fence.claim_and_call(&token, "mark:{42}", get).await?;
+    /// # Ok(()) }
+    /// ```
     pub async fn claim_and_call(
         &self,
         token: &Token,
@@ -115,8 +157,7 @@ impl RedisFence {
         mark: &[u8],
         command: Option<FencedCommand>,
     ) -> Result<(RedisClaim, Value), FenceError<Error>> {
-        // Random enough to tell two claims of one token apart, without a generator as a dependency.
-        let id = format!("{:016x}", RandomState::new().hash_one(token)).into();
+        let id = random_id(token).into();
         let mut claim = RedisClaim { fence: self.clone(), token: token.clone(), mark: mark.into(), id };
         let (reply, id) = claim.run("claim", command).await?;
         claim.id = id;
@@ -124,33 +165,57 @@ impl RedisFence {
     }
 }
 
-/// The proof that a mark was raised. Cheap to clone.
+/// A claim on a resource in Redis, used to run fenced commands. It is cheap to clone.
+///
+/// # Examples
+///
+/// ```no_run
+/// # use leasehold_fencing::*;
+/// # async fn run(fence: RedisFence, token: Token)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// let claim = fence.claim(&token, "mark:{42}").await?;
+/// claim.call(FencedCommand::new("DECR").key("stock:{42}")).await?;
+/// # Ok(()) }
+/// ```
 #[derive(Clone)]
 pub struct RedisClaim {
     fence: RedisFence,
     token: Token,
     mark: Arc<[u8]>,
-    /// Of the claim that raised the mark: another task's, where that was first.
+    /// The ID of the claim that raised the mark. It comes from another task if that task claimed first
+    /// with the same token.
     id: Arc<str>,
 }
 
 impl RedisClaim {
-    /// The token that was claimed with.
+    /// Returns the token of this claim.
     #[must_use]
     pub fn token(&self) -> &Token {
         &self.token
     }
 
-    /// Runs one command, if the mark is this claim's.
+    /// Runs one command if the mark still belongs to this claim, and returns its reply.
     ///
     /// # Errors
     ///
-    /// [`Stale`](FenceError::Stale) and [`Duplicate`](FenceError::Duplicate);
-    /// [`NoClaim`](FenceError::NoClaim) when the server has lost the mark: then what was read is void.
+    /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
+    /// - [`NoClaim`](FenceError::NoClaim) if the server has lost the mark. Earlier reads are then invalid.
+    /// - [`Store`](FenceError::Store) if the server or the command fails.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future leaves the command done or not.
+    /// If the future is dropped, the command may have run.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # async fn run(claim: RedisClaim)
+    /// # -> Result<(), Box<dyn std::error::Error>> {
+    /// let length = claim.call(FencedCommand::new("RPUSH").key("sales:{42}").arg("order-7")).await?;
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias = "execute")]
     pub async fn call(&self, command: FencedCommand) -> Result<Value, FenceError<Error>> {
         self.run("hold", Some(command)).await.map(|(reply, _)| reply)
     }
@@ -162,48 +227,48 @@ impl RedisClaim {
     ) -> Result<(Value, Arc<str>), FenceError<Error>> {
         self.fence.scope.check(&self.token)?;
         let sequence = self.token.sequence().to_string();
-        let holder = encoded_holder(&self.token);
-        let resource = encoded_resource(&self.token);
+        let holder = EncodedHolder(self.token.holder()).to_string();
+        let resource = EncodedResource(self.token.resource()).to_string();
         let keep = self.fence.keep.map_or(0, |keep| keep.as_millis().max(1)).to_string();
-        let command = command.unwrap_or(FencedCommand { keys: Vec::new(), words: Vec::new() });
+        let command = command.unwrap_or(FencedCommand { keys: Vec::new(), arguments: Vec::new() });
         let mut keys: Vec<&[u8]> = vec![&self.mark];
         keys.extend(command.keys.iter().map(Vec::as_slice));
         let mut arguments: Vec<&[u8]> =
             [&sequence, &holder, &resource, mode, &keep, &*self.id].map(str::as_bytes).into();
-        arguments.extend(command.words.iter().map(Vec::as_slice));
-        let answer = FENCED.call(&self.fence.client, self.fence.timeout, &keys, &arguments);
-        self.read(answer.await.map_err(FenceError::Store)?)
+        arguments.extend(command.arguments.iter().map(Vec::as_slice));
+        let reply = FENCED.call(&self.fence.client, self.fence.timeout, &keys, &arguments);
+        self.parse_reply(reply.await.map_err(FenceError::Store)?)
     }
 
-    fn read(&self, answer: Value) -> Result<(Value, Arc<str>), FenceError<Error>> {
-        let mut fields = answer.into_array().into_iter();
+    fn parse_reply(&self, reply: Value) -> Result<(Value, Arc<str>), FenceError<Error>> {
+        let mut fields = reply.into_array().into_iter();
         let tag = fields.next().and_then(Value::into_string).unwrap_or_default();
         match tag.as_str() {
             "ok" => {
                 let reply = fields.next().unwrap_or(Value::Null);
-                let id = fields.next().and_then(Value::into_string).ok_or_else(broken)?;
+                let id = fields.next().and_then(Value::into_string).ok_or_else(invalid_mark)?;
                 Ok((reply, id.into()))
             }
             "refused" => {
                 let mut text = || fields.next().and_then(Value::into_string);
                 let stored = text().and_then(|sequence| sequence.parse().ok());
                 let holder = text().and_then(|holder| parse_holder(&holder).ok());
-                let Some((sequence, holder)) = stored.zip(holder) else { return Err(broken()) };
+                let Some((sequence, holder)) = stored.zip(holder) else { return Err(invalid_mark()) };
                 FenceError::unless_claimed(&self.token, Some(Mark::new(sequence, holder)))?;
-                Err(broken())
+                Err(invalid_mark())
             }
             "forgotten" => Err(FenceError::NoClaim { ours: self.token.clone() }),
             "other" => {
                 let scope = String::from_utf8_lossy(&self.mark).as_ref().into();
                 Err(FenceError::WrongResource { ours: self.token.clone(), scope })
             }
-            _ => Err(broken()),
+            _ => Err(invalid_mark()),
         }
     }
 }
 
-fn broken() -> FenceError<Error> {
-    FenceError::Store(Error::new(ErrorKind::Parse, "the mark is not one of this library's"))
+fn invalid_mark() -> FenceError<Error> {
+    FenceError::Store(Error::new(ErrorKind::Parse, "the mark's key holds a value that is not a fencing mark"))
 }
 
 impl fmt::Debug for RedisFence {

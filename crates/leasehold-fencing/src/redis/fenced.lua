@@ -1,53 +1,96 @@
--- Compares a token with the mark, and runs one command in the same script.
---   KEYS  mark, then the command's own keys, for the cluster's and the ACL's sake
---   ARGV  sequence, holder, resource (percent-encoded), 'claim' or 'hold', the mark's life in ms ('0':
---         for ever), the id of the claim, then the words of the command, if there is one
--- The mark is the text of the token, and behind it the id of the claim that raised it: after a loss another task of the
--- same holder may have claimed anew, and what was read before is void. Sequences are compared as numbers: at most 2^53-1, they are exact
--- in Lua; a larger one can only be a broken mark, and compares as larger whatever it is rounded to. No
--- number is ever made into text here.
--- Answers: {'ok', reply, id of the claim} · {'refused', sequence, holder} · {'forgotten'} · {'other'} · {'broken'}
--- GET would copy a long foreign string, so check the length first if the ACL allows it.
-local known, allowed = pcall(redis.acl_check_cmd, 'STRLEN', KEYS[1])
-if known and allowed and redis.call('STRLEN', KEYS[1]) > #ARGV[3] + 65536 then
-  return {'broken'}
-end
-local mark = redis.call('GET', KEYS[1])
-local newer, id = true, ARGV[6]
-if mark then
-  local resource, sequence, holder, claim = string.match(mark, '^([^@]*)@(%d+):(%x+) ?(%x*)$')
+-- Checks a token against the mark and runs one command atomically.
+--
+-- KEYS[1]   the mark
+-- KEYS[2..] the command's keys, declared for cluster routing and ACL checks
+-- ARGV[1]   the token's sequence
+-- ARGV[2]   the token's holder, in hexadecimal
+-- ARGV[3]   the token's resource, percent-encoded
+-- ARGV[4]   'claim' to raise the mark, or 'hold' to require that it belongs to this claim
+-- ARGV[5]   the mark's TTL in milliseconds, or '0' for no expiry
+-- ARGV[6]   the claim ID
+-- ARGV[7..] the command and its arguments, if any
+--
+-- Replies:
+--   {'ok', reply, claim ID}
+--   {'refused', sequence, holder}  the token is stale or a duplicate
+--   {'forgotten'}                  the claim was lost
+--   {'other'}                      the mark belongs to another resource
+--   {'broken'}                     the key does not hold a valid mark
+--
+-- The mark is the token's string form, a space, and the ID of the claim that raised it. If the mark is
+-- lost and another task claims again with the same token, the ID shows that earlier reads are invalid.
+
+-- Returns the mark at `key`, nil if there is none, or false if it is invalid.
+local function read_mark(key, max_length)
+  -- GET would copy a large unrelated value, so check the length first if the ACL allows it.
+  local known, allowed = pcall(redis.acl_check_cmd, 'STRLEN', key)
+  if known and allowed and redis.call('STRLEN', key) > max_length then
+    return false
+  end
+  local text = redis.call('GET', key)
+  if not text then
+    return nil
+  end
+  local resource, sequence, holder, claim_id = string.match(text, '^([^@]*)@(%d+):(%x+) ?(%x*)$')
   if not resource or #sequence > 19 or #holder ~= 32 then
-    return {'broken'}
+    return false
   end
-  if resource ~= ARGV[3] then
-    return {'other'}
-  end
-  local ours, theirs = tonumber(ARGV[1]), tonumber(sequence)
-  if ours < theirs or (ours == theirs and holder ~= ARGV[2]) then
-    return {'refused', sequence, holder}
-  end
-  newer = ours > theirs
-  if not newer then
-    if ARGV[4] == 'hold' and claim ~= id then
-      return {'forgotten'}
-    end
-    id = claim
+  return {resource = resource, sequence = sequence, holder = holder, claim_id = claim_id}
+end
+
+local function write_mark(key, token, ttl)
+  local text = token.resource .. '@' .. token.sequence .. ':' .. token.holder .. ' ' .. token.claim_id
+  if ttl == '0' then
+    redis.call('SET', key, text)
+  else
+    redis.call('SET', key, text, 'PX', ttl)
   end
 end
-if newer then
-  if ARGV[4] == 'hold' then
-    return {'forgotten'}
+
+-- Returns 'newer', 'same' or 'refused'.
+--
+-- A token's sequence is at most 2^53 - 1, so it is exact as a Lua number. A corrupt mark above that is
+-- still larger after rounding. Numbers are never converted back to strings.
+local function compare(token, mark)
+  local ours, stored = tonumber(token.sequence), tonumber(mark.sequence)
+  if ours > stored then
+    return 'newer'
   end
-  local text = ARGV[3] .. '@' .. ARGV[1] .. ':' .. ARGV[2] .. ' ' .. id
-  if ARGV[5] == '0' then
-    redis.call('SET', KEYS[1], text)
-  else
-    redis.call('SET', KEYS[1], text, 'PX', ARGV[5])
+  return ours == stored and token.holder == mark.holder and 'same' or 'refused'
+end
+
+-- Returns the ID of the claim that owns the mark, or nil and the rejection reply.
+local function check_token(key, token, may_claim, ttl)
+  local mark = read_mark(key, #token.resource + 65536)
+  if mark == false then
+    return nil, {'broken'}
   end
-elseif ARGV[5] ~= '0' then
-  redis.call('PEXPIRE', KEYS[1], ARGV[5])
+  if mark and mark.resource ~= token.resource then
+    return nil, {'other'}
+  end
+  local verdict = mark and compare(token, mark) or 'newer'
+  if verdict == 'refused' then
+    return nil, {'refused', mark.sequence, mark.holder}
+  end
+  if not may_claim and (verdict == 'newer' or mark.claim_id ~= token.claim_id) then
+    return nil, {'forgotten'}
+  end
+  if verdict == 'newer' then
+    write_mark(key, token, ttl)
+    return token.claim_id
+  end
+  if ttl ~= '0' then
+    redis.call('PEXPIRE', key, ttl)
+  end
+  return mark.claim_id
+end
+
+local token = {sequence = ARGV[1], holder = ARGV[2], resource = ARGV[3], claim_id = ARGV[6]}
+local claim_id, rejection = check_token(KEYS[1], token, ARGV[4] ~= 'hold', ARGV[5])
+if rejection then
+  return rejection
 end
 if not ARGV[7] then
-  return {'ok', false, id}
+  return {'ok', false, claim_id}
 end
-return {'ok', redis.call(unpack(ARGV, 7)), id}
+return {'ok', redis.call(unpack(ARGV, 7)), claim_id}

@@ -1,4 +1,4 @@
-//! Redis and Valkey themselves: the mark and one command, in one script.
+//! Fencing for data in Redis or Valkey.
 
 mod command;
 mod fence;

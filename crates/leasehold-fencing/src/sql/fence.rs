@@ -1,4 +1,4 @@
-//! The fence: from a token to a transaction.
+//! The fence that keeps its marks in the `fence_mark` table.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -6,171 +6,216 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
-use sqlx::{Error, Pool};
+use sqlx::{Error, Pool, SqlSafeStr};
 
-use super::dialect::{MAX_NAME_BYTES, Terms};
-use super::memory::{Confirmed, Loss};
-use super::whole::Whole;
-use super::{Dialect, FencedTx, Isolation};
+use super::dialect::{Dialect, TxOptions};
+use super::finish_on_drop::FinishOnDrop;
+use super::isolation::Isolation;
+use super::transaction::{FenceContext, FencedTx, SqlClaim};
 use crate::scope::Scope;
 use crate::{FenceError, Token, Verdict};
 
-const MAX_COLLISIONS: u32 = 16;
+/// The maximum length of a resource name, set by the `resource` column in MySQL.
+const MAX_NAME_BYTES: usize = 1024;
 
-/// A fence around some data in a relational database. Data is reached through [`FencedTx`], and there is
-/// no way to one but by a claim.
+const MAX_CLAIM_ATTEMPTS: u32 = 16;
+
+/// A fence for data in a SQL database. It opens a [`FencedTx`] only for the newest token of a resource.
 ///
-/// Make one for each process and kind of data, and clone it: it remembers which claims the database has
-/// confirmed. It needs the table of [`Dialect::MIGRATION`].
+/// Create one fence per process and kind of data, and share it by cloning. Clones share a cache of
+/// confirmed claims, which is how a lost claim is detected. The fence needs the table created by
+/// [`migrate`](Self::migrate).
+///
+/// # Examples
 ///
 /// ```
-/// # #[cfg(feature = "sqlite")] {
-/// use leasehold_fencing::{FenceError, SqliteFence, Token};
+/// # use leasehold_fencing::*;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+/// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+/// use leasehold_fencing::SqliteFence;
 ///
-/// # async fn sell(pool: sqlx::SqlitePool, token: &Token) -> Result<(), FenceError<sqlx::Error>> {
 /// let fence = SqliteFence::new("orders");
-/// fence.migrate(&pool).await.map_err(FenceError::Store)?;
+/// fence.migrate(&pool).await?;
 ///
-/// let mut tx = fence.begin(&pool, token).await?; // a stale holder stops here
-/// let left: i64 = sqlx::query_scalar("SELECT quantity FROM stock WHERE id = 42")
-///     .fetch_one(&mut *tx).await.map_err(FenceError::Store)?;
+/// let mut tx = fence.begin(&pool, &token).await?; // Fails if the token is stale.
+/// let quantity: i64 =
+///     sqlx::query_scalar("SELECT quantity FROM stock WHERE id = 42").fetch_one(&mut *tx).await?;
 /// sqlx::query("UPDATE stock SET quantity = ? WHERE id = 42")
-///     .bind(left - 1).execute(&mut *tx).await.map_err(FenceError::Store)?;
-/// tx.commit().await.map_err(FenceError::Store)?;
-/// # Ok(())
-/// # }
-/// # }
+///     .bind(quantity - 1)
+///     .execute(&mut *tx)
+///     .await?;
+/// tx.commit().await?;
+/// # } Ok(()) }
 /// ```
 ///
 /// # How it works
 ///
-/// 1. *Claim*, once for a hold: raises the mark in a transaction of its own. Inside the data's, it would
-///    keep the hold's other transactions waiting; where there are none, see
-///    [`PgFence::sequential`](SqlFence::sequential).
-/// 2. *Guard*, first in each transaction: reads the mark and locks it until the end. Only one's own mark
-///    will do; a newer holder's claim waits for the end, and its reads see what was committed.
+/// 1. Once per hold, the *claim* raises the mark in a separate transaction. Inside the data transaction,
+///    it would block the hold's other transactions. If there are none, `PgFence::sequential` saves the
+///    separate transaction.
+/// 2. Each transaction starts with a *mark check*, which requires the mark to equal the token and locks it
+///    until the transaction ends. A newer holder's claim waits for that, so its reads see everything that
+///    was committed.
 ///
-/// Statements outside a `FencedTx` are not fenced. Neither is what a transaction does elsewhere.
+/// Statements outside a `FencedTx` are not fenced, and neither are effects outside the database.
+#[doc(alias = "DatabaseFence")]
 pub struct SqlFence<DB: Dialect> {
     scope: Scope,
-    isolation: Isolation,
-    /// The first transaction of a hold may raise the mark itself.
-    pub(super) sequential: bool,
-    confirmed: Arc<Confirmed>,
+    context: FenceContext,
     database: PhantomData<fn() -> DB>,
 }
 
 impl<DB: Dialect> SqlFence<DB> {
-    /// A fence for `scope` and what is below it: `orders` takes tokens of `orders`, `orders:42` and
-    /// `orders/42`. If the locks' client has a key prefix, the scope begins with it.
+    /// Creates a fence for tokens in `scope`. The scope `orders` covers the resources `orders`,
+    /// `orders:42` and `orders/42`.
+    ///
+    /// If the lock client has a key prefix, the scope must start with it.
     #[must_use]
     pub fn new(scope: impl Into<Arc<str>>) -> Self {
-        Self {
-            scope: Scope::new(scope),
-            isolation: Isolation::default(),
-            sequential: false,
-            confirmed: Arc::default(),
-            database: PhantomData,
-        }
+        Self { scope: Scope::new(scope), context: FenceContext::default(), database: PhantomData }
     }
 
-    /// The isolation level of its transactions. Default: the database's own.
+    /// Sets the isolation level of the fence's transactions. The default is the database's own.
     #[must_use]
     pub fn isolation(mut self, isolation: Isolation) -> Self {
-        self.isolation = isolation;
+        self.context.isolation = isolation;
         self
     }
 
-    /// Makes the table of marks, if it is not there.
+    /// Creates the `fence_mark` table if it does not exist, by running [`Dialect::MIGRATION`].
     ///
     /// # Errors
     ///
-    /// The database's.
+    /// Returns the database's error.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// SqliteFence::new("orders").migrate(&pool).await?;
+    /// # } Ok(()) }
+    /// ```
+    #[doc(alias = "create_table")]
     pub async fn migrate(&self, pool: &Pool<DB>) -> Result<(), Error> {
-        DB::migrate(pool).await
+        let mut connection = pool.acquire().await?;
+        DB::execute(&mut connection, DB::MIGRATION.into_sql_str(), DB::Arguments::default()).await.map(drop)
     }
 
-    /// Claims the token's resource, unless this fence has done so before, and opens a transaction.
+    /// Claims the token's resource, unless this fence already has, and begins a transaction.
     ///
-    /// A claim waits for the open transactions of earlier holds, also for one of the same task: end that first.
-    /// (`tx = fence.begin(…).await?` drops the old `tx` when the new one is there, and so waits for ever.)
+    /// A claim waits for the open transactions of earlier holds, including those of the calling task, so
+    /// end them first. In particular, `tx = fence.begin(…).await?` with a newer token deadlocks, because
+    /// the old `tx` is dropped only after `begin` returns.
     ///
     /// # Errors
     ///
-    /// [`Stale`](FenceError::Stale) and [`Duplicate`](FenceError::Duplicate) before anything was read;
-    /// [`NoClaim`](FenceError::NoClaim) when the database has lost the claim: the next call claims anew,
-    /// and what was read before is void. Where several tasks share a hold, only the first of them is told here; what
-    /// depends on an earlier read begins with [`SqlClaim::begin`], which tells each.
+    /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
+    /// - [`NoClaim`](FenceError::NoClaim) if the database has lost the claim. Earlier reads are then
+    ///   invalid, and the next call claims again. Only the first caller gets this error, so tasks that
+    ///   share a hold and depend on earlier reads should use [`SqlClaim::begin`].
+    /// - [`WrongResource`](FenceError::WrongResource) if the token is outside the scope.
+    /// - [`NameTooLong`](FenceError::NameTooLong) if the resource name exceeds 1,024 bytes.
+    /// - [`Store`](FenceError::Store) if the database fails.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future leaves at most the claim.
+    /// If the future is dropped, the mark may have been raised, but no transaction stays open.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// let fence = SqliteFence::new("orders");
+    /// let newer = Token::new("orders:42", token.sequence() + 1, [2; 16])?;
+    /// fence.begin(&pool, &newer).await?.commit().await?;
+    /// assert!(matches!(fence.begin(&pool, &token).await, Err(FenceError::Stale { .. })));
+    /// # } Ok(()) }
+    /// ```
+    #[doc(alias = "transaction")]
     pub async fn begin(&self, pool: &Pool<DB>, token: &Token) -> Result<FencedTx<DB>, FenceError<Error>> {
-        self.begin_on_terms(pool, token, None).await
+        self.begin_with_timeout(pool, token, None).await
     }
 
-    pub(super) async fn begin_on_terms(
-        &self,
-        pool: &Pool<DB>,
-        token: &Token,
-        limit: Option<Duration>,
-    ) -> Result<FencedTx<DB>, FenceError<Error>> {
-        self.check(token)?;
-        let terms = Terms { isolation: self.isolation, limit };
-        if self.sequential && !self.is_confirmed(token) {
-            let begun = DB::begin_with_claim(pool, token, terms).await.map_err(FenceError::Store)?;
-            if let Some(tx) = begun {
-                // Not committed yet. If it never is, the next guard misses it, as it must.
-                self.confirmed.record(token);
-                return Ok(FencedTx::new(tx, self.claimed(token), true));
-            }
-        }
-        // The transaction gets the connection that claimed: a pool tests each connection that it hands out
-        // and takes back, and that is a round trip.
-        let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        let connection = self.claim_on(connection, token, limit).await?;
-        self.claimed(token).begin_on(pool, connection, terms).await
-    }
-
-    /// Claims without opening a transaction: for holders that want to be safe from their predecessors
-    /// before they have anything to read.
+    /// Claims the token's resource without opening a transaction. Use it to shut out earlier holders
+    /// before there is anything to read.
     ///
     /// # Errors
     ///
-    /// [`Stale`](FenceError::Stale) and [`Duplicate`](FenceError::Duplicate).
+    /// See [`begin`](Self::begin).
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future may leave the claim.
+    /// If the future is dropped, the mark may have been raised.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// let claim = SqliteFence::new("orders").claim(&pool, &token).await?;
+    /// assert_eq!(claim.token(), &token);
+    /// # } Ok(()) }
+    /// ```
     pub async fn claim(&self, pool: &Pool<DB>, token: &Token) -> Result<SqlClaim<DB>, FenceError<Error>> {
-        self.check(token)?;
+        self.validate(token)?;
         if !self.is_confirmed(token) {
             let connection = pool.acquire().await.map_err(FenceError::Store)?;
             self.claim_on(connection, token, None).await?;
         }
-        Ok(self.claimed(token))
+        Ok(SqlClaim::new(&self.context, token))
     }
 
-    /// Raises the mark, unless this fence has done so before, and hands back the connection.
+    async fn begin_with_timeout(
+        &self,
+        pool: &Pool<DB>,
+        token: &Token,
+        timeout: Option<Duration>,
+    ) -> Result<FencedTx<DB>, FenceError<Error>> {
+        self.validate(token)?;
+        let options = TxOptions { isolation: self.context.isolation, timeout };
+        if self.context.sequential && !self.is_confirmed(token) {
+            let tx = DB::begin_with_claim(pool, token, options).await.map_err(FenceError::Store)?;
+            if let Some(tx) = tx {
+                // The claim is not committed yet. If it never is, the next mark check reports it as lost.
+                self.context.cache.record(token);
+                return Ok(FencedTx::new(tx, SqlClaim::new(&self.context, token), true));
+            }
+        }
+        // Use one connection for the claim and the transaction, because the pool spends a round trip on
+        // testing each connection that it hands out or takes back.
+        let connection = pool.acquire().await.map_err(FenceError::Store)?;
+        let connection = self.claim_on(connection, token, timeout).await?;
+        SqlClaim::new(&self.context, token).begin_on(pool, connection, options).await
+    }
+
+    /// Raises the mark, unless this fence already has, and returns the connection.
     async fn claim_on(
         &self,
         mut connection: PoolConnection<DB>,
         token: &Token,
-        limit: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> Result<PoolConnection<DB>, FenceError<Error>> {
         if self.is_confirmed(token) {
             return Ok(connection);
         }
         let (fence, token) = (self.clone(), token.clone());
-        let claiming = Whole::new(async move {
-            fence.raise(&mut connection, &token, limit).await?;
+        let claim = FinishOnDrop::new(async move {
+            fence.raise_mark(&mut connection, &token, timeout).await?;
             Ok(connection)
         });
-        claiming.await
+        claim.await
     }
 
-    /// Whether the token is one for this fence.
-    fn check(&self, token: &Token) -> Result<(), FenceError<Error>> {
+    fn validate(&self, token: &Token) -> Result<(), FenceError<Error>> {
         self.scope.check(token)?;
         let length = token.resource().len();
         if length > MAX_NAME_BYTES {
@@ -179,144 +224,108 @@ impl<DB: Dialect> SqlFence<DB> {
         Ok(())
     }
 
-    /// Not before the mark is raised, and before anything is read.
-    fn claimed(&self, token: &Token) -> SqlClaim<DB> {
-        let lost = self.confirmed.loss(token);
-        SqlClaim { fence: self.clone(), token: token.clone(), lost }
-    }
-
-    /// A stale token is not, and goes to the database: the refusal names the mark that is there.
+    /// A token that is stale according to the cache is still sent to the database, so that the error
+    /// contains the current mark.
     fn is_confirmed(&self, token: &Token) -> bool {
-        self.confirmed.check(token) == Verdict::Same
+        self.context.cache.check(token) == Verdict::Same
     }
 
-    /// At REPEATABLE READ and above a claim may collide with another, and is tried again until one of
-    /// the two is seen to have won. Each collision means that somebody's claim got through.
-    async fn raise(
+    /// At REPEATABLE READ and above, concurrent claims can conflict. Each conflict means that another
+    /// claim succeeded, so this retries until the token is accepted or rejected.
+    async fn raise_mark(
         &self,
         connection: &mut DB::Connection,
         token: &Token,
-        limit: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> Result<(), FenceError<Error>> {
         for attempt in 1.. {
-            match DB::claim(connection, token, limit).await {
+            match DB::claim(connection, token, timeout).await {
                 Ok(true) => break,
                 Ok(false) => {
-                    let mark = DB::mark(connection, token.resource()).await.map_err(FenceError::Store)?;
-                    FenceError::unless_claimed(token, mark)?;
+                    let mark = DB::fetch_mark(connection, DB::READ_MARK, token.resource()).await;
+                    FenceError::unless_claimed(token, mark.map_err(FenceError::Store)?)?;
                     break;
                 }
-                Err(error) if DB::is_conflict(&error) && attempt < MAX_COLLISIONS => {}
+                Err(error) if DB::is_conflict(&error) && attempt < MAX_CLAIM_ATTEMPTS => {}
                 Err(error) => return Err(FenceError::Store(error)),
             }
         }
-        self.confirmed.record(token);
+        self.context.cache.record(token);
         Ok(())
     }
 }
 
-/// The proof that a resource was claimed, and the way to its data. Cheap to clone.
-pub struct SqlClaim<DB: Dialect> {
-    fence: SqlFence<DB>,
-    token: Token,
-    lost: Loss,
-}
-
-impl<DB: Dialect> SqlClaim<DB> {
-    /// The token that was claimed with.
+#[cfg(feature = "postgres")]
+impl SqlFence<sqlx::Postgres> {
+    /// Makes the first transaction of a hold contain the claim, which saves one transaction per hold.
+    ///
+    /// Use this only if all transactions of a hold go through this fence or its clones, one at a time.
+    /// Otherwise a second transaction waits for the first to end, which deadlocks if the first is waiting
+    /// for it.
+    ///
+    /// Rolling back or dropping the first transaction keeps the claim. The claim is lost if the connection
+    /// breaks, or if you commit after a failed statement. Reads made in that transaction are then invalid,
+    /// and the next transaction returns [`NoClaim`](FenceError::NoClaim).
+    ///
+    /// At REPEATABLE READ and SERIALIZABLE, the claim still uses a separate transaction.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")]
+    /// # async fn run(pool: sqlx::PgPool, token: Token) -> Result<(), Box<dyn std::error::Error>> {
+    /// let fence = PgFence::new("orders").sequential();
+    /// let mut tx = fence.begin(&pool, &token).await?;
+    /// sqlx::query("UPDATE stock SET quantity = quantity - 1 WHERE id = 42").execute(&mut *tx).await?;
+    /// tx.commit().await?;
+    /// # Ok(()) }
+    /// ```
     #[must_use]
-    pub fn token(&self) -> &Token {
-        &self.token
+    pub fn sequential(mut self) -> Self {
+        self.context.sequential = true;
+        self
     }
 
-    /// Opens a transaction, with the guard as its first statement. Several may be open at a time.
+    /// Like [`begin`](Self::begin), but limits each statement, lock wait and idle period to `remaining`.
+    ///
+    /// Pass the remaining lease. If the holder freezes, the database then ends its transaction, which
+    /// bounds the next holder's wait. This takes no extra round trip.
     ///
     /// # Errors
     ///
-    /// As [`SqlFence::begin`]. After [`NoClaim`](FenceError::NoClaim) this claim stays void, also when another task of
-    /// the hold has claimed anew.
+    /// See [`begin`](Self::begin). A statement that times out fails with SQLSTATE 57014 or 55P03. An idle
+    /// timeout closes the session.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future rolls back.
-    pub async fn begin(&self, pool: &Pool<DB>) -> Result<FencedTx<DB>, FenceError<Error>> {
-        let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        self.begin_on(pool, connection, Terms { isolation: self.fence.isolation, limit: None }).await
-    }
-
-    async fn begin_on(
+    /// See [`begin`](Self::begin).
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")]
+    /// # async fn run(pool: sqlx::PgPool, token: Token) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let guard: &dyn Holding = unimplemented!();
+    /// let fence = PgFence::new("orders");
+    /// let tx = fence.begin_within(&pool, &guard.token(), guard.remaining()).await?;
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias = "begin_timeout")]
+    pub async fn begin_within(
         &self,
-        pool: &Pool<DB>,
-        connection: PoolConnection<DB>,
-        terms: Terms,
-    ) -> Result<FencedTx<DB>, FenceError<Error>> {
-        let mut begun = self.guard(pool, connection, terms).await;
-        if self.fence.sequential && matches!(begun, Err(FenceError::NoClaim { .. })) {
-            // The hold's first transaction, dropped just now, may still be on its way to its end. A row that it
-            // put in is not to be seen before.
-            let connection = pool.acquire().await.map_err(FenceError::Store)?;
-            let ended = Whole::new(DB::await_first_mark(connection, self.token.resource().into()));
-            ended.await.map_err(FenceError::Store)?;
-            let connection = pool.acquire().await.map_err(FenceError::Store)?;
-            begun = self.guard(pool, connection, terms).await;
-        }
-        if matches!(begun, Err(FenceError::NoClaim { .. })) {
-            // Not earlier: whoever drops this future has not been told, and must be the next time.
-            self.fence.confirmed.forget(&self.token, &self.lost);
-        }
-        begun
-    }
-
-    async fn guard(
-        &self,
-        pool: &Pool<DB>,
-        connection: PoolConnection<DB>,
-        terms: Terms,
-    ) -> Result<FencedTx<DB>, FenceError<Error>> {
-        let resource = self.token.resource().to_owned();
-        let opening = Whole::new(async move {
-            let mut tx = DB::begin(connection, terms).await?;
-            let guard = DB::guard(&mut tx, &resource).await;
-            Ok((tx, guard))
-        });
-        let (tx, guard) = opening.await.map_err(FenceError::Store)?;
-        match guard {
-            Ok(mark) => {
-                FenceError::unless_claimed(&self.token, mark)?;
-                // Behind the guard: the mark may be that of another task, which was told of the loss and claimed anew.
-                if self.lost.is_known() {
-                    return Err(FenceError::NoClaim { ours: self.token.clone() });
-                }
-                Ok(FencedTx::new(tx, self.clone(), false))
-            }
-            Err(error) if DB::is_conflict(&error) => {
-                // The mark moved behind the snapshot. Only a claim moves it, and our own lies before.
-                drop(tx);
-                let mut connection = pool.acquire().await.map_err(FenceError::Store)?;
-                let mark = DB::mark(&mut connection, self.token.resource()).await;
-                FenceError::unless_claimed(&self.token, mark.map_err(FenceError::Store)?)?;
-                Err(FenceError::Store(error))
-            }
-            Err(error) => Err(FenceError::Store(error)),
-        }
+        pool: &Pool<sqlx::Postgres>,
+        token: &Token,
+        remaining: Duration,
+    ) -> Result<FencedTx<sqlx::Postgres>, FenceError<Error>> {
+        self.begin_with_timeout(pool, token, Some(remaining)).await
     }
 }
 
 impl<DB: Dialect> Clone for SqlFence<DB> {
     fn clone(&self) -> Self {
-        Self {
-            scope: self.scope.clone(),
-            isolation: self.isolation,
-            sequential: self.sequential,
-            confirmed: Arc::clone(&self.confirmed),
-            database: PhantomData,
-        }
-    }
-}
-
-impl<DB: Dialect> Clone for SqlClaim<DB> {
-    fn clone(&self) -> Self {
-        Self { fence: self.fence.clone(), token: self.token.clone(), lost: self.lost.clone() }
+        Self { scope: self.scope.clone(), context: self.context.clone(), database: PhantomData }
     }
 }
 
@@ -324,13 +333,7 @@ impl<DB: Dialect> fmt::Debug for SqlFence<DB> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SqlFence")
             .field("scope", &self.scope)
-            .field("isolation", &self.isolation)
+            .field("isolation", &self.context.isolation)
             .finish_non_exhaustive()
-    }
-}
-
-impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("SqlClaim").field(&self.token).finish()
     }
 }

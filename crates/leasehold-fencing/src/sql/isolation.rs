@@ -1,18 +1,29 @@
-//! How much of the others a transaction sees.
+//! Transaction isolation levels.
 
 /// The isolation level of a fenced transaction.
 ///
-/// Fencing is safe at each of them. The guard comes first, so whatever a snapshot can see was committed
-/// before the claim. Where a claim has overtaken a snapshot, `RepeatableRead` and `Serializable` in
-/// PostgreSQL fail with SQLSTATE 40001; at the guard this crate looks again and says
-/// [`Stale`](crate::FenceError::Stale) if it is that. In later statements it is the caller's to roll
-/// back and begin again, as always at these levels.
+/// Fencing is safe at every level, because the transaction locks the mark before it reads anything else.
 ///
-/// SQLite has one level, serializable, and ignores this.
+/// At `RepeatableRead` and `Serializable`, PostgreSQL fails with SQLSTATE 40001 if a newer claim commits
+/// after the snapshot was taken. When that happens at the start of the transaction, the fence reads the
+/// mark again and returns [`Stale`](crate::FenceError::Stale). For later statements, roll back and retry
+/// as usual at these levels.
+///
+/// SQLite is always serializable and ignores this setting.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # #[cfg(feature = "postgres")]
+/// let fence = PgFence::new("orders").isolation(Isolation::Serializable);
+/// # Ok(()) }
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 #[non_exhaustive]
 pub enum Isolation {
-    /// The database's or the session's own. Default.
+    /// The default level of the database or session.
     #[default]
     Inherited,
     /// READ COMMITTED.

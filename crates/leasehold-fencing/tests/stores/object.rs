@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use futures_core::stream::BoxStream;
+use futures_util::stream::BoxStream;
 use leasehold_fencing::{FenceError, ObjectFence, conformance, content_of};
 use object_store::memory::InMemory;
 use object_store::path::Path;

@@ -1,12 +1,17 @@
--- Raises the counter to a number that a store has seen, so that the next token is above it. Spliced
--- into scripts as it stands.
---   reads   fence, now, fence_ttl, as issue.lua does; least (text): the number that was seen
---   leaves  count, where the counter is now; or count = nil and fault: the error to answer
--- A mark ten years ahead of both the counter and the clock is a broken mark, or another numbering's:
--- following it would carry the fault into each later token, up to the end of the numbers.
--- SET is the first write: a full or read-only server refuses it, and nothing has happened then.
+-- Raises the counter to a sequence number that a store has seen, so that the next token is larger.
+-- Scripts include this fragment unchanged.
+--
+-- Inputs:   fence, now, fence_ttl  as in issue.lua
+--           least                  the sequence number, as a string
+-- Outputs:  count                  the counter's new value, or nil on failure
+--           fault                  the error reply on failure
+--
+-- A number more than ten years ahead of both the counter and the clock is rejected. It is corrupt or
+-- comes from another numbering scheme, and accepting it would inflate every later token and could
+-- exhaust the range.
+-- SET is the first write, so a full or read-only server rejects it before anything has changed.
 local fault
--- GET would copy a long foreign string, so check the length first if the ACL allows it.
+-- GET would copy a large unrelated value, so check the length first if the ACL allows it.
 local count
 do
   local known, allowed = pcall(redis.acl_check_cmd, 'STRLEN', fence)

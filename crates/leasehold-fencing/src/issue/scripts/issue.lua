@@ -1,0 +1,14 @@
+-- Issues a token.
+--
+-- KEYS[1]  the counter
+-- ARGV[1]  how long to keep the counter in milliseconds, or '0' for plain numbering
+-- Reply:   the sequence number, or an error
+
+--@include server_time
+
+local function issue_token(fence, now, fence_ttl)
+  --@include issue
+  return fault or token
+end
+
+return issue_token(KEYS[1], server_time(), ARGV[1])

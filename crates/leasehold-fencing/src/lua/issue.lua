@@ -1,0 +1,32 @@
+-- Issues a token: increments the counter and raises it to the server's clock if that is ahead, so
+-- tokens keep increasing even if the counter is lost. Scripts include this fragment unchanged.
+--
+-- Inputs:   fence      the counter's key
+--           now        TIME in microseconds, as a number
+--           fence_ttl  milliseconds, as a string; '0' selects plain numbering (1, 2, 3, no expiry)
+-- Outputs:  token      a number, or nil on failure
+--           fault      the error reply on failure. It starts with COUNTER and the key if the
+--                      counter is invalid; otherwise it is the server's own error.
+--
+-- INCR is the first write, so a full or read-only server rejects it before anything has changed.
+-- The counter expires fence_ttl after the server's clock reaches the token. By then the clock is
+-- above every earlier token. Lua numbers are not exact beyond 2^53, so a token above 2^53 - 2 is
+-- rejected as out of range.
+local fault
+local token = redis.pcall('INCR', fence)
+if type(token) == 'table' then
+  token, fault = nil, token
+  if string.find(fault.err, '^%-?WRONGTYPE ') or string.find(fault.err, '^%-?ERR value ')
+    or string.find(fault.err, '^%-?ERR increment ') then
+    fault = {err = 'COUNTER ' .. fence .. ' cannot be counted up: ' .. fault.err}
+  end
+elseif token > 9007199254740990 or token < 1 then
+  token, fault = nil, {err = 'COUNTER ' .. fence .. ' is out of range'}
+elseif fence_ttl ~= '0' then
+  token = math.max(token, now)
+  redis.call('SET', fence, string.format('%.0f', token),
+    'PXAT', string.format('%.0f', math.ceil(token / 1000) + fence_ttl))
+elseif redis.pcall('PTTL', fence) ~= -1 then
+  -- Plain numbering restarts at 1 without its counter, so remove an expiry that another client set.
+  redis.call('SET', fence, string.format('%.0f', token))
+end

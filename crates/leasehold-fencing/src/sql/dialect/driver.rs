@@ -1,0 +1,84 @@
+//! The sqlx calls that are the same for every database.
+
+use sqlx::{
+    Arguments, ColumnIndex, Database, Decode, Encode, Error, Executor, IntoArguments, Row, SqlStr, Type,
+    query_with,
+};
+
+use crate::{Mark, Token};
+
+/// Runs statements and converts tokens and marks.
+///
+/// sqlx states these capabilities as `where` clauses, which every generic caller would have to repeat.
+/// This trait's blanket implementation states them once. It is `pub` only because it is a supertrait of
+/// [`Dialect`](crate::Dialect); other crates cannot name it.
+pub trait Driver: Database {
+    /// Runs a statement that returns no rows.
+    fn execute(
+        connection: &mut Self::Connection,
+        sql: SqlStr,
+        arguments: Self::Arguments,
+    ) -> impl Future<Output = Result<Self::QueryResult, Error>> + Send;
+
+    /// Runs a query and returns its first row.
+    fn fetch_optional(
+        connection: &mut Self::Connection,
+        sql: SqlStr,
+        arguments: Self::Arguments,
+    ) -> impl Future<Output = Result<Option<Self::Row>, Error>> + Send;
+
+    /// Appends the token's sequence to `arguments`.
+    fn add_sequence(arguments: &mut Self::Arguments, token: &Token) -> Result<(), Error>;
+
+    /// Appends the token's holder to `arguments`.
+    fn add_holder(arguments: &mut Self::Arguments, token: &Token) -> Result<(), Error>;
+
+    /// Decodes a row of sequence and holder. A negative sequence means that the row was never claimed.
+    fn decode_mark(row: &Self::Row) -> Result<Option<Mark>, Error>;
+}
+
+impl<DB: Database> Driver for DB
+where
+    for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
+    DB::Arguments: IntoArguments<DB>,
+    i64: for<'a> Encode<'a, DB> + for<'a> Decode<'a, DB> + Type<DB>,
+    Vec<u8>: for<'a> Encode<'a, DB> + for<'a> Decode<'a, DB> + Type<DB>,
+    usize: ColumnIndex<DB::Row>,
+{
+    fn execute(
+        connection: &mut DB::Connection,
+        sql: SqlStr,
+        arguments: DB::Arguments,
+    ) -> impl Future<Output = Result<DB::QueryResult, Error>> + Send {
+        connection.execute(query_with(sql, arguments))
+    }
+
+    fn fetch_optional(
+        connection: &mut DB::Connection,
+        sql: SqlStr,
+        arguments: DB::Arguments,
+    ) -> impl Future<Output = Result<Option<DB::Row>, Error>> + Send {
+        connection.fetch_optional(query_with(sql, arguments))
+    }
+
+    fn add_sequence(arguments: &mut DB::Arguments, token: &Token) -> Result<(), Error> {
+        arguments.add(signed_sequence(token)).map_err(Error::Encode)
+    }
+
+    fn add_holder(arguments: &mut DB::Arguments, token: &Token) -> Result<(), Error> {
+        arguments.add(token.holder().to_vec()).map_err(Error::Encode)
+    }
+
+    fn decode_mark(row: &DB::Row) -> Result<Option<Mark>, Error> {
+        let (sequence, holder): (i64, Vec<u8>) = (row.try_get(0_usize)?, row.try_get(1_usize)?);
+        let Ok(sequence) = u64::try_from(sequence) else { return Ok(None) };
+        let holder =
+            holder.try_into().map_err(|_| Error::Decode("the stored holder is not 16 bytes long".into()))?;
+        Ok(Some(Mark::new(sequence, holder)))
+    }
+}
+
+/// Sequences are at most 2^53-1, so this never saturates.
+pub(super) fn signed_sequence(token: &Token) -> i64 {
+    i64::try_from(token.sequence()).unwrap_or(i64::MAX)
+}

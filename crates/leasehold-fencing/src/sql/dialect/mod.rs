@@ -1,0 +1,13 @@
+//! The SQL of each database, behind one trait.
+
+mod driver;
+#[cfg(feature = "mysql")]
+mod mysql;
+#[cfg(feature = "postgres")]
+pub(super) mod postgres;
+#[cfg(feature = "sqlite")]
+mod sqlite;
+mod traits;
+
+pub use traits::Dialect;
+pub(super) use traits::TxOptions;

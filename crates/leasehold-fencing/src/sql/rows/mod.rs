@@ -1,0 +1,9 @@
+//! Row-level fencing: each row stores its own mark.
+
+mod fence;
+mod statement;
+mod table;
+mod update;
+
+pub use fence::RowFence;
+pub use update::{RowClaim, RowUpdate};

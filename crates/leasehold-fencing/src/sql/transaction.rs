@@ -1,0 +1,383 @@
+//! Claims and the transactions opened under them. Each leads to the other, so they share a module.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use sqlx::pool::PoolConnection;
+use sqlx::{Error, Pool, Transaction};
+
+use super::claim_cache::{ClaimCache, LostFlag};
+use super::dialect::{Dialect, TxOptions};
+use super::finish_on_drop::FinishOnDrop;
+use super::isolation::Isolation;
+use crate::{FenceError, Token};
+
+/// The settings and state that a fence shares with its claims.
+#[derive(Clone, Default)]
+pub(super) struct FenceContext {
+    pub(super) isolation: Isolation,
+    /// Whether the first transaction of a hold may contain the claim.
+    pub(super) sequential: bool,
+    pub(super) cache: Arc<ClaimCache>,
+}
+
+/// A claim on a resource in a SQL database, used to open fenced transactions. It is cheap to clone.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+/// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+/// let claim = SqliteFence::new("orders").claim(&pool, &token).await?;
+/// for _ in 0..2 {
+///     let mut tx = claim.begin(&pool).await?;
+///     sqlx::query("UPDATE stock SET quantity = quantity - 1 WHERE id = 42").execute(&mut *tx).await?;
+///     tx.commit().await?;
+/// }
+/// # } Ok(()) }
+/// ```
+pub struct SqlClaim<DB: Dialect> {
+    context: FenceContext,
+    token: Token,
+    lost: LostFlag,
+    database: PhantomData<fn() -> DB>,
+}
+
+impl<DB: Dialect> SqlClaim<DB> {
+    /// Call this after the mark is raised and before anything is read.
+    pub(super) fn new(context: &FenceContext, token: &Token) -> Self {
+        let lost = context.cache.lost_flag(token);
+        Self { context: context.clone(), token: token.clone(), lost, database: PhantomData }
+    }
+
+    /// Returns the token of this claim.
+    #[must_use]
+    pub fn token(&self) -> &Token {
+        &self.token
+    }
+
+    /// Begins a transaction whose first statement checks and locks the mark. Several can be open at once.
+    ///
+    /// # Errors
+    ///
+    /// See [`SqlFence::begin`](crate::SqlFence::begin). After [`NoClaim`](FenceError::NoClaim), this claim
+    /// stays invalid even if another task claims again with the same token.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future rolls back the transaction.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// let claim = SqliteFence::new("orders").claim(&pool, &token).await?;
+    /// SqliteFence::new("orders").claim(&pool, &Token::new("orders:42", 8, [2; 16])?).await?;
+    /// assert!(matches!(claim.begin(&pool).await, Err(FenceError::Stale { .. })));
+    /// # } Ok(()) }
+    /// ```
+    pub async fn begin(&self, pool: &Pool<DB>) -> Result<FencedTx<DB>, FenceError<Error>> {
+        let connection = pool.acquire().await.map_err(FenceError::Store)?;
+        self.begin_on(pool, connection, TxOptions { isolation: self.context.isolation, timeout: None }).await
+    }
+
+    pub(super) async fn begin_on(
+        &self,
+        pool: &Pool<DB>,
+        connection: PoolConnection<DB>,
+        options: TxOptions,
+    ) -> Result<FencedTx<DB>, FenceError<Error>> {
+        let mut result = self.begin_and_check_mark(pool, connection, options).await;
+        if self.context.sequential && matches!(result, Err(FenceError::NoClaim { .. })) {
+            // The hold's first transaction may have just been dropped and still be committing its claim in
+            // the background. A mark that it inserted is not visible until then.
+            let connection = pool.acquire().await.map_err(FenceError::Store)?;
+            let wait = FinishOnDrop::new(DB::wait_for_first_mark(connection, self.token.resource().into()));
+            wait.await.map_err(FenceError::Store)?;
+            let connection = pool.acquire().await.map_err(FenceError::Store)?;
+            result = self.begin_and_check_mark(pool, connection, options).await;
+        }
+        if matches!(result, Err(FenceError::NoClaim { .. })) {
+            // This must follow the last await. A caller that drops the future never sees the error, so its
+            // next call has to report the loss again.
+            self.context.cache.forget(&self.token, &self.lost);
+        }
+        result
+    }
+
+    async fn begin_and_check_mark(
+        &self,
+        pool: &Pool<DB>,
+        connection: PoolConnection<DB>,
+        options: TxOptions,
+    ) -> Result<FencedTx<DB>, FenceError<Error>> {
+        let resource = self.token.resource().to_owned();
+        let begin = FinishOnDrop::new(async move {
+            let mut tx = DB::begin(connection, options).await?;
+            let mark = DB::fetch_mark(&mut tx, DB::LOCK_MARK, &resource).await;
+            Ok((tx, mark))
+        });
+        let (tx, mark) = begin.await.map_err(FenceError::Store)?;
+        match mark {
+            Ok(mark) => {
+                FenceError::unless_claimed(&self.token, mark)?;
+                // Check this after locking the mark: it may match only because another task noticed the
+                // loss and claimed again.
+                if self.lost.is_set() {
+                    return Err(FenceError::NoClaim { ours: self.token.clone() });
+                }
+                Ok(FencedTx::new(tx, self.clone(), false))
+            }
+            Err(error) if DB::is_conflict(&error) => {
+                // The mark changed after the snapshot was taken. Only claims change it, and this claim
+                // came before the snapshot, so the token is probably stale.
+                drop(tx);
+                let mut connection = pool.acquire().await.map_err(FenceError::Store)?;
+                let mark = DB::fetch_mark(&mut connection, DB::READ_MARK, self.token.resource()).await;
+                FenceError::unless_claimed(&self.token, mark.map_err(FenceError::Store)?)?;
+                Err(FenceError::Store(error))
+            }
+            Err(error) => Err(FenceError::Store(error)),
+        }
+    }
+}
+
+impl<DB: Dialect> Clone for SqlClaim<DB> {
+    fn clone(&self) -> Self {
+        Self {
+            context: self.context.clone(),
+            token: self.token.clone(),
+            lost: self.lost.clone(),
+            database: PhantomData,
+        }
+    }
+}
+
+impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SqlClaim").field(&self.token).finish()
+    }
+}
+
+/// A fenced transaction. While it is open, no newer holder can claim the resource or read its data.
+///
+/// It dereferences to the connection, so pass `&mut *tx` to queries as with a sqlx transaction. Dropping
+/// it rolls back, but keeps the claim.
+///
+/// # Examples
+///
+/// ```
+/// # use leasehold_fencing::*;
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+/// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+/// let mut tx = SqliteFence::new("orders").begin(&pool, &token).await?;
+/// sqlx::query("UPDATE stock SET quantity = quantity - 1 WHERE id = 42").execute(&mut *tx).await?;
+/// tx.commit().await?;
+/// # } Ok(()) }
+/// ```
+///
+/// # Stale holders
+///
+/// A holder that is paused or disconnected inside a transaction cannot corrupt the data. It has the mark
+/// locked, so the next holder's claim waits and then sees whatever it committed. Limit that wait in the
+/// database, which works even if the client is frozen:
+///
+/// | Database | Setting | Effect |
+/// |---|---|---|
+/// | PostgreSQL | `idle_in_transaction_session_timeout` | Ends an idle transaction |
+/// | PostgreSQL | `statement_timeout` | Ends a long statement, even if its client has died |
+/// | PostgreSQL | `tcp_user_timeout`, `tcp_keepalives_idle` | Detects a broken network |
+/// | PostgreSQL | `lock_timeout` | Limits the next holder's wait |
+/// | MariaDB | `idle_transaction_timeout` | Ends an idle transaction |
+/// | MariaDB | `max_statement_time` | Ends a long statement |
+/// | MySQL | `wait_timeout` | Ends an idle session |
+/// | MySQL, MariaDB | `innodb_lock_wait_timeout` | Limits the next holder's wait (50 s by default) |
+/// | SQLite | `busy_timeout` | Limits the next holder's wait; a frozen transaction ends with its process |
+///
+/// The lease is a good value for the idle and statement timeouts. On PostgreSQL, `PgFence::begin_within`
+/// sets them to the remaining lease.
+///
+/// # Errors that end the transaction
+///
+/// Some errors roll back the whole transaction and release the lock on the mark:
+///
+/// - MySQL and MariaDB: a deadlock (1213), 1020 with `innodb_snapshot_isolation`, and 1205 with
+///   `innodb_rollback_on_timeout`.
+/// - SQLite: an I/O error, a full disk, and `OR ROLLBACK`.
+///
+/// A statement that commits implicitly, such as `CREATE TABLE` in MySQL, also ends the transaction.
+///
+/// **Later statements are not fenced**, and some servers commit them immediately. [`commit`](Self::commit)
+/// reports this, but cannot undo them. Drop the transaction after an error unless you know that it is
+/// still open. PostgreSQL rejects all statements after an error.
+#[doc(alias("FencedTransaction", "Transaction"))]
+#[must_use = "a transaction that is dropped is rolled back"]
+pub struct FencedTx<DB: Dialect> {
+    /// `None` only during `commit`, `rollback` and `drop`, which need to move the transaction out.
+    tx: Option<Transaction<'static, DB>>,
+    claim: SqlClaim<DB>,
+    /// Whether this transaction raised the mark itself.
+    contains_claim: bool,
+    /// Whether the caller may have run a statement.
+    #[cfg_attr(not(feature = "postgres"), allow(dead_code, reason = "only `limit` reads it"))]
+    used: bool,
+}
+
+impl<DB: Dialect> FencedTx<DB> {
+    pub(super) fn new(tx: Transaction<'static, DB>, claim: SqlClaim<DB>, contains_claim: bool) -> Self {
+        Self { tx: Some(tx), claim, contains_claim, used: false }
+    }
+
+    /// Returns the claim of this transaction. Clone it to open further transactions of the same hold.
+    #[must_use]
+    pub fn claim(&self) -> &SqlClaim<DB> {
+        &self.claim
+    }
+
+    /// Commits the transaction.
+    ///
+    /// # Errors
+    ///
+    /// Returns the database's error. If the connection is lost, the commit may or may not have happened;
+    /// fencing does not change that.
+    ///
+    /// The commit also fails if an earlier statement aborted the transaction:
+    ///
+    /// - PostgreSQL returns SQLSTATE 25P02 and writes nothing. To recover from a failed statement, run it
+    ///   in a savepoint with `tx.begin()`.
+    /// - The other databases return [`InvalidArgument`](Error::InvalidArgument), or SQLite's own error, if
+    ///   the statement [ended the transaction](Self#errors-that-end-the-transaction).
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the transaction is either fully committed or fully rolled back.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// let mut tx = SqliteFence::new("orders").begin(&pool, &token).await?;
+    /// sqlx::query("DELETE FROM stock WHERE id = 42").execute(&mut *tx).await?;
+    /// tx.commit().await?;
+    /// # } Ok(()) }
+    /// ```
+    pub async fn commit(mut self) -> Result<(), Error> {
+        match self.tx.take() {
+            Some(tx) => DB::commit(tx).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Rolls back the transaction, but keeps the claim.
+    ///
+    /// # Errors
+    ///
+    /// Returns the database's error.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future still rolls back.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// let fence = SqliteFence::new("orders");
+    /// fence.begin(&pool, &token).await?.rollback().await?;
+    /// let older = Token::new("orders:42", token.sequence() - 1, [2; 16])?;
+    /// assert!(fence.begin(&pool, &older).await.is_err());
+    /// # } Ok(()) }
+    /// ```
+    pub async fn rollback(mut self) -> Result<(), Error> {
+        match self.tx.take() {
+            Some(tx) if self.contains_claim => FinishOnDrop::new(DB::rollback_keeping_claim(tx)).await,
+            Some(tx) => tx.rollback().await,
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the connection without setting `used`.
+    fn connection(&mut self) -> &mut DB::Connection {
+        self.tx.as_mut().unwrap_or_else(|| unreachable!("the transaction is only taken when it ends"))
+    }
+}
+
+#[cfg(feature = "postgres")]
+impl FencedTx<sqlx::Postgres> {
+    /// Sets the timeouts of [`begin_within`](crate::SqlFence::begin_within) to `remaining`.
+    ///
+    /// They count from the start of each statement and idle period, so call this again before a long
+    /// statement in a long transaction.
+    ///
+    /// In the first transaction of a [`sequential`](crate::SqlFence::sequential) hold, a failed statement
+    /// restores the timeouts that applied before the first query. The next holder may then also have to
+    /// wait for the idle timeout.
+    ///
+    /// # Errors
+    ///
+    /// Returns the database's error.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the timeouts may or may not have been set.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")]
+    /// # async fn run(pool: sqlx::PgPool, token: Token) -> Result<(), Box<dyn std::error::Error>> {
+    /// # let guard: &dyn Holding = unimplemented!();
+    /// let mut tx = PgFence::new("orders").begin(&pool, &guard.token()).await?;
+    /// tx.limit(guard.remaining()).await?;
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias("set_timeout", "statement_timeout"))]
+    pub async fn limit(&mut self, remaining: std::time::Duration) -> Result<(), Error> {
+        let has_only_claim = self.contains_claim && !self.used;
+        super::dialect::postgres::set_timeouts(self.connection(), remaining, has_only_claim).await
+    }
+}
+
+impl<DB: Dialect> Drop for FencedTx<DB> {
+    fn drop(&mut self) {
+        if let Some(tx) = self.tx.take_if(|_| self.contains_claim) {
+            drop(FinishOnDrop::new(DB::rollback_keeping_claim(tx)));
+        }
+    }
+}
+
+impl<DB: Dialect> Deref for FencedTx<DB> {
+    type Target = DB::Connection;
+
+    fn deref(&self) -> &DB::Connection {
+        self.tx.as_ref().unwrap_or_else(|| unreachable!("the transaction is only taken when it ends"))
+    }
+}
+
+impl<DB: Dialect> DerefMut for FencedTx<DB> {
+    fn deref_mut(&mut self) -> &mut DB::Connection {
+        self.used = true;
+        self.connection()
+    }
+}
+
+impl<DB: Dialect> fmt::Debug for FencedTx<DB> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FencedTx").field("claim", &self.claim).finish_non_exhaustive()
+    }
+}
