@@ -1,4 +1,4 @@
-//! A counter in a database, under a lock whose leases end in the middle of the work.
+//! Increments a database counter under a lock whose lease expires during the work.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use sqlx::{SqlitePool, query, query_scalar};
 const READ: &str = "SELECT value FROM counter";
 const WRITE: &str = "UPDATE counter SET value = ?";
 
-/// A database that goes with its folder.
-struct Base {
+/// A SQLite database whose file is deleted on drop.
+struct Database {
     pool: SqlitePool,
     file: std::path::PathBuf,
 }
 
-impl Base {
+impl Database {
     async fn new(name: &str) -> Self {
         let file = std::env::temp_dir().join(format!("leasehold-{name}-{}.sqlite", std::process::id()));
         let connect = SqliteConnectOptions::new().filename(&file).create_if_missing(true);
@@ -35,21 +35,21 @@ impl Base {
     }
 }
 
-impl Drop for Base {
+impl Drop for Database {
     fn drop(&mut self) {
         let _ = std::fs::remove_file(&self.file);
     }
 }
 
-/// Reads, works for a while, writes one more. Says whether the write was accepted.
-async fn fenced(pool: &SqlitePool, fence: &SqliteFence, token: &Token, work: Duration) -> bool {
+/// Reads the counter, sleeps for `work` and writes the next value. Returns whether the write was accepted.
+async fn increment_fenced(pool: &SqlitePool, fence: &SqliteFence, token: &Token, work: Duration) -> bool {
     let read = async {
         let mut tx = fence.begin(pool, token).await?;
         query_scalar::<_, i64>(READ).fetch_one(&mut *tx).await.map_err(FenceError::Store)
     };
     let value = match read.await {
         Ok(value) => value,
-        Err(refused) => return refuse(&refused),
+        Err(refused) => return expect_rejection(&refused),
     };
     tokio::time::sleep(work).await;
     let write = async {
@@ -59,28 +59,29 @@ async fn fenced(pool: &SqlitePool, fence: &SqliteFence, token: &Token, work: Dur
     };
     match write.await {
         Ok(()) => true,
-        Err(refused) => refuse(&refused),
+        Err(refused) => expect_rejection(&refused),
     }
 }
 
-fn refuse(refused: &FenceError<sqlx::Error>) -> bool {
+fn expect_rejection(refused: &FenceError<sqlx::Error>) -> bool {
     assert!(refused.is_refused(), "{refused}");
     false
 }
 
-async fn bare(pool: &SqlitePool, work: Duration) -> bool {
+async fn increment_unfenced(pool: &SqlitePool, work: Duration) -> bool {
     let value: i64 = query_scalar(READ).fetch_one(pool).await.unwrap();
     tokio::time::sleep(work).await;
     query(WRITE).bind(value + 1).execute(pool).await.unwrap();
     true
 }
 
-/// Three workers, each with a client of its own; every second hold outlives its lease by far.
-async fn count(server: &Server, base: &Base, is_fenced: bool) -> i64 {
+/// Runs three workers with separate clients, and returns the number of accepted writes. Every second hold
+/// works well past its lease.
+async fn run_workers(server: &Server, database: &Database, is_fenced: bool) -> i64 {
     let mut workers = tokio::task::JoinSet::new();
     for worker in 0..3_u64 {
         let client: Client = client(server).await;
-        let pool = base.pool.clone();
+        let pool = database.pool.clone();
         workers.spawn(async move {
             let fence = SqliteFence::new(client.lock("counter").unwrap().name());
             let lock = client.lock("counter").unwrap().fixed(Duration::from_millis(250)).unwrap();
@@ -90,9 +91,9 @@ async fn count(server: &Server, base: &Base, is_fenced: bool) -> i64 {
                 let work = Duration::from_millis(if (round + worker) % 2 == 0 { 450 } else { 1 });
                 let token = guard.token();
                 accepted += i64::from(if is_fenced {
-                    fenced(&pool, &fence, &token, work).await
+                    increment_fenced(&pool, &fence, &token, work).await
                 } else {
-                    bare(&pool, work).await
+                    increment_unincrement_fenced(&pool, work).await
                 });
                 drop(guard);
             }
@@ -103,35 +104,38 @@ async fn count(server: &Server, base: &Base, is_fenced: bool) -> i64 {
 }
 
 #[tokio::test]
-async fn leases_that_end_in_the_middle_of_the_work_lose_no_accepted_write() {
+async fn expired_leases_lose_no_fenced_write() {
     let server = Server::start().await;
-    let base = Base::new("fenced").await;
-    let accepted = count(&server, &base, true).await;
-    assert_eq!(base.value().await, accepted);
-    assert!(accepted >= 3, "{accepted} of 18: the short ones, at least, get through");
+    let database = Database::new("fenced").await;
+    let accepted = run_workers(&server, &database, true).await;
+    assert_eq!(database.value().await, accepted);
+    assert!(accepted >= 3, "only {accepted} of 18 writes were accepted; short holds should succeed");
 }
 
 #[tokio::test]
-async fn without_the_token_they_do_lose_some() {
+async fn expired_leases_lose_unfenced_writes() {
     let server = Server::start().await;
-    let base = Base::new("bare").await;
-    let accepted = count(&server, &base, false).await;
-    assert!(base.value().await < accepted, "the check above is blind");
+    let database = Database::new("unfenced").await;
+    let accepted = run_workers(&server, &database, false).await;
+    assert!(database.value().await < accepted, "writes should be lost without fencing");
 }
 
 #[tokio::test]
-async fn a_server_that_lost_everything_gives_tokens_that_the_store_accepts() {
+async fn store_accepts_tokens_issued_after_a_flush() {
     let server = Server::own().await;
-    let base = Base::new("flushed").await;
+    let database = Database::new("flushed").await;
     let client = client(&server).await;
     let lock = client.lock("counter").unwrap();
     let fence = SqliteFence::new(lock.name());
     let first = lock.acquire().await.unwrap();
-    assert!(fenced(&base.pool, &fence, &first.token(), Duration::ZERO).await);
+    assert!(increment_fenced(&database.pool, &fence, &first.token(), Duration::ZERO).await);
     server.admin().await.call(&["FLUSHALL"]).await;
     let second = lock.acquire().await.unwrap();
     assert!(second.token() > first.token());
-    assert!(fenced(&base.pool, &fence, &second.token(), Duration::ZERO).await);
-    assert!(!fenced(&base.pool, &fence, &first.token(), Duration::ZERO).await, "it was overtaken");
-    assert_eq!(base.value().await, 2);
+    assert!(increment_fenced(&database.pool, &fence, &second.token(), Duration::ZERO).await);
+    assert!(
+        !increment_fenced(&database.pool, &fence, &first.token(), Duration::ZERO).await,
+        "the first token is stale"
+    );
+    assert_eq!(database.value().await, 2);
 }

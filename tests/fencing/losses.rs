@@ -1,5 +1,5 @@
-//! Whatever the lock's server loses: no number is given twice, and none falls, as long as its clock is not
-//! behind the last token. Where it is, the store refuses, and the repair ends.
+//! Tests tokens when the lock server loses data. They keep increasing unless the server's clock is behind
+//! the last token. In that case the store rejects them until the counter is repaired.
 
 use std::time::Duration;
 
@@ -10,19 +10,19 @@ use leasehold_tests::{client, inspector::Inspector, options};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// Every token that was ever issued for one lock.
+/// Every token issued for one lock.
 #[derive(Default)]
-struct Ledger(Vec<Token>);
+struct TokenHistory(Vec<Token>);
 
-impl Ledger {
-    /// Five more holds: each has a token above all others.
-    async fn five_more(&mut self, client: &Client, behind: &str) {
+impl TokenHistory {
+    /// Acquires the lock five times, and checks that each token is larger than all earlier ones.
+    async fn issue_five(&mut self, client: &Client, event: &str) {
         let lock = client.lock("job").unwrap();
         for _ in 0..5 {
             let guard = lock.acquire().await.unwrap();
             let token = guard.token();
             if let Some(last) = self.0.last() {
-                assert!(token > *last, "behind {behind}: {token} is not above {last}");
+                assert!(token > *last, "after {event}: {token} is not above {last}");
             }
             self.0.push(token);
             assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -31,43 +31,43 @@ impl Ledger {
 }
 
 #[tokio::test]
-async fn p3_tokens_rise_over_what_is_deleted_and_over_a_power_failure() {
+async fn tokens_increase_after_deletion_and_power_failure() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let client = client(&server).await;
     let mut inspector = Inspector::on(&server).await;
     let fence = inspector.side("job", "fence");
-    let mut ledger = Ledger::default();
+    let mut history = TokenHistory::default();
     for _ in 0..2 {
-        ledger.five_more(&client, "the power failure").await;
+        history.issue_five(&client, "the power failure").await;
         inspector.admin.call(&["DEL", &fence]).await;
-        ledger.five_more(&client, "the loss of the counter").await;
+        history.issue_five(&client, "the loss of the counter").await;
         inspector.admin.call(&["FLUSHALL"]).await;
-        ledger.five_more(&client, "the flush").await;
+        history.issue_five(&client, "the flush").await;
         inspector.admin.call(&["PEXPIRE", &fence, "0"]).await;
-        ledger.five_more(&client, "the counter's end").await;
+        history.issue_five(&client, "the counter expired").await;
 
         if server.shut_in() {
             continue;
         }
         let synced = server.synced().await;
-        ledger.five_more(&client, "nothing").await;
+        history.issue_five(&client, "no failure").await;
         server.lose_power(&synced).await;
         inspector = Inspector::on(&server).await;
         let count = inspector.admin.call(&["GET", &fence]).await.text().parse::<u64>().unwrap();
-        assert!(count < ledger.0.last().unwrap().sequence(), "the last tokens are forgotten");
+        assert!(count < history.0.last().unwrap().sequence(), "the last tokens should be lost");
     }
-    ledger.five_more(&client, "the power failure").await;
+    history.issue_five(&client, "the power failure").await;
 }
 
 #[tokio::test]
-async fn p3_tokens_rise_over_an_empty_restart_and_an_eviction() {
+async fn tokens_increase_after_restart_and_eviction() {
     let server = Server::own().await;
     let client = client(&server).await;
-    let mut ledger = Ledger::default();
+    let mut history = TokenHistory::default();
     for _ in 0..2 {
-        ledger.five_more(&client, "the eviction").await;
+        history.issue_five(&client, "the eviction").await;
         server.restart().await;
-        ledger.five_more(&client, "the restart").await;
+        history.issue_five(&client, "the restart").await;
 
         let mut inspector = Inspector::on(&server).await;
         let fence = inspector.side("job", "fence");
@@ -75,79 +75,80 @@ async fn p3_tokens_rise_over_an_empty_restart_and_an_eviction() {
             .admin
             .call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1"])
             .await;
-        // Nothing can be written, and everything goes that can.
+        // The write fails, and makes the server evict every key.
         inspector.admin.call(&["SET", "filler", "x"]).await;
         assert_eq!(inspector.pttl(&fence).await, -2, "evicted");
         inspector.admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
     }
-    ledger.five_more(&client, "the eviction").await;
+    history.issue_five(&client, "the eviction").await;
 }
 
 #[tokio::test]
-async fn p3_tokens_rise_over_a_promotion_and_on_both_sides_of_a_split() {
+async fn tokens_increase_on_both_sides_of_a_split() {
     let primary = Server::own().await;
     if primary.shut_in() {
         return;
     }
     let old = client(&primary).await;
-    let mut ledger = Ledger::default();
-    ledger.five_more(&old, "nothing").await;
+    let mut history = TokenHistory::default();
+    history.issue_five(&old, "no failure").await;
     let replica = primary.replica().await;
     replica.promote().await;
     let new = client(&replica).await;
-    // What the primary gives from now on never comes to the other side.
+    // Tokens that the primary issues from now on are not replicated.
     for _ in 0..3 {
-        ledger.five_more(&old, "the split, on the old side").await;
-        ledger.five_more(&new, "the split, on the new side").await;
+        history.issue_five(&old, "the split, on the old side").await;
+        history.issue_five(&new, "the split, on the new side").await;
     }
 }
 
-/// Two seconds back at a promotion that lost the counter: after two seconds they rise again.
+/// The clock is set back two seconds and the counter is lost. Tokens increase again two seconds later.
 #[tokio::test]
-async fn p3_a_clock_that_is_behind_costs_the_time_that_it_is_behind() {
+async fn tokens_increase_once_the_clock_catches_up() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let client = client(&server).await;
     let mut inspector = Inspector::on(&server).await;
     let fence = inspector.side("job", "fence");
-    let mut ledger = Ledger::default();
-    ledger.five_more(&client, "nothing").await;
+    let mut history = TokenHistory::default();
+    history.issue_five(&client, "no failure").await;
     let behind = Duration::from_secs(2);
     clock.behind(&server, behind).await;
-    ledger.five_more(&client, "the step, with its counter").await;
+    history.issue_five(&client, "the clock step").await;
     inspector.admin.call(&["DEL", &fence]).await;
     tokio::time::sleep(behind).await;
-    ledger.five_more(&client, "the step, without").await;
+    history.issue_five(&client, "the clock step and the loss of the counter").await;
 }
 
 /// The new primary missed the last tokens, and its clock is two seconds behind the old one's.
 #[tokio::test]
-async fn p3_after_a_promotion_to_a_clock_that_is_behind_no_number_is_given_twice() {
+async fn no_duplicates_after_failover_to_a_slow_clock() {
     let Some((primary, clock)) = Server::builder().with_clock().await else { return };
     let behind = Duration::from_secs(2);
     clock.ahead(&primary, behind).await;
     let old = client(&primary).await;
-    let mut ledger = Ledger::default();
-    ledger.five_more(&old, "nothing").await;
+    let mut history = TokenHistory::default();
+    history.issue_five(&old, "no failure").await;
     let replica = primary.replica().await;
     replica.promote().await;
-    ledger.five_more(&old, "the split").await;
+    history.issue_five(&old, "the split").await;
 
     let new = client(&replica).await;
-    let mut meanwhile = Ledger::default();
-    meanwhile.five_more(&new, "the promotion").await;
-    let twice = |token: &Token| ledger.0.iter().any(|given| given.sequence() == token.sequence());
-    assert!(!meanwhile.0.iter().any(twice), "{:?} and {:?}", ledger.0, meanwhile.0);
+    let mut after_promotion = TokenHistory::default();
+    after_promotion.issue_five(&new, "the promotion").await;
+    let is_duplicate = |token: &Token| history.0.iter().any(|issued| issued.sequence() == token.sequence());
+    assert!(!after_promotion.0.iter().any(is_duplicate), "{:?} and {:?}", history.0, after_promotion.0);
     tokio::time::sleep(behind).await;
-    ledger.five_more(&new, "the time that the clock was behind").await;
+    history.issue_five(&new, "the clock caught up").await;
 }
 
-/// An hour back: beyond what the numbering bears. In plain numbering every loss is.
+/// Tokens decrease if the counter is lost and the clock is an hour behind, or after any loss with plain
+/// numbering.
 #[tokio::test]
-async fn p3_beyond_the_bound_the_store_refuses_and_three_rounds_repair() {
+async fn lower_tokens_are_rejected_until_repaired() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let mut inspector = Inspector::on(&server).await;
     for (name, client) in [
-        ("floored", client(&server).await),
+        ("clock-based", client(&server).await),
         ("plain", options(&server).plain_tokens().connect().await.unwrap()),
     ] {
         let (key, fence) = (inspector.key(name), inspector.side(name, "fence"));
@@ -163,16 +164,16 @@ async fn p3_beyond_the_bound_the_store_refuses_and_three_rounds_repair() {
         clock.behind(&server, HOUR).await;
         inspector.admin.call(&["DEL", &key, &fence]).await;
         let last = last.unwrap();
-        let wanted = if name == "plain" { ["stale", "stale", "duplicate"] } else { ["stale"; 3] };
-        for (nth, wanted) in wanted.into_iter().enumerate() {
+        let expected = if name == "plain" { ["stale", "stale", "duplicate"] } else { ["stale"; 3] };
+        for (attempt, expected) in expected.into_iter().enumerate() {
             let guard = lock.acquire().await.unwrap();
             let verdict = match stock.claim(&guard.token()) {
                 Err(FenceError::Stale { .. }) => "stale",
                 Err(FenceError::Duplicate { .. }) => "duplicate",
                 other => panic!("{other:?}"),
             };
-            assert_eq!(verdict, wanted, "{name}, {nth}");
-            if nth == 2 {
+            assert_eq!(verdict, expected, "{name}, {attempt}");
+            if attempt == 2 {
                 let repair = claim_repairing(&guard, guard.token(), async |token| stock.claim(&token));
                 let (repaired, _) = repair.await.unwrap();
                 assert!(repaired > last, "{repaired}");
@@ -181,6 +182,6 @@ async fn p3_beyond_the_bound_the_store_refuses_and_three_rounds_repair() {
         }
         clock.behind(&server, Duration::ZERO).await;
         let next = lock.acquire().await.unwrap();
-        assert!(stock.claim(&next.token()).is_ok(), "and nobody after it needs a repair");
+        assert!(stock.claim(&next.token()).is_ok(), "the next holder needs no repair");
     }
 }

@@ -1,10 +1,10 @@
-//! The lock and the store together: what the token is for.
-#![allow(clippy::unwrap_used, reason = "a test that cannot set itself up says so by panicking")]
+//! Tests locks together with fenced stores.
+#![allow(clippy::unwrap_used, reason = "a test panics if its setup fails")]
 
 mod counter;
+mod deadline;
 mod losses;
-mod outlived;
+mod paused_holder;
 mod repair;
 #[allow(dead_code)]
 mod support;
-mod zombies;

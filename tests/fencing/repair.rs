@@ -1,5 +1,5 @@
-//! The store is ahead of a holder who is the holder: the lock's counter is raised, and the hold goes on with
-//! a new token.
+//! Tests `claim_repairing` with a lock guard: when the store is ahead of a valid hold, the counter is
+//! raised and the hold continues with a new token.
 
 use std::cell::Cell;
 use std::convert::Infallible;
@@ -12,125 +12,127 @@ use leasehold_tests::{client, inspector::Inspector, log::Log, options, take};
 
 const HOUR: u64 = 3_600_000_000;
 
-/// Claims with the guard's token; how often the store was asked.
+/// Claims with the guard's token. Returns the number of attempts and the result.
 async fn claim(guard: &Guard, stock: &Memory<u32>) -> (u32, Result<Token, RepairError<Infallible, Error>>) {
-    let asked = Cell::new(0);
+    let attempts = Cell::new(0);
     let claimed = claim_repairing(guard, guard.token(), async |token| {
-        asked.set(asked.get() + 1);
+        attempts.set(attempts.get() + 1);
         stock.claim(&token)
     });
     let claimed = claimed.await.map(|(token, _)| token);
-    (asked.get(), claimed)
+    (attempts.get(), claimed)
 }
 
-/// As after a fail-over to a server whose clock is an hour behind: what the store has seen is ahead of it.
-fn seen(stock: &Memory<u32>, guard: &Guard) -> Token {
-    let mine = guard.token();
-    let ahead = Token::new(mine.resource(), mine.sequence() + HOUR, [7; 16]).unwrap();
+/// Sets the store's mark an hour ahead of the guard's token, as after a failover to a server with a slow
+/// clock.
+fn advance_mark(stock: &Memory<u32>, guard: &Guard) -> Token {
+    let ours = guard.token();
+    let ahead = Token::new(ours.resource(), ours.sequence() + HOUR, [7; 16]).unwrap();
     stock.claim(&ahead).unwrap();
     ahead
 }
 
 #[tokio::test]
-async fn a_live_holder_gets_a_new_token_in_place_and_keeps_its_hold() {
+async fn valid_hold_gets_a_new_token() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("stock").unwrap();
     let guard = take(&lock).await;
     let first = guard.token();
     let stock = Memory::new();
-    let ahead = seen(&stock, &guard);
+    let ahead = advance_mark(&stock, &guard);
     let log = Log::keep();
-    let (asked, claimed) = claim(&guard, &stock).await;
+    let (attempts, claimed) = claim(&guard, &stock).await;
     let repaired = claimed.unwrap();
-    let told = log.errors();
-    assert!(matches!(&told[..], [line] if line.contains("counter_regressed=true")), "{told:?}");
-    assert_eq!((asked, repaired.sequence()), (2, ahead.sequence() + 1));
-    assert_eq!(guard.token(), repaired, "what the guard says from now on");
+    let errors = log.errors();
+    assert!(matches!(&errors[..], [line] if line.contains("counter_regressed=true")), "{errors:?}");
+    assert_eq!((attempts, repaired.sequence()), (2, ahead.sequence() + 1));
+    assert_eq!(guard.token(), repaired, "the guard has the new token");
     assert_eq!(repaired.holder(), first.holder());
     assert!(guard.is_held() && guard.confirm().await.is_ok());
-    assert_eq!(guard.token(), repaired, "and the server with it");
+    assert_eq!(guard.token(), repaired, "the server has the new token");
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(take(&lock).await.token() > repaired, "the next holder needs no repair");
 }
 
-/// The second has read the old token, and finds the first one's mark: it must not push it out.
+/// The second task still has the old token and finds the first task's mark. It must reuse that token
+/// instead of replacing it.
 #[tokio::test]
-async fn two_tasks_of_a_hold_go_on_with_one_token() {
+async fn tasks_of_a_hold_share_the_new_token() {
     let server = Server::start().await;
     let guard = take(&client(&server).await.lock("stock").unwrap()).await;
     let stock = Memory::new();
     let old = guard.token();
-    seen(&stock, &guard);
+    advance_mark(&stock, &guard);
     let repaired = claim(&guard, &stock).await.1.unwrap();
     let second = claim_repairing(&guard, old, async |token| stock.claim(&token)).await.unwrap().0;
     assert_eq!((&second, &guard.token()), (&repaired, &repaired));
     assert!(stock.claim(&repaired).is_ok());
 }
 
-/// Both sides of a split, in plain numbering: one number, two holders.
+/// With plain numbering, both sides of a network split issue the same sequence.
 #[tokio::test]
-async fn a_duplicate_is_repaired_like_a_stale_token() {
+async fn repairs_a_duplicate_token() {
     let server = Server::start().await;
     let client = options(&server).plain_tokens().connect().await.unwrap();
     let guard = take(&client.lock("stock").unwrap()).await;
     let stock = Memory::new();
-    let mine = guard.token();
-    let twin = Token::new(mine.resource(), mine.sequence(), [7; 16]).unwrap();
-    stock.claim(&twin).unwrap();
-    assert!(matches!(stock.claim(&mine), Err(FenceError::Duplicate { .. })));
-    let (asked, claimed) = claim(&guard, &stock).await;
-    assert_eq!((asked, claimed.unwrap().sequence()), (2, 2));
+    let ours = guard.token();
+    let duplicate = Token::new(ours.resource(), ours.sequence(), [7; 16]).unwrap();
+    stock.claim(&duplicate).unwrap();
+    assert!(matches!(stock.claim(&ours), Err(FenceError::Duplicate { .. })));
+    let (attempts, claimed) = claim(&guard, &stock).await;
+    assert_eq!((attempts, claimed.unwrap().sequence()), (2, 2));
 }
 
 #[tokio::test]
-async fn a_zombie_gets_nothing_and_the_counter_stays() {
+async fn stale_holder_gets_no_new_token() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("stock").unwrap();
-    let zombie = take(&lock).await;
+    let stale = take(&lock).await;
     let stock = Memory::new();
     let key = inspector.key("stock");
     inspector.admin.call(&["DEL", &key]).await;
     let guard = take(&lock).await;
     stock.claim(&guard.token()).unwrap();
-    let (asked, claimed) = claim(&zombie, &stock).await;
+    let (attempts, claimed) = claim(&stale, &stock).await;
     let Err(RepairError::Reissue(error)) = claimed else { panic!("{claimed:?}") };
-    assert_eq!((asked, error.kind()), (1, ErrorKind::Lost), "the store was right: {error}");
-    assert!(!zombie.is_held(), "and the zombie knows by now");
+    assert_eq!((attempts, error.kind()), (1, ErrorKind::Lost), "the hold should be lost: {error}");
+    assert!(!stale.is_held(), "the failed repair ends the hold");
     let fence = inspector.side("stock", "fence");
     assert_eq!(inspector.admin.call(&["GET", &fence]).await.text(), guard.token().sequence().to_string());
 
-    // Of another lock: refused before any command.
+    // The token of another lock is rejected without sending a command.
     let other = take(&client.lock("other").unwrap()).await;
-    let mixed = claim_repairing(&other, zombie.token(), async |token| stock.claim(&token)).await;
+    let mixed = claim_repairing(&other, stale.token(), async |token| stock.claim(&token)).await;
     let Err(RepairError::Reissue(error)) = mixed else { panic!("{mixed:?}") };
     assert_eq!((error.kind(), error.phase()), (ErrorKind::Invalid, None), "{error}");
 }
 
-/// The new token was written, and nobody heard of it: the next renewal tells.
+/// The server stores a new token but its reply is lost. The next renewal returns that token.
 #[tokio::test]
-async fn a_lost_answer_is_made_good_by_the_next_renewal() {
+async fn renewal_recovers_a_token_after_a_lost_reply() {
     let server = Server::own().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
     let client = leasehold::Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap();
     let guard = take(&client.lock("stock").unwrap()).await;
     let stock = Memory::new();
-    seen(&stock, &guard);
-    // The server knows the script from then on: it would ask for its text otherwise, and be heard.
+    advance_mark(&stock, &guard);
+    // Cache the script first. Otherwise the call would stall on the held NOSCRIPT reply.
     let first = claim(&guard, &stock).await.1.unwrap();
     relay.hold(Direction::ToClient);
     let key = inspector.key("stock");
     {
-        let ahead = seen(&stock, &guard);
+        let ahead = advance_mark(&stock, &guard);
         let repair = claim(&guard, &stock);
         let written = eventually("the new token is written", Duration::from_secs(5), async || {
-            let facts = inspector.admin.call(&["HGET", &key, "f"]).await.text();
-            facts.starts_with(&format!("t{} ", ahead.sequence() + 1))
+            let metadata = inspector.admin.call(&["HGET", &key, "f"]).await.text();
+            metadata.starts_with(&format!("t{} ", ahead.sequence() + 1))
         });
-        // The caller gives up when it is.
+        // Cancel the repair once the token is written.
         tokio::select! {
             biased;
             () = written => {}
@@ -140,5 +142,5 @@ async fn a_lost_answer_is_made_good_by_the_next_renewal() {
     }
     relay.let_go();
     guard.confirm().await.unwrap();
-    assert!(guard.token() > first, "a renewal tells of it");
+    assert!(guard.token() > first, "the renewal returns the new token");
 }

@@ -1,7 +1,9 @@
-//! What fencing costs, as a ratio to the same work without it: `cargo bench -p leasehold-fencing
-//! --all-features`. Bare and fenced rounds alternate, and the ratio is that of their medians.
+//! Measures the cost of fencing as a ratio to the same work without it. Unfenced and fenced rounds
+//! alternate, and the ratio compares their medians.
+//!
+//! Run with `cargo bench -p leasehold-fencing --all-features`.
 
-#![allow(clippy::expect_used, clippy::unwrap_used, reason = "a bench that cannot set itself up may panic")]
+#![allow(clippy::expect_used, clippy::unwrap_used, reason = "a benchmark panics if its setup fails")]
 
 use std::collections::HashMap;
 use std::hint::black_box;
@@ -25,15 +27,17 @@ fn main() {
     postgres::ratios();
 }
 
-/// The middle of many rounds: one slow flush must not decide.
+/// Uses the median so that one slow flush does not skew the result.
 fn median(mut rounds: Vec<Duration>) -> Duration {
     rounds.sort_unstable();
     rounds[rounds.len() / 2]
 }
 
-fn say(what: &str, bare: Duration, fenced: Duration, at_most: f64) {
-    let ratio = fenced.as_secs_f64() / bare.as_secs_f64();
-    println!("{what}: bare {bare:?}, fenced {fenced:?}, ratio {ratio:.2} (at most {at_most})");
+fn report(label: &str, unfenced: Duration, fenced: Duration, target: f64) {
+    let ratio = fenced.as_secs_f64() / unfenced.as_secs_f64();
+    println!(
+        "{label}: unfenced {unfenced:?}, fenced {fenced:?}, ratio {ratio:.2} (target: at most {target})"
+    );
 }
 
 fn gate() {
@@ -46,23 +50,28 @@ fn gate() {
         Mutex::new(tokens.iter().map(|token| (token.resource().into(), token.sequence())).collect());
     let gate = Gate::new();
     for token in &tokens {
-        gate.admit(token).expect("newer");
+        gate.admit(token).expect("the token is newer");
     }
-    let (mut bare, mut fenced) = (Vec::new(), Vec::new());
+    let (mut unfenced, mut fenced) = (Vec::new(), Vec::new());
     for _ in 0..21 {
         let started = Instant::now();
         for token in tokens.iter().cycle().take(CALLS as usize) {
             let map = map.lock().expect("not poisoned");
             black_box(map.get(black_box(token.resource())).copied());
         }
-        bare.push(started.elapsed() / CALLS);
+        unfenced.push(started.elapsed() / CALLS);
         let started = Instant::now();
         for token in tokens.iter().cycle().take(CALLS as usize) {
             black_box(gate.admit(black_box(token)).is_ok());
         }
         fenced.push(started.elapsed() / CALLS);
     }
-    say("gate, admit / hash-map look-up under its mutex", median(bare), median(fenced), 3.0);
+    report(
+        "Gate::admit, compared with a HashMap lookup under a mutex",
+        median(unfenced),
+        median(fenced),
+        3.0,
+    );
 }
 
 #[cfg(feature = "postgres")]
@@ -74,7 +83,7 @@ mod postgres {
     use sqlx::postgres::PgPoolOptions;
     use sqlx::{AssertSqlSafe, PgPool, query, query_scalar};
 
-    use super::{median, say, support};
+    use super::{median, report, support};
 
     const READ: &str = "SELECT quantity FROM stock WHERE id = $1";
     const WRITE: &str = "UPDATE stock SET quantity = $1 WHERE id = $2";
@@ -86,16 +95,17 @@ mod postgres {
         std::env::var_os(CHILD).is_some()
     }
 
-    /// Each server in a process of its own: what it does at a commit is set in the environment.
+    /// Runs each configuration in a child process, because an environment variable sets the server's
+    /// durability.
     pub(super) fn ratios() {
-        for (how, durable) in [("default durability", true), ("fsync = off, for the arithmetic", false)] {
-            println!("PostgreSQL, {how}:");
-            let mut child = Command::new(std::env::current_exe().expect("this bench"));
+        for (label, durable) in [("default durability", true), ("fsync = off", false)] {
+            println!("PostgreSQL, {label}:");
+            let mut child = Command::new(std::env::current_exe().expect("the benchmark's path is known"));
             child.env(CHILD, "1").env_remove("LEASEHOLD_DURABLE");
             if durable {
                 child.env("LEASEHOLD_DURABLE", "1");
             }
-            assert!(child.status().expect("itself again").success());
+            assert!(child.status().expect("the child process starts").success());
         }
     }
 
@@ -118,31 +128,34 @@ mod postgres {
             .execute(&pool)
             .await
             .expect("rows");
-        query("ALTER TABLE stock SET (autovacuum_enabled = off)").execute(&pool).await.expect("quiet");
+        query("ALTER TABLE stock SET (autovacuum_enabled = off)")
+            .execute(&pool)
+            .await
+            .expect("autovacuum is disabled");
 
         let fence = PgFence::new("orders");
         let sequential = PgFence::new("orders").sequential();
         let rows = PgRowFence::new("orders", "stock", "id");
-        let (mut bare, mut held, mut fresh, mut row, mut blind) =
+        let (mut unfenced, mut later, mut separate_claim, mut row_read, mut row_write) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        let mut joined = Vec::new();
+        let mut inline_claim = Vec::new();
         for round in 0..ROUNDS {
-            let id = i64::try_from(round % 1000 + 1).expect("small");
+            let id = i64::try_from(round % 1000 + 1).expect("the ID fits in an i64");
             let token = |sequence| Token::new(format!("orders:{id}"), sequence, [1; 16]).expect("a token");
-            bare.push(timed(bare_transaction(&pool, id)).await);
-            joined.push(timed(fenced(&pool, &sequential, &token(2 * round + 1), id)).await);
-            fresh.push(timed(fenced(&pool, &fence, &token(2 * round + 2), id)).await);
-            held.push(timed(fenced(&pool, &fence, &token(2 * round + 2), id)).await);
-            row.push(timed(row_level(&pool, &rows, &token(2 * round + 2), id)).await);
-            blind.push(timed(row_blind(&pool, &rows, &token(2 * round + 2), id)).await);
+            unfenced.push(timed(unfenced_transaction(&pool, id)).await);
+            inline_claim.push(timed(fenced(&pool, &sequential, &token(2 * round + 1), id)).await);
+            separate_claim.push(timed(fenced(&pool, &fence, &token(2 * round + 2), id)).await);
+            later.push(timed(fenced(&pool, &fence, &token(2 * round + 2), id)).await);
+            row_read.push(timed(row_claim_and_read(&pool, &rows, &token(2 * round + 2), id)).await);
+            row_write.push(timed(row_claim_on_write(&pool, &rows, &token(2 * round + 2), id)).await);
         }
-        let warm = |rounds: Vec<Duration>| median(rounds[100..].to_vec());
-        let bare = warm(bare);
-        say("  a transaction of a hold", bare, warm(held), 1.25);
-        say("  the first one, which claims (sequential)", bare, warm(joined), 1.25);
-        say("  the first one, with its claim apart", bare, warm(fresh), 1.25);
-        say("  row-level, claim and read in one", bare, warm(row), 1.1);
-        say("  row-level, read and claim at the write", bare, warm(blind), 1.1);
+        let after_warm_up = |rounds: Vec<Duration>| median(rounds[100..].to_vec());
+        let unfenced = after_warm_up(unfenced);
+        report("  later transaction of a hold", unfenced, after_warm_up(later), 1.25);
+        report("  first transaction, sequential()", unfenced, after_warm_up(inline_claim), 1.25);
+        report("  first transaction, separate claim", unfenced, after_warm_up(separate_claim), 1.25);
+        report("  row-level, claim_and_read", unfenced, after_warm_up(row_read), 1.1);
+        report("  row-level, claim in the write", unfenced, after_warm_up(row_write), 1.1);
     }
 
     async fn timed(work: impl Future<Output = ()>) -> Duration {
@@ -151,7 +164,7 @@ mod postgres {
         started.elapsed()
     }
 
-    async fn bare_transaction(pool: &PgPool, id: i64) {
+    async fn unfenced_transaction(pool: &PgPool, id: i64) {
         let mut tx = pool.begin().await.expect("BEGIN");
         let value: i64 = query_scalar(READ).bind(id).fetch_one(&mut *tx).await.expect("read");
         query(WRITE).bind(value + 1).bind(id).execute(&mut *tx).await.expect("write");
@@ -165,7 +178,7 @@ mod postgres {
         tx.commit().await.expect("COMMIT");
     }
 
-    async fn row_level(pool: &PgPool, rows: &PgRowFence, token: &Token, id: i64) {
+    async fn row_claim_and_read(pool: &PgPool, rows: &PgRowFence, token: &Token, id: i64) {
         let mut tx = pool.begin().await.expect("BEGIN");
         let (claim, (value,)): (_, (i64,)) =
             rows.claim_and_read(&mut tx, token, id, "quantity").await.expect("claimed");
@@ -173,7 +186,7 @@ mod postgres {
         tx.commit().await.expect("COMMIT");
     }
 
-    async fn row_blind(pool: &PgPool, rows: &PgRowFence, token: &Token, id: i64) {
+    async fn row_claim_on_write(pool: &PgPool, rows: &PgRowFence, token: &Token, id: i64) {
         let mut tx = pool.begin().await.expect("BEGIN");
         let _: i64 = query_scalar(READ).bind(id).fetch_one(&mut *tx).await.expect("read");
         let write = rows.set(token, id, "quantity = quantity + 1");

@@ -1,4 +1,4 @@
-//! An HTTP service behind the fence, over TCP.
+//! Tests the HTTP layers over TCP.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -14,21 +14,21 @@ use leasehold_fencing::{Gate, Holding, Token, conformance};
 use tokio::net::TcpListener;
 use tower::{Layer, Service, ServiceExt, service_fn};
 
-use crate::support::http_shelf::{HttpShelf, ask_all};
+use crate::support::http_store::{HttpStore, send_request};
 use crate::support::tokens::token;
 
-/// A register whose change takes its time, as a handler's does that asks other services in between.
+/// A counter whose handler can pause between its read and its write.
 #[derive(Default)]
 struct Register {
     value: AtomicU64,
-    slow: AtomicU64,
+    delay_ms: AtomicU64,
 }
 
 async fn add_one(State(register): State<Arc<Register>>, Extension(token): Extension<Token>) -> String {
     let value = register.value.load(Ordering::SeqCst);
     // Only the older holder is slow.
     if token.sequence() == 7 {
-        tokio::time::sleep(Duration::from_millis(register.slow.load(Ordering::SeqCst))).await;
+        tokio::time::sleep(Duration::from_millis(register.delay_ms.load(Ordering::SeqCst))).await;
     }
     register.value.store(value + 1, Ordering::SeqCst);
     (value + 1).to_string()
@@ -51,9 +51,9 @@ async fn serve(layer: FenceLayer, register: Arc<Register>) -> String {
     address
 }
 
-/// Status and the whole answer, headers included.
-async fn ask(address: &str, method: &str, path: &str, headers: &[String]) -> (u16, String) {
-    let (status, head, body) = ask_all(address, method, path, headers, b"").await.unwrap();
+/// Returns the status and the whole response, including headers.
+async fn request(address: &str, method: &str, path: &str, headers: &[String]) -> (u16, String) {
+    let (status, head, body) = send_request(address, method, path, headers, b"").await.unwrap();
     (status, format!("{head}\r\n\r\n{}", String::from_utf8(body).unwrap()))
 }
 
@@ -62,76 +62,83 @@ fn header(token: &Token) -> String {
 }
 
 #[tokio::test]
-async fn a_service_behind_a_gate_conforms() {
-    conformance(&HttpShelf::new("run").await, "run").await.unwrap();
+async fn gated_service_conforms() {
+    conformance(&HttpStore::new("run").await, "run").await.unwrap();
 }
 
 #[tokio::test]
-async fn each_refusal_has_its_status_and_says_why() {
+async fn rejections_have_a_status_and_a_problem_body() {
     let layer = FenceLayer::new("orders").gate(Arc::new(Gate::new()));
     let register = Arc::new(Register::default());
     let address = serve(layer, Arc::clone(&register)).await;
-    let good = header(&token("orders:1", 9, 2));
-    assert_eq!(ask(&address, "POST", "/add", std::slice::from_ref(&good)).await.0, 200);
-    assert_eq!(ask(&address, "POST", "/add", std::slice::from_ref(&good)).await.0, 200, "several writes");
+    let valid = header(&token("orders:1", 9, 2));
+    assert_eq!(request(&address, "POST", "/add", std::slice::from_ref(&valid)).await.0, 200);
+    assert_eq!(
+        request(&address, "POST", "/add", std::slice::from_ref(&valid)).await.0,
+        200,
+        "a holder can write twice"
+    );
     let cases = [
         (428, vec![]),
         (400, vec!["Fence-Token: nonsense".into()]),
         (400, vec!["Fence-Token: ".into()]),
         (400, vec!["Fence-Token: ключ".into()]),
-        (400, vec![good.clone(), good.clone()]),
+        (400, vec![valid.clone(), valid.clone()]),
         (400, vec![header(&token("invoices:1", 9, 2))]),
         (412, vec![header(&token("orders:1", 7, 1))]),
         (412, vec![header(&token("orders:1", 9, 3))]),
     ];
     for (status, headers) in cases {
-        let (got, answer) = ask(&address, "POST", "/add", &headers).await;
-        assert_eq!(got, status, "{headers:?}: {answer}");
-        assert!(answer.contains("content-type: application/problem+json"), "{answer}");
-        let json: serde_json::Value = serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap();
+        let (actual, response) = request(&address, "POST", "/add", &headers).await;
+        assert_eq!(actual, status, "{headers:?}: {response}");
+        assert!(response.contains("content-type: application/problem+json"), "{response}");
+        let json: serde_json::Value =
+            serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
         assert_eq!(json["status"], status, "{json}");
         assert_eq!(json["stored"] == "9", status == 412, "{json}");
     }
     assert_eq!(register.value.load(Ordering::SeqCst), 2);
-    assert_eq!(ask(&address, "GET", "/value", &[]).await.0, 428);
+    assert_eq!(request(&address, "GET", "/value", &[]).await.0, 428);
 }
 
 #[tokio::test]
-async fn readers_pass_if_told_so_and_claim_if_they_hold() {
+async fn reads_need_no_token_but_claim_with_one() {
     let layer = FenceLayer::new("orders").gate(Arc::new(Gate::new())).let_readers_pass();
     let address = serve(layer, Arc::default()).await;
-    assert_eq!(ask(&address, "GET", "/value", &[]).await.0, 200);
-    assert_eq!(ask(&address, "POST", "/add", &[]).await.0, 428);
+    assert_eq!(request(&address, "GET", "/value", &[]).await.0, 200);
+    assert_eq!(request(&address, "POST", "/add", &[]).await.0, 428);
     let old = header(&token("orders:1", 7, 1));
-    assert_eq!(ask(&address, "POST", "/add", std::slice::from_ref(&old)).await.0, 200);
-    // The successor has only read: the older holder is out.
-    assert_eq!(ask(&address, "GET", "/value", &[header(&token("orders:1", 8, 2))]).await.0, 200);
-    assert_eq!(ask(&address, "POST", "/add", &[old]).await.0, 412);
-    assert_eq!(ask(&address, "GET", "/value", &["Fence-Token: x".into()]).await.0, 400);
+    assert_eq!(request(&address, "POST", "/add", std::slice::from_ref(&old)).await.0, 200);
+    // A read by the newer holder is enough to reject the older one.
+    assert_eq!(request(&address, "GET", "/value", &[header(&token("orders:1", 8, 2))]).await.0, 200);
+    assert_eq!(request(&address, "POST", "/add", &[old]).await.0, 412);
+    assert_eq!(request(&address, "GET", "/value", &["Fence-Token: x".into()]).await.0, 400);
 }
 
-/// Two holders add one each, the older one's request in the middle of its handler.
+/// Two holders each add one, the newer while the older one's handler is running. Returns the total.
 async fn overlap(layer: FenceLayer) -> u64 {
     let register = Arc::new(Register::default());
-    register.slow.store(150, Ordering::SeqCst);
+    register.delay_ms.store(150, Ordering::SeqCst);
     let address = serve(layer, Arc::clone(&register)).await;
-    let zombie = {
+    let stale = {
         let address = address.clone();
-        tokio::spawn(async move { ask(&address, "POST", "/add", &[header(&token("orders:1", 7, 1))]).await })
+        tokio::spawn(
+            async move { request(&address, "POST", "/add", &[header(&token("orders:1", 7, 1))]).await },
+        )
     };
     tokio::time::sleep(Duration::from_millis(50)).await;
-    assert_eq!(ask(&address, "POST", "/add", &[header(&token("orders:1", 8, 2))]).await.0, 200);
-    assert_eq!(zombie.await.unwrap().0, 200);
+    assert_eq!(request(&address, "POST", "/add", &[header(&token("orders:1", 8, 2))]).await.0, 200);
+    assert_eq!(stale.await.unwrap().0, 200);
     register.value.load(Ordering::SeqCst)
 }
 
 #[tokio::test]
-async fn a_slow_request_cannot_write_behind_its_successors_back() {
+async fn newer_holder_waits_for_a_slow_request() {
     assert_eq!(overlap(FenceLayer::new("orders").gate(Arc::new(Gate::new()))).await, 2);
-    assert_eq!(overlap(FenceLayer::new("orders")).await, 1, "the check is blind: nothing was lost");
+    assert_eq!(overlap(FenceLayer::new("orders")).await, 1, "a write should be lost without a gate");
 }
 
-/// A guard, as the lock makes them.
+/// A stand-in for a lock guard.
 struct Guard {
     token: Mutex<Token>,
     remaining: Mutex<Duration>,
@@ -148,7 +155,7 @@ impl Holding for Guard {
 }
 
 #[tokio::test]
-async fn a_client_whose_time_is_over_sends_nothing() {
+async fn client_sends_nothing_after_the_hold_ends() {
     let guard = Arc::new(Guard {
         token: Mutex::new(token("orders:1", 7, 1)),
         remaining: Mutex::new(Duration::from_secs(1)),
@@ -163,7 +170,7 @@ async fn a_client_whose_time_is_over_sends_nothing() {
         }));
     let mut send = async || client.ready().await.unwrap().call(http::Request::new(Body::empty())).await;
     assert_eq!(send().await.unwrap().into_body(), token("orders:1", 7, 1).to_string());
-    // Issued anew in place: the next request carries it.
+    // The next request carries a reissued token.
     *guard.token.lock().unwrap() = token("orders:1", 9, 1);
     assert_eq!(send().await.unwrap().into_body(), token("orders:1", 9, 1).to_string());
     *guard.remaining.lock().unwrap() = Duration::ZERO;

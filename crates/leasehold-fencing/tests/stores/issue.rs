@@ -1,4 +1,5 @@
-//! P3: numbers that survive the loss of the counter; and where they do not, stores that refuse.
+//! Tests that tokens keep increasing when the counter is lost, and that stores reject them when they do
+//! not.
 
 use std::time::Duration;
 
@@ -10,17 +11,17 @@ use crate::support::tokens::token;
 
 const HOUR_MICROS: u64 = 3600 * 1_000_000;
 
-/// Every token ever issued in a run: no number twice, and none below an earlier one.
+/// Every token issued in a test. Each must be larger than the previous one.
 #[derive(Default)]
-struct Ledger(Vec<Token>);
+struct TokenHistory(Vec<Token>);
 
-impl Ledger {
-    async fn take_five(&mut self, what: &str, issuer: &Issuer) {
+impl TokenHistory {
+    async fn issue_five(&mut self, event: &str, issuer: &Issuer) {
         for _ in 0..5 {
             let holder = u8::try_from(self.0.len() % 251).unwrap();
             let next = issuer.issue("job", [holder; 16]).await.unwrap();
             if let Some(last) = self.0.last() {
-                assert!(next > *last, "after {what}: {next} is not above {last}");
+                assert!(next > *last, "after {event}: {next} is not above {last}");
             }
             self.0.push(next);
         }
@@ -33,76 +34,77 @@ async fn clock(admin: &mut Admin) -> u64 {
 }
 
 #[tokio::test]
-async fn tokens_rise_across_every_loss_of_the_counter() {
+async fn tokens_increase_after_counter_loss() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
-    let mut ledger = Ledger::default();
-    ledger.take_five("nothing", &issuer).await;
+    let mut history = TokenHistory::default();
+    history.issue_five("no failure", &issuer).await;
 
     admin.call(&["DEL", "{job}:fence"]).await;
-    ledger.take_five("the counter was deleted", &issuer).await;
+    history.issue_five("the counter was deleted", &issuer).await;
     admin.call(&["FLUSHALL"]).await;
-    ledger.take_five("a flush", &issuer).await;
+    history.issue_five("a flush", &issuer).await;
     admin.call(&["PEXPIRE", "{job}:fence", "1"]).await;
     tokio::time::sleep(Duration::from_millis(20)).await;
     assert_eq!(issuer.current("job").await.unwrap(), None);
-    ledger.take_five("the counter expired", &issuer).await;
+    history.issue_five("the counter expired", &issuer).await;
 
-    // A power cut: the tail of the log was never on the disk.
+    // Simulate a power failure in which the end of the append-only file never reached the disk.
     let directory = admin.call(&["CONFIG", "GET", "dir"]).await.texts()[1].clone();
-    let log = aof(&directory);
+    let log = aof_path(&directory);
     let length = std::fs::metadata(&log).unwrap().len();
-    ledger.take_five("nothing", &issuer).await;
+    history.issue_five("no failure", &issuer).await;
     let lost = issuer.current("job").await.unwrap();
     server.kill().await;
     std::fs::OpenOptions::new().write(true).open(&log).unwrap().set_len(length).unwrap();
     server.restart().await;
-    wait(&issuer).await;
-    assert!(issuer.current("job").await.unwrap() < lost, "the tail is gone");
-    ledger.take_five("the log's tail was cut", &issuer).await;
+    wait_for_reconnect(&issuer).await;
+    assert!(issuer.current("job").await.unwrap() < lost, "the last tokens should be lost");
+    history.issue_five("the append-only file was truncated", &issuer).await;
 }
 
-fn aof(directory: &str) -> std::path::PathBuf {
-    let folder = std::path::Path::new(directory).join("appendonlydir");
-    let mut files = std::fs::read_dir(folder).unwrap().flatten().map(|entry| entry.path());
-    files.find(|file| file.to_string_lossy().ends_with(".incr.aof")).unwrap()
+fn aof_path(directory: &str) -> std::path::PathBuf {
+    let aof_directory = std::path::Path::new(directory).join("appendonlydir");
+    let mut files = std::fs::read_dir(aof_directory).unwrap().flatten().map(|entry| entry.path());
+    files.find(|file| file.to_string_lossy().ends_with(".incr.aof_path")).unwrap()
 }
 
-/// Until the client is connected again.
-async fn wait(issuer: &Issuer) {
-    eventually("the client is back", Duration::from_secs(10), async || issuer.current("job").await.is_ok())
-        .await;
+async fn wait_for_reconnect(issuer: &Issuer) {
+    eventually("the client reconnects", Duration::from_secs(10), async || {
+        issuer.current("job").await.is_ok()
+    })
+    .await;
 }
 
 #[tokio::test]
-async fn tokens_rise_across_a_restart_without_persistence_and_an_eviction() {
+async fn tokens_increase_after_restart_and_eviction() {
     let server = Server::own().await;
     let issuer = Issuer::new(client(&server).await);
-    let mut ledger = Ledger::default();
-    ledger.take_five("nothing", &issuer).await;
+    let mut history = TokenHistory::default();
+    history.issue_five("no failure", &issuer).await;
     server.restart().await;
-    wait(&issuer).await;
+    wait_for_reconnect(&issuer).await;
     assert_eq!(issuer.current("job").await.unwrap(), None);
-    ledger.take_five("a restart without persistence", &issuer).await;
+    history.issue_five("a restart without persistence", &issuer).await;
 
     let mut admin = server.admin().await;
-    // Among those that have an expiry, and the counter is the only one: other policies draw lots.
+    // The counter is the only key with an expiry, so this policy evicts it. Others pick keys at random.
     admin.call(&["CONFIG", "SET", "maxmemory-policy", "volatile-ttl"]).await;
     admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await;
     let refused = admin.call(&["SET", "filler", "x"]).await;
     assert!(refused.error().is_some(), "{refused:?}");
     assert_eq!(issuer.current("job").await.unwrap(), None, "evicted");
     admin.call(&["CONFIG", "SET", "maxmemory", "0"]).await;
-    ledger.take_five("an eviction", &issuer).await;
+    history.issue_five("an eviction", &issuer).await;
 }
 
 #[tokio::test]
-async fn tokens_rise_across_the_promotion_of_a_replica_that_missed_writes() {
+async fn tokens_increase_after_promoting_a_lagging_replica() {
     let (primary, replica) = (Server::own().await, Server::own().await);
     let (on_primary, on_replica) = (Issuer::new(client(&primary).await), Issuer::new(client(&replica).await));
-    let mut ledger = Ledger::default();
-    ledger.take_five("nothing", &on_primary).await;
+    let mut history = TokenHistory::default();
+    history.issue_five("no failure", &on_primary).await;
 
     let url = primary.open_url();
     let (user, password) =
@@ -112,24 +114,23 @@ async fn tokens_rise_across_the_promotion_of_a_replica_that_missed_writes() {
     admin.call(&["CONFIG", "SET", "masteruser", user]).await;
     admin.call(&["CONFIG", "SET", "masterauth", password]).await;
     admin.call(&["REPLICAOF", host, port]).await;
-    let seen = ledger.0.last().unwrap().sequence();
+    let seen = history.0.last().unwrap().sequence();
     eventually("replicated", Duration::from_secs(10), async || {
         on_replica.current("job").await.ok().flatten() == Some(seen)
     })
     .await;
     admin.call(&["REPLICAOF", "NO", "ONE"]).await;
 
-    // Both sides grant: the primary went on after the replica was cut off.
-    ledger.take_five("the link was cut", &on_primary).await;
-    ledger.take_five("the promotion", &on_replica).await;
-    ledger.take_five("the split, old side", &on_primary).await;
-    ledger.take_five("the split, new side", &on_replica).await;
+    // Both servers issue tokens, because the primary keeps running after the replica is promoted.
+    history.issue_five("the link was cut", &on_primary).await;
+    history.issue_five("the promotion", &on_replica).await;
+    history.issue_five("the split, old side", &on_primary).await;
+    history.issue_five("the split, new side", &on_replica).await;
 }
 
-/// Plain numbering has no floor: both sides of a split give out the same numbers, and the store tells
-/// the two holders apart.
+/// With plain numbering, a lost counter issues the same sequence again. The store tells the holders apart.
 #[tokio::test]
-async fn plain_numbers_given_twice_are_refused_as_duplicates_and_repaired() {
+async fn plain_duplicate_is_rejected_and_repaired() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await).plain();
@@ -154,10 +155,10 @@ async fn plain_numbers_given_twice_are_refused_as_duplicates_and_repaired() {
     claim.update(|left| *left = Some(1)).unwrap();
 }
 
-/// A clock that goes back by an hour at a promotion looks like this from here: the store has seen a
-/// token an hour ahead of the server's clock, and the counter is gone.
+/// Simulates a failover to a server whose clock is an hour behind: the store has seen a token an hour
+/// ahead of the clock, and the counter is gone.
 #[tokio::test]
-async fn a_clock_an_hour_back_is_refused_as_stale_and_repaired_within_three_rounds() {
+async fn stale_token_after_clock_step_is_repaired() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
@@ -170,10 +171,10 @@ async fn a_clock_an_hour_back_is_refused_as_stale_and_repaired_within_three_roun
     let rounds = std::cell::Cell::new(0);
     let (repaired, _) = claim_repairing(&issuer, late, async |token| {
         rounds.set(rounds.get() + 1);
-        // Somebody else repairs at the same time, once.
+        // Another holder repairs concurrently, once.
         if rounds.get() == 2 {
-            let rival = issuer.issue("job", [3; 16]).await.unwrap();
-            stock.claim(&rival).unwrap();
+            let other = issuer.issue("job", [3; 16]).await.unwrap();
+            stock.claim(&other).unwrap();
         }
         stock.claim(&token)
     })
@@ -183,7 +184,7 @@ async fn a_clock_an_hour_back_is_refused_as_stale_and_repaired_within_three_roun
     let next = issuer.issue("job", [4; 16]).await.unwrap();
     assert!(next > repaired, "the counter stays ahead of the clock");
 
-    // A store that refuses everything is not asked for ever.
+    // Repairs stop if the store rejects every token.
     let calls = std::cell::Cell::new(0);
     let outcome = claim_repairing(&issuer, next, async |token| {
         calls.set(calls.get() + 1);
@@ -191,12 +192,12 @@ async fn a_clock_an_hour_back_is_refused_as_stale_and_repaired_within_three_roun
     })
     .await;
     assert!(matches!(outcome, Err(RepairError::Claim(FenceError::Stale { .. }))));
-    assert_eq!(calls.get(), 4, "once, and three repairs");
+    assert_eq!(calls.get(), 4, "one attempt and three repairs");
 }
 
-/// The documented bound: a clock behind by less than the time since the last token does no harm.
+/// Tokens increase as long as the clock is behind by less than the time since the last token.
 #[tokio::test]
-async fn a_clock_two_seconds_back_costs_two_seconds() {
+async fn tokens_increase_once_the_clock_catches_up() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
@@ -210,11 +211,11 @@ async fn a_clock_two_seconds_back_costs_two_seconds() {
 }
 
 #[tokio::test]
-async fn numbers_are_whole_up_to_the_last_one() {
+async fn sequences_are_exact_up_to_the_maximum() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
-    // Steps of one at sixteen digits: Lua's own formatting would round to thousands.
+    // Lua's default number format would round a 16-digit counter.
     let start = clock(&mut admin).await + HOUR_MICROS + 7;
     assert_eq!(issuer.raise("job", start).await.unwrap(), start);
     for step in 1..=3 {
@@ -223,7 +224,7 @@ async fn numbers_are_whole_up_to_the_last_one() {
     assert_eq!(issuer.current("job").await.unwrap(), Some(start + 3));
     assert_eq!(issuer.raise("job", 5).await.unwrap(), start + 3, "never lowered");
 
-    for (count, works) in [
+    for (count, is_valid) in [
         ("9007199254740989", true),
         ("9007199254740990", false),
         ("9007199254740991", false),
@@ -233,7 +234,7 @@ async fn numbers_are_whole_up_to_the_last_one() {
     ] {
         admin.call(&["SET", "{job}:fence", count]).await;
         let outcome = issuer.issue("job", [1; 16]).await;
-        assert_eq!(outcome.is_ok(), works, "{count}: {outcome:?}");
+        assert_eq!(outcome.is_ok(), is_valid, "{count}: {outcome:?}");
         if let Err(error) = outcome {
             assert!(matches!(error, IssueError::BrokenCounter(_)), "{count}: {error:?}");
         }
@@ -244,18 +245,21 @@ async fn numbers_are_whole_up_to_the_last_one() {
 }
 
 #[tokio::test]
-async fn an_absurd_mark_does_not_poison_the_counter() {
+async fn raise_rejects_a_mark_too_far_ahead() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
-    let floored = Issuer::new(client(&server).await);
+    let clock_based = Issuer::new(client(&server).await);
     let now = clock(&mut admin).await;
     let decade = 10 * 366 * 24 * HOUR_MICROS;
-    for absurd in [now + decade + HOUR_MICROS, Token::MAX_SEQUENCE, u64::MAX] {
-        assert!(matches!(floored.raise("job", absurd).await, Err(IssueError::AbsurdMark(_))), "{absurd}");
+    for too_far in [now + decade + HOUR_MICROS, Token::MAX_SEQUENCE, u64::MAX] {
+        assert!(
+            matches!(clock_based.raise("job", too_far).await, Err(IssueError::AbsurdMark(_))),
+            "{too_far}"
+        );
     }
-    assert_eq!(floored.current("job").await.unwrap(), None);
-    floored.raise("job", now + decade - HOUR_MICROS).await.unwrap();
-    // A floored mark is no plain one: 1.8e15 is far ahead of a counter that counts holds.
+    assert_eq!(clock_based.current("job").await.unwrap(), None);
+    clock_based.raise("job", now + decade - HOUR_MICROS).await.unwrap();
+    // A clock-based mark (about 1.8e15) is far ahead of a plain counter.
     let plain = Issuer::new(client(&server).await).plain();
     assert!(matches!(plain.raise("plain", now).await, Err(IssueError::AbsurdMark(_))));
     assert_eq!(plain.raise("plain", 41).await.unwrap(), 41);
@@ -266,7 +270,7 @@ async fn an_absurd_mark_does_not_poison_the_counter() {
 }
 
 #[tokio::test]
-async fn a_counter_expires_a_minute_after_the_clock_passes_it() {
+async fn counter_expires_a_minute_after_the_clock_passes_it() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
@@ -282,7 +286,7 @@ async fn a_counter_expires_a_minute_after_the_clock_passes_it() {
 }
 
 #[tokio::test]
-async fn a_large_string_at_the_counter_is_not_read() {
+async fn large_value_at_the_counter_key_is_not_read() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
@@ -294,7 +298,7 @@ async fn a_large_string_at_the_counter_is_not_read() {
 }
 
 #[tokio::test]
-async fn an_issuer_needs_no_permission_to_measure_the_counter() {
+async fn works_without_strlen_and_pttl_permission() {
     let server = Server::builder().acl("~* +@all -strlen -pttl").own().start().await;
     let issuer = Issuer::new(client_at(&server.url()).await);
     assert_eq!(issuer.current("job").await.unwrap(), None);

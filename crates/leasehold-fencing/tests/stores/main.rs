@@ -1,11 +1,11 @@
-//! Every store, on the real thing: `cargo test -p leasehold-fencing --all-features`.
+//! Tests every store against a real backend. Run with `cargo test -p leasehold-fencing --all-features`.
 //!
-//! A database that is not installed is skipped, and the test says so; with `LEASEHOLD_REQUIRE_ALL` set
-//! it fails instead.
+//! Tests for a database that is not installed print a notice and pass, or fail if `LEASEHOLD_REQUIRE_ALL`
+//! is set.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot set itself up may say so by panicking")]
+#![allow(clippy::unwrap_used, reason = "a test panics if its setup fails")]
 
-// Shared by the modules; which of it is used depends on the features.
+// Which helpers are used depends on the enabled features.
 #[allow(dead_code)]
 mod support;
 

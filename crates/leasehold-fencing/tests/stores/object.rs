@@ -1,4 +1,4 @@
-//! Objects in memory, behind a store that loses replies and has S3's `ETag`s.
+//! Tests fenced objects on an in-memory store that can lose replies and computes `ETag`s like S3.
 
 use std::fmt;
 use std::ops::Range;
@@ -16,27 +16,27 @@ use object_store::{
 };
 use tokio::sync::Mutex;
 
-use crate::support::object_shelf::ObjectShelf;
+use crate::support::object_store::FencedObjectStore;
 use crate::support::tokens::token;
 
-/// What happens to the next put.
+/// The faults to inject into the next put.
 #[derive(Debug, Default)]
 struct Faults {
-    /// It is done, and the reply is lost.
+    /// The put is applied, but its reply is lost.
     lose_reply: AtomicBool,
-    /// It is done twice, as by the store's client itself: the second meets the first.
+    /// The put is applied and then retried by the client, so the retry fails its condition.
     repeat: AtomicBool,
-    /// It is not done, and the reply says nothing.
+    /// The put is not applied, and fails with an error that does not say so.
     lose_put: AtomicBool,
     puts: AtomicU32,
 }
 
-/// `InMemory` numbers its versions; S3's `ETag` is a digest of the body, and so is this one's.
+/// `InMemory` numbers its versions. This store uses a digest of the body as the `ETag`, as S3 does.
 #[derive(Debug, Default)]
 struct Unreliable {
     inner: InMemory,
     faults: Faults,
-    step: Mutex<()>,
+    serial: Mutex<()>,
 }
 
 impl fmt::Display for Unreliable {
@@ -52,7 +52,7 @@ fn digest(body: &[u8]) -> String {
     format!("\"{:x}\"", hasher.finish())
 }
 
-fn race(path: &Path) -> Error {
+fn conflict(path: &Path) -> Error {
     Error::Precondition { path: path.to_string(), source: "changed".into() }
 }
 
@@ -61,7 +61,7 @@ fn lost() -> Error {
 }
 
 impl Unreliable {
-    async fn tag(&self, path: &Path) -> Option<String> {
+    async fn e_tag_of(&self, path: &Path) -> Option<String> {
         let body = self.inner.get(path).await.ok()?.bytes().await.ok()?;
         Some(digest(&body))
     }
@@ -71,37 +71,37 @@ impl Unreliable {
 impl ObjectStore for Unreliable {
     async fn put_opts(&self, path: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
         tokio::task::yield_now().await;
-        let _one = self.step.lock().await;
+        let _guard = self.serial.lock().await;
         self.faults.puts.fetch_add(1, Ordering::SeqCst);
         if self.faults.lose_put.swap(false, Ordering::SeqCst) {
             return Err(lost());
         }
-        let now = self.tag(path).await;
+        let current = self.e_tag_of(path).await;
         match &options.mode {
             PutMode::Overwrite => {}
-            PutMode::Create if now.is_none() => {}
-            PutMode::Update(version) if now.is_some() && version.e_tag == now => {}
+            PutMode::Create if current.is_none() => {}
+            PutMode::Update(version) if current.is_some() && version.e_tag == current => {}
             PutMode::Create => {
-                return Err(Error::AlreadyExists { path: path.to_string(), source: "there".into() });
+                return Err(Error::AlreadyExists { path: path.to_string(), source: "exists".into() });
             }
-            PutMode::Update(_) => return Err(race(path)),
+            PutMode::Update(_) => return Err(conflict(path)),
         }
         self.inner.put(path, payload).await?;
         if self.faults.lose_reply.swap(false, Ordering::SeqCst) {
             return Err(lost());
         }
         if self.faults.repeat.swap(false, Ordering::SeqCst) {
-            return Err(race(path));
+            return Err(conflict(path));
         }
-        Ok(PutResult { e_tag: self.tag(path).await, version: None, extensions: Extensions::default() })
+        Ok(PutResult { e_tag: self.e_tag_of(path).await, version: None, extensions: Extensions::default() })
     }
 
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
         tokio::task::yield_now().await;
-        let _one = self.step.lock().await;
-        let mut got = self.inner.get_opts(path, options).await?;
-        got.meta.e_tag = self.tag(path).await;
-        Ok(got)
+        let _guard = self.serial.lock().await;
+        let mut object = self.inner.get_opts(path, options).await?;
+        object.meta.e_tag = self.e_tag_of(path).await;
+        Ok(object)
     }
 
     async fn put_multipart_opts(&self, _: &Path, _: PutMultipartOptions) -> Result<Box<dyn MultipartUpload>> {
@@ -136,12 +136,12 @@ fn store() -> (Arc<Unreliable>, ObjectFence) {
 
 #[tokio::test]
 async fn objects_conform() {
-    conformance(&ObjectShelf::new(Arc::new(InMemory::new()), "run"), "run").await.unwrap();
-    conformance(&ObjectShelf::new(Arc::new(Unreliable::default()), "run"), "run").await.unwrap();
+    conformance(&FencedObjectStore::new(Arc::new(InMemory::new()), "run"), "run").await.unwrap();
+    conformance(&FencedObjectStore::new(Arc::new(Unreliable::default()), "run"), "run").await.unwrap();
 }
 
 #[tokio::test]
-async fn a_claim_changes_the_version_even_where_it_is_a_digest_of_the_body() {
+async fn claim_changes_a_digest_etag() {
     let (_, fence) = store();
     let path = Path::from("today");
     let mut old = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
@@ -156,14 +156,14 @@ async fn a_claim_changes_the_version_even_where_it_is_a_digest_of_the_body() {
     new.put("third").await.unwrap();
     let late = old.put("late").await;
     assert!(matches!(late, Err(FenceError::Stale { .. })), "{late:?}");
-    let twin = fence.claim(&token("reports", 8, 3), &path).await;
-    assert!(matches!(twin, Err(FenceError::Duplicate { .. })), "{twin:?}");
+    let duplicate = fence.claim(&token("reports", 8, 3), &path).await;
+    assert!(matches!(duplicate, Err(FenceError::Duplicate { .. })), "{duplicate:?}");
     let other = fence.claim(&token("reports/other", 99, 3), &path).await;
     assert!(matches!(other, Err(FenceError::WrongResource { .. })), "{other:?}");
 }
 
 #[tokio::test]
-async fn a_lost_reply_of_ones_own_put_is_no_rival() {
+async fn own_put_with_a_lost_reply_is_not_a_conflict() {
     let (store, fence) = store();
     let path = Path::from("today");
     store.faults.repeat.store(true, Ordering::SeqCst);
@@ -172,57 +172,57 @@ async fn a_lost_reply_of_ones_own_put_is_no_rival() {
         fault.store(true, Ordering::SeqCst);
         let before = store.faults.puts.load(Ordering::SeqCst);
         object.put("value").await.unwrap();
-        assert_eq!(store.faults.puts.load(Ordering::SeqCst), before + 1, "it was there: not put again");
+        assert_eq!(store.faults.puts.load(Ordering::SeqCst), before + 1, "an applied put is not sent again");
         assert_eq!(object.content().unwrap().as_ref(), b"value");
     }
-    // Not done, and nobody says so: unknown, and the next put works.
+    // The outcome of a lost put is unknown to the caller, and a retry succeeds.
     store.faults.lose_put.store(true, Ordering::SeqCst);
     assert!(matches!(object.put("other").await, Err(FenceError::Store(_))));
     assert_eq!(object.content().unwrap().as_ref(), b"value");
     object.put("other").await.unwrap();
-    // The rival is told apart from the own put.
+    // Another holder's put is not mistaken for this holder's own.
     store.faults.lose_reply.store(true, Ordering::SeqCst);
-    let rival = fence.claim(&token("reports", 8, 2), &path).await;
-    assert!(matches!(rival, Err(FenceError::Store(_))), "the claim's reply was lost: {rival:?}");
+    let newer = fence.claim(&token("reports", 8, 2), &path).await;
+    assert!(matches!(newer, Err(FenceError::Store(_))), "the claim's reply was lost: {newer:?}");
     let late = object.put("late").await;
     assert!(matches!(late, Err(FenceError::Stale { .. })), "{late:?}");
 }
 
 #[tokio::test]
-async fn a_foreign_object_is_taken_as_it_is_and_a_foreign_write_voids_the_claim() {
+async fn keeps_unfenced_content_and_detects_unfenced_writes() {
     let (store, fence) = store();
     let path = Path::from("today");
     store.put(&path, "plain".into()).await.unwrap();
     let mut object = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
     assert_eq!(object.content().unwrap().as_ref(), b"plain");
-    object.put("mine").await.unwrap();
+    object.put("ours").await.unwrap();
     let body = store.get(&path).await.unwrap().bytes().await.unwrap();
-    assert_eq!(content_of(&body).unwrap().as_ref(), b"mine");
-    store.put(&path, "past the fence".into()).await.unwrap();
+    assert_eq!(content_of(&body).unwrap().as_ref(), b"ours");
+    store.put(&path, "unfenced write".into()).await.unwrap();
     assert!(matches!(object.put("again").await, Err(FenceError::NoClaim { .. })));
     store.delete(&path).await.unwrap();
     assert!(matches!(object.put("again").await, Err(FenceError::NoClaim { .. })));
 }
 
-/// One is told of the loss, and takes over what is there now.
+/// One task notices the loss and claims again. The other task's claim must stay invalid.
 #[tokio::test]
-async fn a_lost_claim_is_told_to_each_task_of_a_hold() {
+async fn reports_a_lost_claim_to_every_task() {
     let (store, fence) = store();
     let path = Path::from("today");
-    let mine = token("reports", 7, 1);
-    let mut one = fence.claim(&mine, &path).await.unwrap();
+    let ours = token("reports", 7, 1);
+    let mut one = fence.claim(&ours, &path).await.unwrap();
     one.put("10").await.unwrap();
-    let mut other = fence.claim(&mine, &path).await.unwrap();
+    let mut other = fence.claim(&ours, &path).await.unwrap();
     other.put("11").await.unwrap();
-    one.put("12").await.expect("two tasks, one claim");
+    one.put("12").await.expect("both tasks share the claim");
     store.put(&path, "5".into()).await.unwrap();
     assert!(matches!(one.put("13").await, Err(FenceError::NoClaim { .. })));
-    assert_eq!(fence.claim(&mine, &path).await.unwrap().content().unwrap().as_ref(), b"5");
+    assert_eq!(fence.claim(&ours, &path).await.unwrap().content().unwrap().as_ref(), b"5");
     assert!(matches!(other.put("14").await, Err(FenceError::NoClaim { .. })));
 }
 
 #[tokio::test]
-async fn an_objects_attributes_stay() {
+async fn preserves_attributes() {
     let store = Arc::new(InMemory::new());
     let fence = ObjectFence::new(store.clone(), "reports");
     let path = Path::from("today");
@@ -235,7 +235,7 @@ async fn an_objects_attributes_stay() {
 }
 
 #[tokio::test]
-async fn zombies_before_each_step_lose_nothing() {
+async fn paused_holder_loses_no_object_write() {
     for pause in 0..3 {
         let (_, fence) = store();
         let path = Path::from("count");

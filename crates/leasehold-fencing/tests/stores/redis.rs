@@ -1,4 +1,4 @@
-//! Fenced calls on a real server.
+//! Tests fenced commands on a real server.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token, conformanc
 use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
 
 use crate::support::redis::{client, client_at};
-use crate::support::redis_shelf::RedisShelf;
+use crate::support::redis_store::RedisStore;
 use crate::support::tokens::token;
 
 fn get(key: &str) -> FencedCommand {
@@ -20,30 +20,30 @@ fn set(key: &str, value: impl AsRef<[u8]>) -> FencedCommand {
 #[tokio::test]
 async fn redis_conforms() {
     let server = Server::own().await;
-    conformance(&RedisShelf::new(client(&server).await, "run"), "run").await.unwrap();
+    conformance(&RedisStore::new(client(&server).await, "run"), "run").await.unwrap();
 }
 
 #[tokio::test]
-async fn claim_and_read_are_one_and_a_zombie_is_refused_at_each_step() {
+async fn paused_holder_loses_no_redis_write() {
     let server = Server::own().await;
     let fence = RedisFence::new(client(&server).await, "stock");
     for pause in 0..3_u64 {
         let (mark, key) = (format!("mark:{pause}"), format!("stock:{pause}"));
         let (old, new) = (token("stock:1", 7, 1), token("stock:1", 8, 2));
         let successor = async || {
-            let (claim, seen) = fence.claim_and_call(&new, &mark, get(&key)).await.unwrap();
-            claim.call(set(&key, (seen.as_u64().unwrap_or(0) + 1).to_string())).await.unwrap();
+            let (claim, value_read) = fence.claim_and_call(&new, &mark, get(&key)).await.unwrap();
+            claim.call(set(&key, (value_read.as_u64().unwrap_or(0) + 1).to_string())).await.unwrap();
         };
         let mut accepted = 1;
         if pause == 0 {
             successor().await;
         }
         match fence.claim_and_call(&old, &mark, get(&key)).await {
-            Ok((claim, seen)) => {
+            Ok((claim, value_read)) => {
                 if pause == 1 {
                     successor().await;
                 }
-                let next = (seen.as_u64().unwrap_or(0) + 1).to_string();
+                let next = (value_read.as_u64().unwrap_or(0) + 1).to_string();
                 accepted += u64::from(claim.call(set(&key, next)).await.is_ok());
                 if pause == 2 {
                     successor().await;
@@ -53,50 +53,50 @@ async fn claim_and_read_are_one_and_a_zombie_is_refused_at_each_step() {
             }
             Err(refused) => assert!(pause == 0 && refused.is_refused(), "{refused}"),
         }
-        let twin = token("stock:1", 8, 3);
-        let twin = fence.claim(&twin, &mark).await;
-        assert!(matches!(twin, Err(FenceError::Duplicate { .. })), "{twin:?}");
+        let duplicate = token("stock:1", 8, 3);
+        let duplicate = fence.claim(&duplicate, &mark).await;
+        assert!(matches!(duplicate, Err(FenceError::Duplicate { .. })), "{duplicate:?}");
         let (_, value) = fence.claim_and_call(&new, &mark, get(&key)).await.unwrap();
         assert_eq!(value.as_u64(), Some(accepted), "paused before step {pause}");
     }
 }
 
 #[tokio::test]
-async fn marks_that_are_missing_broken_or_of_others_let_nothing_through() {
+async fn rejects_missing_invalid_and_unrelated_marks() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let fence = RedisFence::new(client(&server).await, "stock");
-    let mine = token("stock:1", 7, 1);
-    let claim = fence.claim(&mine, "mark").await.unwrap();
+    let ours = token("stock:1", 7, 1);
+    let claim = fence.claim(&ours, "mark").await.unwrap();
 
     let other = fence.claim(&token("stock:2", 99, 1), "mark").await;
     assert!(matches!(other, Err(FenceError::WrongResource { .. })), "{other:?}");
     let other = fence.claim(&token("invoices:2", 99, 1), "mark").await;
     assert!(matches!(other, Err(FenceError::WrongResource { .. })), "{other:?}");
 
-    // The same hold's other task, which claimed second.
-    let other = fence.claim(&mine, "mark").await.unwrap();
+    // A second task of the same hold claims after the first.
+    let other = fence.claim(&ours, "mark").await.unwrap();
     other.call(set("before", "0")).await.unwrap();
     admin.call(&["DEL", "mark"]).await;
-    let void = claim.call(set("value", "1")).await;
-    assert!(matches!(void, Err(FenceError::NoClaim { .. })), "{void:?}");
-    // It claims anew, and the other is told all the same: what it has read is as old.
-    fence.claim(&mine, "mark").await.unwrap().call(set("before", "2")).await.unwrap();
-    let void = other.call(set("value", "1")).await;
-    assert!(matches!(void, Err(FenceError::NoClaim { .. })), "{void:?}");
+    let lost = claim.call(set("value", "1")).await;
+    assert!(matches!(lost, Err(FenceError::NoClaim { .. })), "{lost:?}");
+    // The first task claims again. The second still gets an error, because its reads predate the loss.
+    fence.claim(&ours, "mark").await.unwrap().call(set("before", "2")).await.unwrap();
+    let lost = other.call(set("value", "1")).await;
+    assert!(matches!(lost, Err(FenceError::NoClaim { .. })), "{lost:?}");
 
     let holder = "01".repeat(16);
-    for broken in ["", "7", "stock:1@7", "stock:1@7:01", "stock:1@x:", &format!("stock:1@-7:{holder}")] {
-        admin.call(&["SET", "mark", broken]).await;
+    for invalid in ["", "7", "stock:1@7", "stock:1@7:01", "stock:1@x:", &format!("stock:1@-7:{holder}")] {
+        admin.call(&["SET", "mark", invalid]).await;
         let outcome = claim.call(set("value", "1")).await;
-        assert!(matches!(outcome, Err(FenceError::Store(_))), "{broken}: {outcome:?}");
+        assert!(matches!(outcome, Err(FenceError::Store(_))), "{invalid}: {outcome:?}");
     }
-    // Beyond 2^53 two numbers are one double: still larger than any token.
-    for beyond in ["9007199254740992", "9007199254740993", "9223372036854775807", "9999999999999999999"] {
-        admin.call(&["SET", "mark", &format!("stock:1@{beyond}:{holder}")]).await;
+    // Marks above 2^53 are rounded in Lua, but are still larger than any token.
+    for too_large in ["9007199254740992", "9007199254740993", "9223372036854775807", "9999999999999999999"] {
+        admin.call(&["SET", "mark", &format!("stock:1@{too_large}:{holder}")]).await;
         let last = token("stock:1", Token::MAX_SEQUENCE, 1);
         let outcome = fence.claim(&last, "mark").await;
-        assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{beyond}: {outcome:?}");
+        assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{too_large}: {outcome:?}");
     }
     admin.call(&["DEL", "mark"]).await;
     admin.call(&["LPUSH", "mark", "x"]).await;
@@ -106,12 +106,12 @@ async fn marks_that_are_missing_broken_or_of_others_let_nothing_through() {
 }
 
 #[tokio::test]
-async fn replies_come_through_and_a_failed_command_keeps_the_claim() {
+async fn returns_replies_and_keeps_the_claim_after_errors() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
-    let mine = token("stock:1", 7, 1);
-    let (claim, nothing) = fence.claim_and_call(&mine, "mark", get("none")).await.unwrap();
+    let ours = token("stock:1", 7, 1);
+    let (claim, nothing) = fence.claim_and_call(&ours, "mark", get("none")).await.unwrap();
     assert!(nothing.is_null());
     let push = FencedCommand::new("RPUSH").key("list").arg("a").arg("b\0\r\n");
     assert_eq!(claim.call(push).await.unwrap().as_u64(), Some(2));
@@ -120,16 +120,16 @@ async fn replies_come_through_and_a_failed_command_keeps_the_claim() {
     claim.call(FencedCommand::new("INCR").key("list")).await.unwrap_err();
     claim.call(FencedCommand::new("NONSENSE")).await.unwrap_err();
     claim.call(set("value", "1")).await.unwrap();
-    let left = admin.call(&["PTTL", "mark"]).await.int();
-    assert!((50_000..=60_000).contains(&left), "{left}");
-    // The server forgot the script.
+    let ttl = admin.call(&["PTTL", "mark"]).await.int();
+    assert!((50_000..=60_000).contains(&ttl), "{ttl}");
+    // The script is sent again after the server has dropped it from its cache.
     admin.call(&["SCRIPT", "FLUSH"]).await;
     claim.call(set("value", "2")).await.unwrap();
 }
 
-/// fred sends what was in flight again when its connection is cut, unless it is told not to.
+/// By default, fred resends in-flight commands after it reconnects.
 #[tokio::test]
-async fn a_call_whose_reply_was_lost_is_not_sent_again() {
+async fn does_not_resend_after_a_lost_reply() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
@@ -141,23 +141,25 @@ async fn a_call_whose_reply_was_lost_is_not_sent_again() {
         let claim = claim.clone();
         tokio::spawn(async move { claim.call(FencedCommand::new("INCR").key("count")).await })
     };
-    eventually("it ran", Duration::from_secs(5), async || {
+    eventually("the command has run", Duration::from_secs(5), async || {
         admin.call(&["GET", "count"]).await.maybe_text().as_deref() == Some("1")
     })
     .await;
     relay.cut();
-    // Not at once: the reply that is held back must be gone with its connection.
+    // Wait until the held reply has been discarded with its connection.
     tokio::time::sleep(Duration::from_millis(300)).await;
     relay.let_go();
     let unknown = waiting.await.unwrap();
     assert!(matches!(unknown, Err(FenceError::Store(_))), "{unknown:?}");
-    eventually("the client is back", Duration::from_secs(5), async || claim.call(get("count")).await.is_ok())
-        .await;
+    eventually("the client reconnects", Duration::from_secs(5), async || {
+        claim.call(get("count")).await.is_ok()
+    })
+    .await;
     assert_eq!(claim.call(get("count")).await.unwrap().as_u64(), Some(1));
 }
 
 #[tokio::test]
-async fn a_large_string_at_the_mark_is_not_read() {
+async fn large_value_at_the_mark_key_is_not_read() {
     let server = Server::own().await;
     let mut admin = server.admin().await;
     let fence = RedisFence::new(client(&server).await, "stock");

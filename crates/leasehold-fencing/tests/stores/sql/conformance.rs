@@ -1,27 +1,27 @@
-//! The conformance run, on each database, through transactions.
+//! Runs the conformance suite on each database.
 
 use leasehold_fencing::conformance;
 
-use crate::support::bases;
-use crate::support::sql_shelf::{MySqlShelf, PgShelf, SqliteShelf};
+use crate::support::databases;
+use crate::support::sql_store::{MySqlStore, PgStore, SqliteStore};
 
 #[tokio::test]
 async fn postgres_conforms() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
-    conformance(&PgShelf::new(pool.clone(), "run").await, "run/1").await.unwrap();
-    conformance(&PgShelf::new(pool, "run").await.forgetful(), "run/2").await.unwrap();
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    conformance(&PgStore::new(pool.clone(), "run").await, "run/1").await.unwrap();
+    conformance(&PgStore::new(pool, "run").await.without_cache(), "run/2").await.unwrap();
 }
 
 #[tokio::test]
 async fn mariadb_conforms() {
-    let Some((pool, _alive)) = bases::mysql().await else { return };
-    conformance(&MySqlShelf::new(pool.clone(), "run").await, "run/1").await.unwrap();
-    conformance(&MySqlShelf::new(pool, "run").await.forgetful(), "run/2").await.unwrap();
+    let Some((pool, _database)) = databases::mysql().await else { return };
+    conformance(&MySqlStore::new(pool.clone(), "run").await, "run/1").await.unwrap();
+    conformance(&MySqlStore::new(pool, "run").await.without_cache(), "run/2").await.unwrap();
 }
 
 #[tokio::test]
 async fn sqlite_conforms() {
-    let Some((pool, _alive)) = bases::sqlite().await else { return };
-    conformance(&SqliteShelf::new(pool.clone(), "run").await, "run/1").await.unwrap();
-    conformance(&SqliteShelf::new(pool, "run").await.forgetful(), "run/2").await.unwrap();
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    conformance(&SqliteStore::new(pool.clone(), "run").await, "run/1").await.unwrap();
+    conformance(&SqliteStore::new(pool, "run").await.without_cache(), "run/2").await.unwrap();
 }

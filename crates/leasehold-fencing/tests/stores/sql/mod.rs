@@ -1,9 +1,9 @@
-//! PostgreSQL, MariaDB and SQLite.
+//! Tests the SQL fences on PostgreSQL, MariaDB and SQLite.
 
+mod claims;
+mod commit;
 mod conformance;
 mod crashes;
-mod endings;
-mod hazards;
+mod paused_holder;
 mod rows;
 mod sequential;
-mod zombies;

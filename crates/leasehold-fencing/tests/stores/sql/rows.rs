@@ -1,22 +1,22 @@
-//! The row-level form, on each database.
+//! Tests row-level fences on each database.
 
 use leasehold_fencing::{FenceError, MySqlRowFence, PgRowFence, SqliteRowFence};
 use sqlx::{query, query_scalar};
 
-use crate::support::bases;
+use crate::support::databases;
 use crate::support::tokens::token;
 
 macro_rules! row_level {
-    ($name:ident, $base:path, $fence:ty, $set:literal) => {
+    ($name:ident, $database:path, $fence:ty, $set:literal) => {
         #[tokio::test]
         async fn $name() {
-            let Some((pool, _alive)) = $base().await else { return };
+            let Some((pool, _database)) = $database().await else { return };
             query("INSERT INTO register (name, value) VALUES ('42', 10)").execute(&pool).await.unwrap();
             let stock = <$fence>::new("orders", "register", "name");
             let (old, new) = (token("orders:42", 7, 1), token("orders:42", 9, 2));
-            let twin = token("orders:42", 9, 3);
+            let duplicate = token("orders:42", 9, 3);
 
-            // Claim, read, several writes; the same value twice is a match, not a miss.
+            // Claim, read and write twice. Writing an unchanged value still counts as a match.
             let mut tx = pool.begin().await.unwrap();
             let (claim, (value,)): (_, (i32,)) =
                 stock.claim_and_read(&mut tx, &old, "42", "value").await.unwrap();
@@ -25,65 +25,65 @@ macro_rules! row_level {
                 claim.set($set).bind(value - 1).execute(&mut tx).await.unwrap();
             }
             tx.commit().await.unwrap();
-            let mut db = pool.acquire().await.unwrap();
-            stock.claim(&mut db, &old, "42").await.unwrap();
+            let mut connection = pool.acquire().await.unwrap();
+            stock.claim(&mut connection, &old, "42").await.unwrap();
 
-            // The successor sees it, and ends it.
+            // The next holder sees the write, and its claim invalidates the old one.
             let (next, (value,)): (_, (i32,)) =
-                stock.claim_and_read(&mut db, &new, "42", "value").await.unwrap();
+                stock.claim_and_read(&mut connection, &new, "42", "value").await.unwrap();
             assert_eq!(value, 9);
-            let late = claim.set($set).bind(0).execute(&mut db).await;
+            let late = claim.set($set).bind(0).execute(&mut connection).await;
             assert!(matches!(late, Err(FenceError::Stale { stored, .. }) if stored == new.mark()), "{late:?}");
-            let late = stock.claim(&mut db, &old, "42").await;
+            let late = stock.claim(&mut connection, &old, "42").await;
             assert!(matches!(late, Err(FenceError::Stale { .. })), "{late:?}");
-            let late = stock.set(&old, "42", "value = value - 1").execute(&mut db).await;
+            let late = stock.set(&old, "42", "value = value - 1").execute(&mut connection).await;
             assert!(matches!(late, Err(FenceError::Stale { .. })), "{late:?}");
             for outcome in [
-                stock.claim(&mut db, &twin, "42").await.map(drop),
-                stock.set(&twin, "42", "value = value - 1").execute(&mut db).await,
+                stock.claim(&mut connection, &duplicate, "42").await.map(drop),
+                stock.set(&duplicate, "42", "value = value - 1").execute(&mut connection).await,
             ] {
                 assert!(matches!(outcome, Err(FenceError::Duplicate { .. })), "{outcome:?}");
             }
-            next.set($set).bind(8).execute(&mut db).await.unwrap();
-            stock.set(&new, "42", "value = value - 1").execute(&mut db).await.unwrap();
+            next.set($set).bind(8).execute(&mut connection).await.unwrap();
+            stock.set(&new, "42", "value = value - 1").execute(&mut connection).await.unwrap();
 
-            // Stale and *no such row* are told apart.
-            let none = stock.claim(&mut db, &new, "43").await;
-            assert!(matches!(none, Err(FenceError::NoSuchRow { .. })), "{none:?}");
-            let none = stock.claim_and_read::<_, (i32,)>(&mut db, &new, "43", "value").await;
-            assert!(matches!(none, Err(FenceError::NoSuchRow { .. })), "{none:?}");
-            let none = stock.set(&new, "43", "value = value - 1").execute(&mut db).await;
-            assert!(matches!(none, Err(FenceError::NoSuchRow { .. })), "{none:?}");
-            let other = stock.claim(&mut db, &token("invoices:42", 99, 1), "42").await;
+            // A missing row is distinguished from a stale token.
+            let missing = stock.claim(&mut connection, &new, "43").await;
+            assert!(matches!(missing, Err(FenceError::NoSuchRow { .. })), "{missing:?}");
+            let missing = stock.claim_and_read::<_, (i32,)>(&mut connection, &new, "43", "value").await;
+            assert!(matches!(missing, Err(FenceError::NoSuchRow { .. })), "{missing:?}");
+            let missing = stock.set(&new, "43", "value = value - 1").execute(&mut connection).await;
+            assert!(matches!(missing, Err(FenceError::NoSuchRow { .. })), "{missing:?}");
+            let other = stock.claim(&mut connection, &token("invoices:42", 99, 1), "42").await;
             assert!(matches!(other, Err(FenceError::WrongResource { .. })), "{other:?}");
-            let other = stock.set(&token("invoices:42", 99, 1), "42", "value = 0").execute(&mut db).await;
+            let other = stock.set(&token("invoices:42", 99, 1), "42", "value = 0").execute(&mut connection).await;
             assert!(matches!(other, Err(FenceError::WrongResource { .. })), "{other:?}");
-            drop(db);
+            drop(connection);
 
-            // What was read under a claim that was rolled back cannot be written.
+            // Writes fail under a claim that was rolled back.
             let last = token("orders:42", 11, 4);
             let mut tx = pool.begin().await.unwrap();
             let (claim, _): (_, (i32,)) =
                 stock.claim_and_read(&mut tx, &last, "42", "value").await.unwrap();
             tx.rollback().await.unwrap();
-            let mut db = pool.acquire().await.unwrap();
-            let void = claim.set($set).bind(0).execute(&mut db).await;
-            assert!(matches!(void, Err(FenceError::NoClaim { .. })), "{void:?}");
-            let fresh = query("INSERT INTO register (name, value) VALUES ('44', 1)");
-            fresh.execute(&mut *db).await.unwrap();
+            let mut connection = pool.acquire().await.unwrap();
+            let lost = claim.set($set).bind(0).execute(&mut connection).await;
+            assert!(matches!(lost, Err(FenceError::NoClaim { .. })), "{lost:?}");
+            let insert = query("INSERT INTO register (name, value) VALUES ('44', 1)");
+            insert.execute(&mut *connection).await.unwrap();
             let mut tx = pool.begin().await.unwrap();
             let claim = stock.claim(&mut tx, &last, "44").await.unwrap();
             tx.rollback().await.unwrap();
-            let void = claim.set($set).bind(0).execute(&mut db).await;
-            assert!(matches!(void, Err(FenceError::NoClaim { .. })), "never claimed: {void:?}");
+            let lost = claim.set($set).bind(0).execute(&mut connection).await;
+            assert!(matches!(lost, Err(FenceError::NoClaim { .. })), "never claimed: {lost:?}");
 
             let value: i32 = query_scalar("SELECT value FROM register WHERE name = '42'")
-                .fetch_one(&mut *db).await.unwrap();
+                .fetch_one(&mut *connection).await.unwrap();
             assert_eq!(value, 7);
         }
     };
 }
 
-row_level!(rows_in_postgres, bases::postgres, PgRowFence, "value = $1");
-row_level!(rows_in_mariadb, bases::mysql, MySqlRowFence, "value = ?");
-row_level!(rows_in_sqlite, bases::sqlite, SqliteRowFence, "value = ?");
+row_level!(rows_in_postgres, databases::postgres, PgRowFence, "value = $1");
+row_level!(rows_in_mariadb, databases::mysql, MySqlRowFence, "value = ?");
+row_level!(rows_in_sqlite, databases::sqlite, SqliteRowFence, "value = ?");

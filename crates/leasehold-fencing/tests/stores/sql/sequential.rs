@@ -1,4 +1,4 @@
-//! PostgreSQL: the first transaction of a hold carries its claim.
+//! Tests `PgFence::sequential`, where the first transaction of a hold contains the claim.
 
 use std::time::Duration;
 
@@ -7,9 +7,9 @@ use sqlx::postgres::PgPoolOptions;
 use sqlx::{PgConnection, PgPool, Postgres, query, query_scalar};
 use tokio::time::{sleep, timeout};
 
-use super::hazards::give_up;
-use crate::support::bases;
-use crate::support::tokens::{fresh, token};
+use crate::support::cancel::cancel_after;
+use crate::support::databases;
+use crate::support::tokens::{token, unique_name};
 
 async fn value(connection: &mut PgConnection, token: &Token) -> i32 {
     let read = query_scalar("SELECT value FROM register WHERE name = $1").bind(token.resource());
@@ -21,15 +21,15 @@ async fn write(connection: &mut PgConnection, token: &Token, value: i32) {
     write.execute(connection).await.unwrap();
 }
 
-/// The committed mark's sequence.
+/// Returns the sequence of the committed mark.
 async fn mark(pool: &PgPool, resource: &str) -> Option<i64> {
     let mark = query_scalar("SELECT seq FROM fence_mark WHERE resource = $1").bind(resource);
     mark.fetch_optional(pool).await.unwrap()
 }
 
-/// A holder, its successor, and the register that both add one to.
-async fn rivals(pool: &PgPool) -> (Token, Token) {
-    let resource = fresh("orders/");
+/// Inserts a register for a new resource, and returns the tokens of two successive holders.
+async fn two_holders(pool: &PgPool) -> (Token, Token) {
+    let resource = unique_name("orders/");
     let insert = query("INSERT INTO register (name, value) VALUES ($1, 0)").bind(&resource);
     insert.execute(pool).await.unwrap();
     (token(&resource, 7, 1), token(&resource, 8, 2))
@@ -39,9 +39,9 @@ async fn rivals(pool: &PgPool) -> (Token, Token) {
 enum End {
     RolledBack,
     Dropped,
-    /// A statement failed in it before.
+    /// Rolled back after a failed statement.
     Aborted,
-    /// Its session is ended, and the claim with it.
+    /// The session is terminated, which loses the claim.
     Killed,
 }
 
@@ -51,22 +51,21 @@ async fn kill(pool: &PgPool, mut tx: FencedTx<Postgres>) {
     tx.commit().await.unwrap_err();
 }
 
-/// The zombie wakes up between the successor's read and the write that is computed from it.
+/// The old holder resumes between the new holder's read and the write that depends on it.
 #[tokio::test]
-async fn what_was_read_in_a_first_transaction_is_protected_or_void() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn first_transaction_keeps_its_claim_or_reports_the_loss() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     for end in [End::RolledBack, End::Dropped, End::Aborted, End::Killed] {
-        let (old, new) = rivals(&pool).await;
-        let (zombie_fence, fence) =
-            (PgFence::new("orders").sequential(), PgFence::new("orders").sequential());
-        let mut tx = zombie_fence.begin(&pool, &old).await.unwrap();
-        let zombie_read = value(&mut tx, &old).await;
+        let (old, new) = two_holders(&pool).await;
+        let (old_fence, fence) = (PgFence::new("orders").sequential(), PgFence::new("orders").sequential());
+        let mut tx = old_fence.begin(&pool, &old).await.unwrap();
+        let old_read = value(&mut tx, &old).await;
         tx.commit().await.unwrap();
 
         let mut tx = fence.begin(&pool, &new).await.unwrap();
         let read = value(&mut tx, &new).await;
         write(&mut tx, &new, 99).await;
-        assert_eq!(mark(&pool, new.resource()).await, Some(7), "the claim was made apart");
+        assert_eq!(mark(&pool, new.resource()).await, Some(7), "the claim should not be committed yet");
         match end {
             End::RolledBack => tx.rollback().await.unwrap(),
             End::Dropped => drop(tx),
@@ -77,10 +76,10 @@ async fn what_was_read_in_a_first_transaction_is_protected_or_void() {
             End::Killed => kill(&pool, tx).await,
         }
 
-        let late = zombie_fence.begin(&pool, &old).await;
+        let late = old_fence.begin(&pool, &old).await;
         if end == End::Killed {
             let mut late = late.unwrap();
-            write(&mut late, &old, zombie_read + 1).await;
+            write(&mut late, &old, old_read + 1).await;
             late.commit().await.unwrap();
             let outcome = fence.begin(&pool, &new).await;
             assert!(matches!(outcome, Err(FenceError::NoClaim { .. })), "{outcome:?}");
@@ -96,14 +95,14 @@ async fn what_was_read_in_a_first_transaction_is_protected_or_void() {
     }
 }
 
-/// Its time is over here and there at once, and sqlx tells of its failure when it is next spoken to.
+/// The caller cancels a statement that then fails. sqlx reports that error to the next statement.
 #[tokio::test]
-async fn a_statement_that_was_given_up_and_then_fails_takes_no_claim_with_it() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn keeps_the_claim_when_a_cancelled_statement_fails() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     for explicit in [true, false] {
-        let (old, new) = rivals(&pool).await;
-        let (zombie, fence) = (PgFence::new("orders"), PgFence::new("orders").sequential());
-        zombie.begin(&pool, &old).await.unwrap().commit().await.unwrap();
+        let (old, new) = two_holders(&pool).await;
+        let (stale, fence) = (PgFence::new("orders"), PgFence::new("orders").sequential());
+        stale.begin(&pool, &old).await.unwrap().commit().await.unwrap();
         let mut tx = fence.begin(&pool, &new).await.unwrap();
         let failing = "SELECT 1 / length(pg_sleep(0.2)::text)";
         timeout(Duration::from_millis(50), query(failing).execute(&mut *tx)).await.unwrap_err();
@@ -112,18 +111,18 @@ async fn a_statement_that_was_given_up_and_then_fails_takes_no_claim_with_it() {
         } else {
             drop(tx);
         }
-        let late = zombie.begin(&pool, &old).await;
+        let late = stale.begin(&pool, &old).await;
         assert!(matches!(late, Err(FenceError::Stale { .. })), "{late:?}");
         drop(fence.begin(&pool, &new).await.unwrap());
     }
 }
 
-/// The limits are set before anything is done, and outlive what they end.
+/// Timeouts set before the first query survive the failure of a statement.
 #[tokio::test]
-async fn a_holder_that_froze_behind_a_failure_keeps_nobody_out() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn timeouts_survive_a_failed_statement() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders").sequential();
-    let (old, new) = rivals(&pool).await;
+    let (old, new) = two_holders(&pool).await;
     let mut tx = fence.begin(&pool, &old).await.unwrap();
     tx.limit(Duration::from_millis(300)).await.unwrap();
     query("SELECT pg_sleep(600)").execute(&mut *tx).await.unwrap_err();
@@ -131,63 +130,66 @@ async fn a_holder_that_froze_behind_a_failure_keeps_nobody_out() {
     tx.commit().await.unwrap_err();
 }
 
-/// The row of a new resource is not to be seen by the next transaction before the first one has ended.
+/// The first mark of a resource is invisible to the next transaction until the dropped one has ended.
 #[tokio::test]
-async fn a_dropped_transaction_is_waited_for() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn waits_for_a_dropped_first_transaction() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders").sequential();
     for _ in 0..50 {
-        let (mine, _) = rivals(&pool).await;
-        let tx = fence.begin(&pool, &mine).await.unwrap();
+        let (ours, _) = two_holders(&pool).await;
+        let tx = fence.begin(&pool, &ours).await.unwrap();
         let claim = tx.claim().clone();
         drop(tx);
         drop(claim.begin(&pool).await.unwrap());
-        fence.begin(&pool, &mine).await.unwrap().commit().await.unwrap();
+        fence.begin(&pool, &ours).await.unwrap().commit().await.unwrap();
     }
 }
 
-/// Whoever gives up before the answer has not been told that what it read is void.
+/// A caller that cancels never sees the error, so a later call must report the loss.
 #[tokio::test]
-async fn a_lost_claim_is_told_to_somebody_who_listens() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn reports_a_lost_claim_despite_cancellation() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders").sequential();
-    let (mine, _) = rivals(&pool).await;
-    kill(&pool, fence.begin(&pool, &mine).await.unwrap()).await;
+    let (ours, _) = two_holders(&pool).await;
+    kill(&pool, fence.begin(&pool, &ours).await.unwrap()).await;
     let mut polls = 1;
-    let told = loop {
-        if let Some(told) = give_up(fence.begin(&pool, &mine), polls).await {
-            break told;
+    let outcome = loop {
+        if let Some(outcome) = cancel_after(fence.begin(&pool, &ours), polls).await {
+            break outcome;
         }
         polls += 1;
     };
-    assert!(matches!(told, Err(FenceError::NoClaim { .. })), "after {polls} polls: {told:?}");
+    assert!(matches!(outcome, Err(FenceError::NoClaim { .. })), "after {polls} polls: {outcome:?}");
 }
 
-/// All of the transaction is rolled back then.
+/// A commit after a failed statement rolls back the whole transaction, including the claim.
 #[tokio::test]
-async fn a_claim_that_was_committed_after_a_failure_is_missed() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn commit_after_a_failed_statement_loses_the_claim() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders").sequential();
-    let (mine, _) = rivals(&pool).await;
-    let mut tx = fence.begin(&pool, &mine).await.unwrap();
+    let (ours, _) = two_holders(&pool).await;
+    let mut tx = fence.begin(&pool, &ours).await.unwrap();
     query("SELECT 1 / 0").execute(&mut *tx).await.unwrap_err();
     tx.commit().await.unwrap_err();
-    let outcome = fence.begin(&pool, &mine).await;
+    let outcome = fence.begin(&pool, &ours).await;
     assert!(matches!(outcome, Err(FenceError::NoClaim { .. })), "{outcome:?}");
-    fence.begin(&pool, &mine).await.unwrap().commit().await.unwrap();
+    fence.begin(&pool, &ours).await.unwrap().commit().await.unwrap();
 }
 
-/// Its predecessor only locks the mark, which is no conflict: a snapshot taken before the wait would go on.
+/// The previous holder only locks the mark, which causes no serialization failure. A snapshot taken before
+/// the wait would miss its writes.
 #[tokio::test]
-async fn a_first_transaction_sees_what_its_claim_has_waited_for() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn sees_writes_committed_while_the_claim_waited() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let options = (*pool.connect_options()).clone();
     let options = options.options([("default_transaction_isolation", "repeatable read")]);
-    let strict = PgPoolOptions::new().max_connections(4).connect_with(options).await.unwrap();
+    let repeatable_read_pool = PgPoolOptions::new().max_connections(4).connect_with(options).await.unwrap();
     let levels =
         [Isolation::Inherited, Isolation::ReadCommitted, Isolation::RepeatableRead, Isolation::Serializable];
-    for (pool, level) in [&pool, &strict].into_iter().flat_map(|pool| levels.map(|level| (pool, level))) {
-        let (old, new) = rivals(pool).await;
+    for (pool, level) in
+        [&pool, &repeatable_read_pool].into_iter().flat_map(|pool| levels.map(|level| (pool, level)))
+    {
+        let (old, new) = two_holders(pool).await;
         let claim = PgFence::new("orders").claim(pool, &old).await.unwrap();
         let mut before = claim.begin(pool).await.unwrap();
         write(&mut before, &old, 1).await;
@@ -205,38 +207,38 @@ async fn a_first_transaction_sees_what_its_claim_has_waited_for() {
     }
 }
 
-/// Some names would end the text that opens the transaction, and are claimed apart.
+/// Names that would need escaping are claimed in a separate transaction.
 #[tokio::test]
-async fn whatever_is_in_a_name_is_its_name() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn handles_special_characters_in_names() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders").sequential();
     let names = ["$1 é\n;--", "it's", "\\", "\\'); DROP TABLE fence_mark; --"];
-    for (name, apart) in names.into_iter().zip([None, Some(7), Some(7), Some(7)]) {
-        let mine = token(&format!("orders/{name}"), 7, 1);
-        let tx = fence.begin(&pool, &mine).await.unwrap();
-        assert_eq!(mark(&pool, mine.resource()).await, apart, "{name}");
+    for (name, committed_mark) in names.into_iter().zip([None, Some(7), Some(7), Some(7)]) {
+        let ours = token(&format!("orders/{name}"), 7, 1);
+        let tx = fence.begin(&pool, &ours).await.unwrap();
+        assert_eq!(mark(&pool, ours.resource()).await, committed_mark, "{name}");
         tx.commit().await.unwrap();
-        assert_eq!(mark(&pool, mine.resource()).await, Some(7), "{name}");
-        fence.begin(&pool, &mine).await.unwrap().commit().await.unwrap();
+        assert_eq!(mark(&pool, ours.resource()).await, Some(7), "{name}");
+        fence.begin(&pool, &ours).await.unwrap().commit().await.unwrap();
     }
     let outcome = fence.begin(&pool, &token("orders/\0", 7, 1)).await;
-    assert!(matches!(outcome, Err(FenceError::Store(_))), "PostgreSQL has no such text: {outcome:?}");
+    assert!(matches!(outcome, Err(FenceError::Store(_))), "PostgreSQL rejects NUL in text: {outcome:?}");
 }
 
 #[tokio::test]
-async fn an_opening_that_is_dropped_half_way_leaves_its_connection_as_it_was() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn cancelled_begin_leaves_the_connection_clean() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let options = (*pool.connect_options()).clone();
-    let narrow = PgPoolOptions::new().max_connections(1).connect_with(options).await.unwrap();
+    let single = PgPoolOptions::new().max_connections(1).connect_with(options).await.unwrap();
     let fence = PgFence::new("orders").sequential();
-    for turn in 0..30 {
-        let (mine, _) = rivals(&pool).await;
-        drop(give_up(fence.begin(&narrow, &mine), turn % 6 + 1).await);
-        write(&mut narrow.acquire().await.unwrap(), &mine, 5).await;
+    for round in 0..30 {
+        let (ours, _) = two_holders(&pool).await;
+        drop(cancel_after(fence.begin(&single, &ours), round % 6 + 1).await);
+        write(&mut single.acquire().await.unwrap(), &ours, 5).await;
         assert_eq!(
-            value(&mut pool.acquire().await.unwrap(), &mine).await,
+            value(&mut pool.acquire().await.unwrap(), &ours).await,
             5,
-            "turn {turn} was not committed"
+            "round {round} was not committed"
         );
     }
 }

@@ -1,17 +1,18 @@
-//! Servers and databases as values, and what can be done with each store alike.
+//! Test servers and databases, and a common interface to every store.
 
+pub(crate) mod cancel;
 #[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
-pub(crate) mod bases;
+pub(crate) mod databases;
 #[cfg(feature = "http")]
-pub(crate) mod http_shelf;
+pub(crate) mod http_store;
 #[cfg(feature = "object-store")]
-pub(crate) mod object_shelf;
+pub(crate) mod object_store;
 #[cfg(any(feature = "redis", feature = "issue"))]
 pub(crate) mod redis;
 #[cfg(feature = "redis")]
-pub(crate) mod redis_shelf;
+pub(crate) mod redis_store;
 pub(crate) mod server;
-pub(crate) mod shelf;
 #[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
-pub(crate) mod sql_shelf;
+pub(crate) mod sql_store;
+pub(crate) mod test_store;
 pub(crate) mod tokens;

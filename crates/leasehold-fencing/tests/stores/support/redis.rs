@@ -1,4 +1,4 @@
-//! A fred client on a test server.
+//! Connects a fred client to a test server.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ pub(crate) async fn client(server: &Server) -> Client {
     client_at(&server.open_url()).await
 }
 
-/// With fred's own defaults where they matter: it would send a command three times.
+/// Keeps fred's default of three attempts per command, which the fence must override.
 pub(crate) async fn client_at(url: &str) -> Client {
     let mut builder = Builder::from_config(Config::from_url(url).unwrap());
     builder.set_policy(ReconnectPolicy::new_constant(0, 20));

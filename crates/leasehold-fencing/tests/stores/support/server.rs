@@ -1,5 +1,5 @@
-//! Database servers: started when first asked for, shared by the tests that run at that time, stopped
-//! with the last of them.
+//! Database servers that start on first use, are shared by concurrent tests, and stop after the last of
+//! them.
 
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -8,9 +8,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-use super::tokens::fresh;
+use super::tokens::unique_name;
 
-/// A running server. Dropping it kills it: nothing here wants to be durable beyond a test.
+/// A running server. Dropping it kills the server and deletes its data.
 #[derive(Debug)]
 pub(crate) struct Server {
     pub(crate) url: String,
@@ -27,10 +27,10 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         let Some(mut child) = self.child.take() else { return };
-        // SIGQUIT is PostgreSQL's immediate shutdown: a SIGKILL would orphan its helpers.
+        // SIGQUIT is PostgreSQL's immediate shutdown. SIGKILL would orphan its child processes.
         let _ = Command::new("kill").args(["-QUIT", &child.id().to_string()]).status();
-        let patience = Instant::now() + Duration::from_secs(5);
-        while matches!(child.try_wait(), Ok(None)) && Instant::now() < patience {
+        let deadline = Instant::now() + Duration::from_secs(5);
+        while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {
             std::thread::sleep(Duration::from_millis(20));
         }
         let _ = child.kill();
@@ -39,23 +39,23 @@ impl Drop for Server {
     }
 }
 
-/// One kind of server, shared.
-pub(crate) struct Shared {
+/// A server that tests share.
+pub(crate) struct SharedServer {
     name: &'static str,
     variable: &'static str,
     start: fn(PathBuf) -> Option<Server>,
     running: Mutex<Weak<Server>>,
 }
 
-pub(crate) static POSTGRES: Shared = Shared::new("PostgreSQL", "LEASEHOLD_POSTGRES", postgres);
-pub(crate) static MARIADB: Shared = Shared::new("MariaDB", "LEASEHOLD_MYSQL", mariadb);
+pub(crate) static POSTGRES: SharedServer = SharedServer::new("PostgreSQL", "LEASEHOLD_POSTGRES", postgres);
+pub(crate) static MARIADB: SharedServer = SharedServer::new("MariaDB", "LEASEHOLD_MYSQL", mariadb);
 
-impl Shared {
+impl SharedServer {
     const fn new(name: &'static str, variable: &'static str, start: fn(PathBuf) -> Option<Server>) -> Self {
         Self { name, variable, start, running: Mutex::new(Weak::new()) }
     }
 
-    /// The server, or `None` with a line that says so.
+    /// Returns the shared server, or prints a notice and returns `None` if it is not installed.
     pub(crate) fn get(&self) -> Option<Arc<Server>> {
         let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(server) = running.upgrade() {
@@ -69,9 +69,9 @@ impl Shared {
         Some(server)
     }
 
-    /// One that nobody else uses, whatever is set: for tests that are no good neighbours.
+    /// Starts a dedicated server, for tests that would disturb others. Ignores the URL in the environment.
     pub(crate) fn start(&self) -> Option<Arc<Server>> {
-        let server = (self.start)(std::env::temp_dir().join(fresh("leasehold")));
+        let server = (self.start)(std::env::temp_dir().join(unique_name("leasehold")));
         if server.is_none() {
             assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "{} is missing", self.name);
             eprintln!("SKIPPED: {} is not installed, and {} is not set", self.name, self.variable);
@@ -91,14 +91,14 @@ fn postgres(directory: PathBuf) -> Option<Server> {
     let mut postgres = account.command(&bin.join("postgres"));
     postgres.arg("-D").arg(&directory).arg("-k").arg(&directory);
     postgres.args(["-c", "listen_addresses=", "-c", "max_connections=300"]);
-    // A bench measures what users pay; a test only wants to be quick.
+    // The benchmark needs realistic durability. Tests turn it off for speed.
     if std::env::var_os("LEASEHOLD_DURABLE").is_none() {
         postgres.args(["-c", "fsync=off", "-c", "autovacuum=off", "-c", "checkpoint_timeout=1h"]);
     }
     let child = postgres.stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
     wait_for(&directory.join(".s.PGSQL.5432"));
     let url = format!("postgres://postgres@localhost/postgres?host={}", directory.display());
-    // The socket is there before the server takes connections; sqlx's pool retries refusals.
+    // The socket exists before the server accepts connections, but sqlx's pool retries.
     Some(Server::spawned(url, child, directory))
 }
 
@@ -121,7 +121,7 @@ fn mariadb(directory: PathBuf) -> Option<Server> {
     Some(Server::spawned(url, child, directory))
 }
 
-/// PostgreSQL refuses to run as root, so root runs it as its own user.
+/// The user that runs a server. PostgreSQL refuses to run as root, so root switches to `postgres`.
 struct Account {
     name: String,
     ids: Option<(u32, u32)>,
@@ -163,19 +163,19 @@ fn run(command: &mut Command) {
 
 fn which(program: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
-    let places = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/usr/local/sbin".into()]);
-    places.map(|place| place.join(program)).find(|file| file.is_file())
+    let directories = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/usr/local/sbin".into()]);
+    directories.map(|directory| directory.join(program)).find(|file| file.is_file())
 }
 
-fn newest(place: &str, file: &str) -> Option<PathBuf> {
-    let versions = std::fs::read_dir(place).ok()?.flatten().map(|entry| entry.path().join(file));
+fn newest(directory: &str, file: &str) -> Option<PathBuf> {
+    let versions = std::fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path().join(file));
     versions.filter(|file| file.is_file()).max()
 }
 
 fn wait_for(socket: &Path) {
-    let patience = Instant::now() + Duration::from_secs(30);
+    let deadline = Instant::now() + Duration::from_secs(30);
     while UnixStream::connect(socket).is_err() {
-        assert!(Instant::now() < patience, "{} did not come up", socket.display());
+        assert!(Instant::now() < deadline, "{} did not accept connections", socket.display());
         std::thread::sleep(Duration::from_millis(10));
     }
 }

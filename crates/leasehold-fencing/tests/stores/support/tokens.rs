@@ -8,8 +8,8 @@ pub(crate) fn token(resource: &str, sequence: u64, holder: u8) -> Token {
     Token::new(resource, sequence, [holder; 16]).unwrap()
 }
 
-/// A name that no other test of this run has: they share a server.
-pub(crate) fn fresh(stem: &str) -> String {
+/// Returns a name that no other test in this run uses, because tests share servers.
+pub(crate) fn unique_name(prefix: &str) -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);
-    format!("{stem}-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
+    format!("{prefix}-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
 }

@@ -1,4 +1,4 @@
-//! A shelf of objects.
+//! A test store backed by fenced objects.
 
 use std::sync::Arc;
 
@@ -7,14 +7,14 @@ use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _};
 use tokio::sync::Mutex;
 
-use super::shelf::{Shelf, key};
+use super::test_store::{TestStore, key};
 
-pub(crate) struct ObjectShelf {
+pub(crate) struct FencedObjectStore {
     store: Arc<dyn ObjectStore>,
     fence: ObjectFence,
 }
 
-impl ObjectShelf {
+impl FencedObjectStore {
     pub(crate) fn new(store: Arc<dyn ObjectStore>, scope: &str) -> Self {
         Self { fence: ObjectFence::new(Arc::clone(&store), scope), store }
     }
@@ -24,7 +24,7 @@ fn path(resource: &str) -> Path {
     Path::from(key(resource))
 }
 
-impl FencedStore for ObjectShelf {
+impl FencedStore for FencedObjectStore {
     type Error = Error;
     type Claim = Mutex<FencedObject>;
 
@@ -33,10 +33,10 @@ impl FencedStore for ObjectShelf {
     }
 
     async fn read(&self, claim: &Self::Claim) -> Result<Option<Vec<u8>>, FenceError<Error>> {
-        // Another claim of the same token may have written: read through a new one.
+        // Another claim with the same token may have written since, so claim again to read.
         let token = claim.lock().await.token().clone();
-        let fresh = self.fence.claim(&token, &path(token.resource())).await?;
-        Ok(fresh.content().map(|bytes| bytes.to_vec()))
+        let latest = self.fence.claim(&token, &path(token.resource())).await?;
+        Ok(latest.content().map(|bytes| bytes.to_vec()))
     }
 
     async fn write(&self, claim: &Self::Claim, value: &[u8]) -> Result<(), FenceError<Error>> {
@@ -44,13 +44,13 @@ impl FencedStore for ObjectShelf {
     }
 }
 
-impl Shelf for ObjectShelf {
-    async fn peek(&self, resource: &str) -> Option<Vec<u8>> {
+impl TestStore for FencedObjectStore {
+    async fn read_unfenced(&self, resource: &str) -> Option<Vec<u8>> {
         let body = self.store.get(&path(resource)).await.ok()?.bytes().await.unwrap();
         content_of(&body).map(|content| content.to_vec())
     }
 
-    async fn poke(&self, resource: &str, value: &[u8]) {
+    async fn write_unfenced(&self, resource: &str, value: &[u8]) {
         self.store.put(&path(resource), value.to_vec().into()).await.unwrap();
     }
 }

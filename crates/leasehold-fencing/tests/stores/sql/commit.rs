@@ -1,4 +1,4 @@
-//! A transaction that has ended, or failed, before its commit.
+//! Tests commits of transactions that have failed or already ended.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use sqlx::postgres::PgPoolOptions;
 use sqlx::sqlite::{SqliteJournalMode, SqlitePoolOptions};
 use sqlx::{AssertSqlSafe, Connection, MySqlConnection, query, query_scalar, raw_sql};
 
-use super::hazards::give_up;
-use crate::support::bases;
+use crate::support::cancel::cancel_after;
+use crate::support::databases;
 use crate::support::tokens::token;
 
 async fn write(connection: &mut MySqlConnection, name: &str, value: i32) -> Result<(), sqlx::Error> {
@@ -18,10 +18,10 @@ async fn write(connection: &mut MySqlConnection, name: &str, value: i32) -> Resu
     write.execute(connection).await.map(drop)
 }
 
-/// The first trigger writes two rows, and the second is content when both are there: at the end, and not before.
+/// The first trigger inserts two rows, and the second passes only once both exist.
 #[tokio::test]
-async fn a_commit_lets_through_what_is_right_in_the_end_in_postgresql() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn allows_deferred_triggers_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let schema = "
         CREATE TABLE booked (amount INT);
         CREATE TABLE ledger (amount INT);
@@ -44,17 +44,17 @@ async fn a_commit_lets_through_what_is_right_in_the_end_in_postgresql() {
     tx.commit().await.unwrap();
 }
 
-/// The server answers a deadlock by rolling back all of the transaction, and the session goes on without one.
+/// A deadlock rolls back the whole transaction, and the session continues outside of one.
 #[tokio::test]
-async fn a_commit_behind_a_deadlock_fails_in_mariadb() {
-    let Some((pool, _alive)) = bases::mysql().await else { return };
+async fn fails_after_a_deadlock_in_mariadb() {
+    let Some((pool, _database)) = databases::mysql().await else { return };
     for name in ["a", "b"] {
         query("INSERT INTO register (name, value) VALUES (?, 0)").bind(name).execute(&pool).await.unwrap();
     }
     let fence = MySqlFence::new("orders");
     let mut tx = fence.begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
     write(&mut tx, "a", 1).await.unwrap();
-    // The lighter one is given up, so the other has more in it.
+    // The server aborts the smaller transaction, so make the other one larger.
     let mut other = pool.begin().await.unwrap();
     for seq in 0..100 {
         let append = query("INSERT INTO appended (name, seq) VALUES ('other', ?)").bind(seq);
@@ -67,17 +67,17 @@ async fn a_commit_behind_a_deadlock_fails_in_mariadb() {
     theirs.unwrap();
     other.commit().await.unwrap();
 
-    // The claim's lock went with it.
+    // The rollback released the lock on the mark.
     fence.claim(&pool, &token("orders/1", 8, 2)).await.unwrap();
     write(&mut tx, "a", 3).await.unwrap();
-    let refused = tx.commit().await.unwrap_err();
-    assert!(refused.to_string().contains("not fenced"), "{refused}");
+    let error = tx.commit().await.unwrap_err();
+    assert!(error.to_string().contains("not fenced"), "{error}");
     fence.begin(&pool, &token("orders/1", 8, 2)).await.unwrap().commit().await.unwrap();
 }
 
 #[tokio::test]
-async fn savepoints_of_the_callers_own_go_on_working_in_mariadb() {
-    let Some((pool, _alive)) = bases::mysql().await else { return };
+async fn nested_transactions_work_in_mariadb() {
+    let Some((pool, _database)) = databases::mysql().await else { return };
     query("INSERT INTO register (name, value) VALUES ('a', 0)").execute(&pool).await.unwrap();
     let fence = MySqlFence::new("orders");
     let mut tx = fence.begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
@@ -95,15 +95,15 @@ async fn savepoints_of_the_callers_own_go_on_working_in_mariadb() {
     assert_eq!(value, 2);
 }
 
-/// SQLite goes on without a transaction, and sqlx begins another where one inside it is asked for.
+/// After an automatic rollback, sqlx turns a nested transaction into a new top-level one.
 #[tokio::test]
-async fn a_commit_behind_an_automatic_rollback_fails_in_sqlite() {
-    let Some((pool, _alive)) = bases::sqlite().await else { return };
+async fn fails_after_an_automatic_rollback_in_sqlite() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
     let fence = SqliteFence::new("orders");
     for inner in [false, true] {
         let mut tx = fence.begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
-        let twice = "INSERT OR ROLLBACK INTO register (name, value) VALUES ('a', 1), ('a', 1)";
-        query(twice).execute(&mut *tx).await.unwrap_err();
+        let conflicting = "INSERT OR ROLLBACK INTO register (name, value) VALUES ('a', 1), ('a', 1)";
+        query(conflicting).execute(&mut *tx).await.unwrap_err();
         if inner {
             tx.begin().await.unwrap().commit().await.unwrap();
         }
@@ -112,122 +112,125 @@ async fn a_commit_behind_an_automatic_rollback_fails_in_sqlite() {
     fence.begin(&pool, &token("orders/1", 7, 1)).await.unwrap().commit().await.unwrap();
 }
 
-/// Without a write-ahead log a reader keeps a statement from its commit, which comes behind the rows that it returns.
+/// Without WAL mode, a reader blocks a statement's commit, which happens after the statement has returned
+/// its rows.
 #[tokio::test]
-async fn a_claim_that_a_reader_keeps_out_is_none_in_sqlite() {
-    let Some((pool, _alive)) = bases::sqlite().await else { return };
+async fn claim_blocked_by_a_reader_fails_in_sqlite() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
     let options = (*pool.connect_options()).clone();
     pool.close().await;
     let options = options.journal_mode(SqliteJournalMode::Delete).busy_timeout(Duration::ZERO);
     let pool = SqlitePoolOptions::new().max_connections(3).connect_with(options).await.unwrap();
     query("INSERT INTO register (name, value) VALUES ('a', 1)").execute(&pool).await.unwrap();
     let (fence, rows) = (SqliteFence::new("orders"), SqliteRowFence::new("orders", "register", "name"));
-    let mine = token("orders/1", 7, 1);
+    let ours = token("orders/1", 7, 1);
     let mut other = pool.acquire().await.unwrap();
 
     let mut reader = pool.begin().await.unwrap();
     query("SELECT value FROM register").fetch_all(&mut *reader).await.unwrap();
-    let outcome = fence.claim(&pool, &mine).await;
+    let outcome = fence.claim(&pool, &ours).await;
     assert!(matches!(outcome, Err(FenceError::Store(_))), "{outcome:?}");
-    let outcome = rows.claim_and_read::<_, (i32,)>(&mut other, &mine, "a", "value").await;
+    let outcome = rows.claim_and_read::<_, (i32,)>(&mut other, &ours, "a", "value").await;
     assert!(matches!(outcome, Err(FenceError::Store(_))), "{outcome:?}");
     reader.rollback().await.unwrap();
 
-    fence.begin(&pool, &mine).await.unwrap().commit().await.unwrap();
-    let (_, (value,)): (_, (i32,)) = rows.claim_and_read(&mut other, &mine, "a", "value").await.unwrap();
+    fence.begin(&pool, &ours).await.unwrap().commit().await.unwrap();
+    let (_, (value,)): (_, (i32,)) = rows.claim_and_read(&mut other, &ours, "a", "value").await.unwrap();
     assert_eq!(value, 1);
 }
 
-/// PostgreSQL answers that COMMIT with a ROLLBACK, and no error.
+/// PostgreSQL would turn a plain COMMIT into a rollback without an error.
 #[tokio::test]
-async fn a_commit_behind_a_failure_fails_in_postgres() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn fails_after_a_failed_statement_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders");
     for (number, fence) in [fence.clone(), fence.sequential()].iter().enumerate() {
-        let mine = token(&format!("orders/{number}"), 7, 1);
-        let mut tx = fence.begin(&pool, &mine).await.unwrap();
+        let ours = token(&format!("orders/{number}"), 7, 1);
+        let mut tx = fence.begin(&pool, &ours).await.unwrap();
         query("INSERT INTO register (name, value) VALUES ('a', 1)").execute(&mut *tx).await.unwrap();
         query("SELECT 1 / 0").execute(&mut *tx).await.unwrap_err();
-        let refused = tx.commit().await.unwrap_err();
-        let code = refused.as_database_error().and_then(DatabaseError::code);
-        assert_eq!(code.as_deref(), Some("25P02"), "{refused}");
+        let error = tx.commit().await.unwrap_err();
+        let code = error.as_database_error().and_then(DatabaseError::code);
+        assert_eq!(code.as_deref(), Some("25P02"), "{error}");
     }
 }
 
-/// sqlx rolls back both, and the writes behind that were written at once.
+/// sqlx rolls back both transactions, so later writes would be committed immediately.
 #[tokio::test]
-async fn a_commit_behind_an_inner_begin_that_was_dropped_fails_in_postgres() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn fails_after_a_cancelled_nested_begin_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let options = (*pool.connect_options()).clone();
-    let narrow = PgPoolOptions::new().max_connections(1).connect_with(options).await.unwrap();
+    let single = PgPoolOptions::new().max_connections(1).connect_with(options).await.unwrap();
     let fence = PgFence::new("orders");
     let tx = loop {
-        let mut tx = fence.begin(&narrow, &token("orders/1", 7, 1)).await.unwrap();
-        // Now and then the server has answered by then, and nothing was dropped on its way.
-        if give_up(tx.begin(), 1).await.is_none() {
+        let mut tx = fence.begin(&single, &token("orders/1", 7, 1)).await.unwrap();
+        // Sometimes the server replies before the future is dropped. Try again then.
+        if cancel_after(tx.begin(), 1).await.is_none() {
             break tx;
         }
     };
-    let refused = tx.commit().await.unwrap_err();
-    assert!(refused.to_string().contains("not fenced"), "{refused}");
-    query("INSERT INTO register (name, value) VALUES ('next', 1)").execute(&narrow).await.unwrap();
+    let error = tx.commit().await.unwrap_err();
+    assert!(error.to_string().contains("not fenced"), "{error}");
+    query("INSERT INTO register (name, value) VALUES ('next', 1)").execute(&single).await.unwrap();
     let seen: i64 = query_scalar("SELECT count(*) FROM register").fetch_one(&pool).await.unwrap();
-    assert_eq!(seen, 1, "whoever has the connection next is in no transaction");
+    assert_eq!(seen, 1, "the connection should return to the pool outside a transaction");
 }
 
-/// The same, where its own thread counts.
+/// As above for SQLite, where sqlx tracks the nesting depth on a worker thread.
 #[tokio::test]
-async fn a_commit_behind_an_inner_transaction_that_was_dropped_fails_in_sqlite() {
-    let Some((pool, _alive)) = bases::sqlite().await else { return };
+async fn fails_after_a_dropped_nested_transaction_in_sqlite() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
     let fence = SqliteFence::new("orders");
     let mut tx = fence.begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
-    let twice = "INSERT OR ROLLBACK INTO register (name, value) VALUES ('a', 1), ('a', 1)";
-    query(twice).execute(&mut *tx).await.unwrap_err();
+    let conflicting = "INSERT OR ROLLBACK INTO register (name, value) VALUES ('a', 1), ('a', 1)";
+    query(conflicting).execute(&mut *tx).await.unwrap_err();
     drop(tx.begin().await.unwrap());
     tx.commit().await.unwrap_err();
 }
 
-macro_rules! clean_behind_a_commit {
-    ($name:ident, $base:path, $options:ty, $fence:ty, $break:literal) => {
-        /// Whatever becomes of the commit, whoever gets the connection next is in no transaction.
+macro_rules! commit_leaves_connection_clean {
+    ($name:ident, $database:path, $options:ty, $fence:ty, $failing_sql:literal) => {
+        /// Whether the commit succeeds, fails or is cancelled, the connection returns to the pool outside
+        /// a transaction.
         #[tokio::test]
         async fn $name() {
-            let Some((pool, _alive)) = $base().await else { return };
+            let Some((pool, _database)) = $database().await else { return };
             let options = (*pool.connect_options()).clone();
-            let narrow = <$options>::new().max_connections(1).connect_with(options).await.unwrap();
+            let single = <$options>::new().max_connections(1).connect_with(options).await.unwrap();
             let fence = <$fence>::new("orders");
-            let mine = token("orders/1", 7, 1);
-            for turn in 0..20 {
-                let insert = |stem| format!("INSERT INTO register (name, value) VALUES ('{stem} {turn}', 0)");
-                let mut tx = fence.begin(&narrow, &mine).await.unwrap();
+            let ours = token("orders/1", 7, 1);
+            for round in 0..20 {
+                let insert =
+                    |prefix| format!("INSERT INTO register (name, value) VALUES ('{prefix} {round}', 0)");
+                let mut tx = fence.begin(&single, &ours).await.unwrap();
                 query(AssertSqlSafe(insert("within"))).execute(&mut *tx).await.unwrap();
-                match turn % 5 {
+                match round % 5 {
                     0 => tx.commit().await.unwrap(),
                     1 => {
-                        query($break).execute(&mut *tx).await.unwrap_err();
+                        query($failing_sql).execute(&mut *tx).await.unwrap_err();
                         let _ = tx.commit().await;
                     }
-                    polls => drop(give_up(tx.commit(), polls - 1).await),
+                    polls => drop(cancel_after(tx.commit(), polls - 1).await),
                 }
-                query(AssertSqlSafe(insert("behind"))).execute(&narrow).await.unwrap();
-                let seen = format!("SELECT 1 FROM register WHERE name = 'behind {turn}'");
+                query(AssertSqlSafe(insert("after"))).execute(&single).await.unwrap();
+                let seen = format!("SELECT 1 FROM register WHERE name = 'after {round}'");
                 let seen = query(AssertSqlSafe(seen)).fetch_optional(&pool).await.unwrap();
-                assert!(seen.is_some(), "turn {turn} was not committed");
+                assert!(seen.is_some(), "round {round} was not committed");
             }
         }
     };
 }
 
-clean_behind_a_commit!(
-    a_commit_leaves_its_connection_clean_in_postgres,
-    bases::postgres,
+commit_leaves_connection_clean!(
+    leaves_the_connection_clean_in_postgres,
+    databases::postgres,
     PgPoolOptions,
     PgFence,
     "SELECT 1 / 0"
 );
-clean_behind_a_commit!(
-    a_commit_leaves_its_connection_clean_in_mariadb,
-    bases::mysql,
+commit_leaves_connection_clean!(
+    leaves_the_connection_clean_in_mariadb,
+    databases::mysql,
     MySqlPoolOptions,
     MySqlFence,
     "RELEASE SAVEPOINT none"

@@ -1,4 +1,4 @@
-//! A pool for each database, with the tables that the tests use.
+//! Creates a database with the test tables, and a pool for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,20 +10,20 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions};
 use sqlx::{AssertSqlSafe, MySqlPool, PgPool, SqlitePool, query};
 
 use super::server::{MARIADB, POSTGRES, Server};
-use super::tokens::fresh;
+use super::tokens::unique_name;
 
-/// What keeps the database alive: a server, or a file.
+/// Keeps the database's server running, or deletes its file when dropped.
 #[derive(Debug)]
-pub(crate) struct Alive {
+pub(crate) struct DatabaseGuard {
     _server: Option<Arc<Server>>,
     file: Option<std::path::PathBuf>,
 }
 
-impl Drop for Alive {
+impl Drop for DatabaseGuard {
     fn drop(&mut self) {
-        for tail in ["", "-wal", "-shm"] {
+        for suffix in ["", "-wal", "-shm"] {
             if let Some(file) = &self.file {
-                let _ = std::fs::remove_file(format!("{}{tail}", file.display()));
+                let _ = std::fs::remove_file(format!("{}{suffix}", file.display()));
             }
         }
     }
@@ -34,20 +34,20 @@ const REGISTER: &str = "CREATE TABLE IF NOT EXISTS register (name VARCHAR(400) P
 const APPENDED: &str =
     "CREATE TABLE IF NOT EXISTS appended (name VARCHAR(400), seq INTEGER, PRIMARY KEY (name, seq))";
 
-pub(crate) async fn postgres() -> Option<(PgPool, Alive)> {
+pub(crate) async fn postgres() -> Option<(PgPool, DatabaseGuard)> {
     Some(postgres_on(POSTGRES.get()?).await)
 }
 
-/// On a server that the test may crash.
-pub(crate) async fn lone_postgres() -> Option<(PgPool, Alive)> {
+/// Starts a server that is not shared, so the test can crash it.
+pub(crate) async fn dedicated_postgres() -> Option<(PgPool, DatabaseGuard)> {
     Some(postgres_on(POSTGRES.start()?).await)
 }
 
-async fn postgres_on(server: Arc<Server>) -> (PgPool, Alive) {
+async fn postgres_on(server: Arc<Server>) -> (PgPool, DatabaseGuard) {
     let options = PgPoolOptions::new().max_connections(12).acquire_timeout(Duration::from_secs(20));
     let admin = options.clone().connect(&server.url).await.unwrap();
-    // A database for each test: DDL of parallel tests must not meet.
-    let name = fresh("db").replace('-', "_");
+    // Each test gets its own database, so that concurrent DDL does not conflict.
+    let name = unique_name("db").replace('-', "_");
     query(AssertSqlSafe(format!("CREATE DATABASE {name}"))).execute(&admin).await.unwrap();
     admin.close().await;
     let url = server.url.replace("/postgres?", &format!("/{name}?"));
@@ -59,32 +59,32 @@ async fn postgres_on(server: Arc<Server>) -> (PgPool, Alive) {
     for statement in PgRowFence::new("", "register", "name").migration() {
         query(AssertSqlSafe(statement)).execute(&pool).await.unwrap();
     }
-    (pool, Alive { _server: Some(server), file: None })
+    (pool, DatabaseGuard { _server: Some(server), file: None })
 }
 
-pub(crate) async fn mysql() -> Option<(MySqlPool, Alive)> {
+pub(crate) async fn mysql() -> Option<(MySqlPool, DatabaseGuard)> {
     let server = MARIADB.get()?;
     let options = MySqlPoolOptions::new().max_connections(12).acquire_timeout(Duration::from_secs(20));
     let admin = options.clone().connect(&server.url).await.unwrap();
-    let name = fresh("db").replace('-', "_");
+    let name = unique_name("db").replace('-', "_");
     query(AssertSqlSafe(format!("CREATE DATABASE {name}"))).execute(&admin).await.unwrap();
     admin.close().await;
     let url = server.url.replace("/mysql?", &format!("/{name}?"));
     let pool = options.connect(&url).await.unwrap();
     MySqlFence::new("").migrate(&pool).await.unwrap();
     MySqlFence::new("").migrate(&pool).await.unwrap();
-    // The server's default engine is MyISAM here, to show that the migration does not rely on it.
+    // The server's default engine is MyISAM, to show that the migration does not depend on the default.
     for table in [REGISTER, APPENDED] {
         query(AssertSqlSafe(format!("{table} ENGINE = InnoDB"))).execute(&pool).await.unwrap();
     }
     for statement in MySqlRowFence::new("", "register", "name").migration() {
         query(AssertSqlSafe(statement)).execute(&pool).await.unwrap();
     }
-    Some((pool, Alive { _server: Some(server), file: None }))
+    Some((pool, DatabaseGuard { _server: Some(server), file: None }))
 }
 
-pub(crate) async fn sqlite() -> Option<(SqlitePool, Alive)> {
-    let file = std::env::temp_dir().join(format!("{}.sqlite", fresh("leasehold")));
+pub(crate) async fn sqlite() -> Option<(SqlitePool, DatabaseGuard)> {
+    let file = std::env::temp_dir().join(format!("{}.sqlite", unique_name("leasehold")));
     let connect = SqliteConnectOptions::new()
         .filename(&file)
         .create_if_missing(true)
@@ -98,5 +98,5 @@ pub(crate) async fn sqlite() -> Option<(SqlitePool, Alive)> {
     for statement in SqliteRowFence::new("", "register", "name").migration() {
         query(AssertSqlSafe(statement)).execute(&pool).await.unwrap();
     }
-    Some((pool, Alive { _server: None, file: Some(file) }))
+    Some((pool, DatabaseGuard { _server: None, file: Some(file) }))
 }

@@ -1,4 +1,4 @@
-//! A shelf behind an HTTP service, over TCP.
+//! A test store behind a fenced HTTP service.
 
 use std::collections::HashMap;
 use std::io;
@@ -14,17 +14,17 @@ use leasehold_fencing::{FenceError, FencedStore, Gate, Mark, Token};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::shelf::Shelf;
+use super::test_store::TestStore;
 
 type Values = Arc<Mutex<HashMap<String, Vec<u8>>>>;
 
-/// The service, and a client that asks it.
-pub(crate) struct HttpShelf {
+/// The service and a client for it.
+pub(crate) struct HttpStore {
     values: Values,
     address: String,
 }
 
-impl HttpShelf {
+impl HttpStore {
     pub(crate) async fn new(scope: &str) -> Self {
         let values = Values::default();
         let app = Router::new()
@@ -37,19 +37,19 @@ impl HttpShelf {
         Self { values, address }
     }
 
-    async fn ask(&self, method: &str, token: &Token, body: &[u8]) -> Result<Option<Vec<u8>>, Refusal> {
+    async fn request(&self, method: &str, token: &Token, body: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let headers = [format!("Fence-Token: {token}")];
-        let (status, answer) =
-            ask(&self.address, method, "/value", &headers, body).await.map_err(FenceError::Store)?;
+        let (status, _, response) =
+            send_request(&self.address, method, "/value", &headers, body).await.map_err(FenceError::Store)?;
         match status {
-            200 => Ok(Some(answer)),
+            200 => Ok(Some(response)),
             204 => Ok(None),
-            _ => Err(refusal(token, &answer)),
+            _ => Err(parse_error(token, &response)),
         }
     }
 }
 
-type Refusal = FenceError<io::Error>;
+type StoreError = FenceError<io::Error>;
 
 async fn read(State(values): State<Values>, Extension(token): Extension<Token>) -> (StatusCode, Vec<u8>) {
     match values.lock().unwrap().get(token.resource()) {
@@ -62,9 +62,9 @@ async fn write(State(values): State<Values>, Extension(token): Extension<Token>,
     values.lock().unwrap().insert(token.resource().to_owned(), body.to_vec());
 }
 
-/// The service's word on a refused token, for one who wants to repair.
-fn refusal(token: &Token, answer: &[u8]) -> Refusal {
-    let problem: serde_json::Value = serde_json::from_slice(answer).unwrap();
+/// Converts a problem response back into the store's error.
+fn parse_error(token: &Token, response: &[u8]) -> StoreError {
+    let problem: serde_json::Value = serde_json::from_slice(response).unwrap();
     let stored = problem["stored"].as_str().map(|stored| Mark::new(stored.parse().unwrap(), [0; 16]));
     match (problem["title"].as_str(), stored) {
         (Some("stale fencing token"), Some(stored)) => FenceError::Stale { ours: token.clone(), stored },
@@ -75,20 +75,8 @@ fn refusal(token: &Token, answer: &[u8]) -> Refusal {
     }
 }
 
-/// One request on a connection of its own: the status, and the body.
-pub(crate) async fn ask(
-    address: &str,
-    method: &str,
-    path: &str,
-    headers: &[String],
-    body: &[u8],
-) -> io::Result<(u16, Vec<u8>)> {
-    let (status, _, body) = ask_all(address, method, path, headers, body).await?;
-    Ok((status, body))
-}
-
-/// As [`ask`], with the answer's headers.
-pub(crate) async fn ask_all(
+/// Sends one request on a new connection. Returns the status, the response head and the body.
+pub(crate) async fn send_request(
     address: &str,
     method: &str,
     path: &str,
@@ -105,37 +93,37 @@ pub(crate) async fn ask_all(
     }
     stream.write_all(format!("{request}\r\n").as_bytes()).await?;
     stream.write_all(body).await?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await?;
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n").unwrap();
-    let head = String::from_utf8(answer[..end].to_vec()).unwrap();
-    Ok((head[9..12].parse().unwrap(), head, answer.split_off(end + 4)))
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await?;
+    let end = response.windows(4).position(|window| window == b"\r\n\r\n").unwrap();
+    let head = String::from_utf8(response[..end].to_vec()).unwrap();
+    Ok((head[9..12].parse().unwrap(), head, response.split_off(end + 4)))
 }
 
-impl FencedStore for HttpShelf {
+impl FencedStore for HttpStore {
     type Error = io::Error;
     type Claim = Token;
 
-    /// A holder's read carries its token: that is the claim.
-    async fn claim(&self, token: &Token) -> Result<Token, Refusal> {
-        self.ask("GET", token, b"").await.map(|_| token.clone())
+    /// Any request with the token claims the resource.
+    async fn claim(&self, token: &Token) -> Result<Token, StoreError> {
+        self.request("GET", token, b"").await.map(|_| token.clone())
     }
 
-    async fn read(&self, claim: &Token) -> Result<Option<Vec<u8>>, Refusal> {
-        self.ask("GET", claim, b"").await
+    async fn read(&self, claim: &Token) -> Result<Option<Vec<u8>>, StoreError> {
+        self.request("GET", claim, b"").await
     }
 
-    async fn write(&self, claim: &Token, value: &[u8]) -> Result<(), Refusal> {
-        self.ask("PUT", claim, value).await.map(drop)
+    async fn write(&self, claim: &Token, value: &[u8]) -> Result<(), StoreError> {
+        self.request("PUT", claim, value).await.map(drop)
     }
 }
 
-impl Shelf for HttpShelf {
-    async fn peek(&self, resource: &str) -> Option<Vec<u8>> {
+impl TestStore for HttpStore {
+    async fn read_unfenced(&self, resource: &str) -> Option<Vec<u8>> {
         self.values.lock().unwrap().get(resource).cloned()
     }
 
-    async fn poke(&self, resource: &str, value: &[u8]) {
+    async fn write_unfenced(&self, resource: &str, value: &[u8]) {
         self.values.lock().unwrap().insert(resource.to_owned(), value.to_vec());
     }
 }

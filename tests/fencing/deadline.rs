@@ -1,4 +1,4 @@
-//! The client's side: what is over is not sent, and not waited for.
+//! Tests that a client neither sends requests nor waits for work after its hold has ended.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -13,13 +13,13 @@ use leasehold_tests::{client, take};
 use sqlx::error::DatabaseError;
 use sqlx::query;
 
-use crate::support::bases;
+use crate::support::databases;
 
 #[tokio::test]
-async fn a_request_carries_the_token_until_the_hold_is_over_and_is_not_sent_after() {
+async fn attach_fails_after_the_hold_ends() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let guard = take(&client.lock("outlived").unwrap().fixed(Duration::from_millis(300)).unwrap()).await;
+    let guard = take(&client.lock("request").unwrap().fixed(Duration::from_millis(300)).unwrap()).await;
     let mut headers = HeaderMap::new();
     attach(&guard, &mut headers).unwrap();
     assert_eq!(headers[FENCE_TOKEN].to_str().unwrap(), guard.token().to_string());
@@ -30,46 +30,50 @@ async fn a_request_carries_the_token_until_the_hold_is_over_and_is_not_sent_afte
 }
 
 #[tokio::test]
-async fn a_statement_is_waited_for_as_long_as_the_hold_lasts_and_no_longer() {
+async fn timeout_lasts_as_long_as_the_hold() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("statement").unwrap();
     let guard = take(&lock.clone().fixed(Duration::from_millis(400)).unwrap()).await;
     assert_eq!(guard.timeout(async { 7 }).await, Ok(7));
     let started = Instant::now();
-    let cut = guard.timeout(std::future::pending::<()>()).await;
-    assert_eq!(cut, Err(LostReason::Expired));
+    let result = guard.timeout(std::future::pending::<()>()).await;
+    assert_eq!(result, Err(LostReason::Expired));
     assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
-    assert_eq!(guard.timeout(async { 7 }).await, Err(LostReason::Expired), "not even polled");
+    assert_eq!(
+        guard.timeout(async { 7 }).await,
+        Err(LostReason::Expired),
+        "the work is not polled after expiry"
+    );
 
-    // A renewed hold outlives its lease, and the statement with it.
+    // A renewed hold outlasts its initial lease, so the work can too.
     let guard = lock.renewed(Duration::from_millis(300)).unwrap().acquire().await.unwrap();
     let work = tokio::time::sleep(Duration::from_millis(900));
     assert_eq!(guard.timeout(work).await, Ok(()));
 }
 
-/// Its guard is elsewhere, and the next holder may write.
+/// Another task drops the guard, after which the next holder may write.
 #[tokio::test]
-async fn a_statement_ends_with_the_release_of_its_hold() {
+async fn timeout_ends_on_release() {
     let server = Server::start().await;
     let guard = take(&client(&server).await.lock("released").unwrap()).await;
     let held = guard.held();
     let work = tokio::spawn(async move {
-        let cut = held.timeout(std::future::pending::<()>()).await;
-        (cut, held.timeout(async { 7 }).await.unwrap_err())
+        let result = held.timeout(std::future::pending::<()>()).await;
+        (result, held.timeout(async { 7 }).await.unwrap_err())
     });
     tokio::task::yield_now().await;
     drop(guard);
     assert_eq!(work.await.unwrap(), (Err(LostReason::Released), LostReason::Released));
 }
 
-/// Whoever was frozen is polled before any timer fires.
+/// A task that resumes after a freeze is polled before any timer fires.
 #[tokio::test]
-async fn a_statement_does_not_go_on_when_its_task_was_frozen_beyond_the_deadline() {
+async fn timeout_does_not_poll_after_a_freeze_past_the_deadline() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("frozen").unwrap().fixed(Duration::from_millis(400)).unwrap();
     let guard = take(&lock).await;
-    // Meanwhile the client's tasks have gone to sleep until the hold's end.
+    // Let the client's background tasks go to sleep until the hold expires.
     guard.confirm().await.unwrap();
     tokio::task::yield_now().await;
     let mut polls = 0;
@@ -83,20 +87,20 @@ async fn a_statement_does_not_go_on_when_its_task_was_frozen_beyond_the_deadline
     assert_eq!(polls, 1);
 }
 
-/// What this process drops, the database would go on with, and the successor would wait for it. The transaction is
-/// not ended here either: as if the process had frozen.
+/// The database would keep running a statement that the client has dropped, and block the next holder. The
+/// test leaves the transaction open, as a frozen process would.
 #[tokio::test]
-async fn the_database_ends_a_statement_when_the_lease_does() {
-    let Some((pool, _alive)) = bases::postgres().await else { return };
+async fn database_cancels_a_statement_when_the_lease_ends() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
     let server = Server::start().await;
     let lock = client(&server).await.lock("statement").unwrap();
     let fence = PgFence::new(lock.name());
     let guard = take(&lock.clone().fixed(Duration::from_secs(3)).unwrap()).await;
     let mut tx = fence.begin(&pool, &guard.token()).await.unwrap();
     tx.limit(guard.remaining()).await.unwrap();
-    let cut = query("SELECT pg_sleep(600)").execute(&mut *tx).await.unwrap_err();
-    let code = cut.as_database_error().and_then(DatabaseError::code);
-    assert_eq!(code.as_deref(), Some("57014"), "{cut}");
+    let error = query("SELECT pg_sleep(600)").execute(&mut *tx).await.unwrap_err();
+    let code = error.as_database_error().and_then(DatabaseError::code);
+    assert_eq!(code.as_deref(), Some("57014"), "{error}");
 
     let next = lock.acquire().await.unwrap();
     fence.begin(&pool, &next.token()).await.unwrap().commit().await.unwrap();

@@ -1,4 +1,4 @@
-//! A shelf in Redis or Valkey.
+//! A test store in Redis or Valkey.
 
 use fred::clients::Client;
 use fred::error::Error;
@@ -6,29 +6,29 @@ use fred::interfaces::ClientLike;
 use fred::types::{ClusterHash, CustomCommand, Value};
 use leasehold_fencing::{FenceError, FencedCommand, FencedStore, RedisClaim, RedisFence, Token};
 
-use super::shelf::Shelf;
+use super::test_store::TestStore;
 
-pub(crate) struct RedisShelf {
+pub(crate) struct RedisStore {
     client: Client,
     fence: RedisFence,
 }
 
-impl RedisShelf {
+impl RedisStore {
     pub(crate) fn new(client: Client, scope: &str) -> Self {
         Self { fence: RedisFence::new(client.clone(), scope), client }
     }
 
-    async fn past(&self, command: &'static str, words: Vec<Value>) -> Value {
+    async fn call_unfenced(&self, command: &'static str, arguments: Vec<Value>) -> Value {
         let command = CustomCommand::new_static(command, ClusterHash::FirstKey, false);
-        self.client.custom(command, words).await.unwrap()
+        self.client.custom(command, arguments).await.unwrap()
     }
 }
 
-fn value_of(resource: &str) -> String {
+fn value_key(resource: &str) -> String {
     format!("value:{resource}")
 }
 
-impl FencedStore for RedisShelf {
+impl FencedStore for RedisStore {
     type Error = Error;
     type Claim = RedisClaim;
 
@@ -37,23 +37,23 @@ impl FencedStore for RedisShelf {
     }
 
     async fn read(&self, claim: &RedisClaim) -> Result<Option<Vec<u8>>, FenceError<Error>> {
-        let get = FencedCommand::new("GET").key(value_of(claim.token().resource()));
+        let get = FencedCommand::new("GET").key(value_key(claim.token().resource()));
         Ok(claim.call(get).await?.into_bytes().map(|bytes| bytes.to_vec()))
     }
 
     async fn write(&self, claim: &RedisClaim, value: &[u8]) -> Result<(), FenceError<Error>> {
-        let set = FencedCommand::new("SET").key(value_of(claim.token().resource())).arg(value);
+        let set = FencedCommand::new("SET").key(value_key(claim.token().resource())).arg(value);
         claim.call(set).await.map(drop)
     }
 }
 
-impl Shelf for RedisShelf {
-    async fn peek(&self, resource: &str) -> Option<Vec<u8>> {
-        let value = self.past("GET", vec![value_of(resource).into()]).await;
+impl TestStore for RedisStore {
+    async fn read_unfenced(&self, resource: &str) -> Option<Vec<u8>> {
+        let value = self.call_unfenced("GET", vec![value_key(resource).into()]).await;
         value.into_bytes().map(|bytes| bytes.to_vec())
     }
 
-    async fn poke(&self, resource: &str, value: &[u8]) {
-        self.past("SET", vec![value_of(resource).into(), value.into()]).await;
+    async fn write_unfenced(&self, resource: &str, value: &[u8]) {
+        self.call_unfenced("SET", vec![value_key(resource).into(), value.into()]).await;
     }
 }

@@ -1,38 +1,38 @@
-//! Shelves in tables.
+//! Test stores backed by a SQL table.
 
 use leasehold_fencing::{FenceError, FencedStore, MySqlFence, PgFence, SqlClaim, SqliteFence, Token};
 use sqlx::{Error, MySql, MySqlPool, PgPool, Postgres, Sqlite, SqlitePool, query, query_scalar};
 
-use super::shelf::{Shelf, key};
+use super::test_store::{TestStore, key};
 
-macro_rules! shelf {
-    ($shelf:ident, $database:ty, $pool:ty, $fence:ty, $table:literal, $read:literal, $write:literal) => {
-        pub(crate) struct $shelf {
+macro_rules! sql_store {
+    ($store:ident, $database:ty, $pool:ty, $fence:ty, $table:literal, $read:literal, $write:literal) => {
+        pub(crate) struct $store {
             pool: $pool,
             fence: $fence,
             scope: String,
-            forgetful: bool,
+            without_cache: bool,
         }
 
-        impl $shelf {
+        impl $store {
             pub(crate) async fn new(pool: $pool, scope: &str) -> Self {
                 query($table).execute(&pool).await.unwrap();
-                Self { pool, fence: <$fence>::new(scope), scope: scope.into(), forgetful: false }
+                Self { pool, fence: <$fence>::new(scope), scope: scope.into(), without_cache: false }
             }
 
-            /// With a fence that remembers nothing, as after a restart of the process.
-            pub(crate) fn forgetful(mut self) -> Self {
-                self.forgetful = true;
+            /// Uses a new fence for every claim, as after a process restart.
+            pub(crate) fn without_cache(mut self) -> Self {
+                self.without_cache = true;
                 self
             }
         }
 
-        impl FencedStore for $shelf {
+        impl FencedStore for $store {
             type Error = Error;
             type Claim = SqlClaim<$database>;
 
             async fn claim(&self, token: &Token) -> Result<Self::Claim, FenceError<Error>> {
-                if self.forgetful {
+                if self.without_cache {
                     return <$fence>::new(self.scope.as_str()).claim(&self.pool, token).await;
                 }
                 self.fence.claim(&self.pool, token).await
@@ -54,42 +54,42 @@ macro_rules! shelf {
             }
         }
 
-        impl Shelf for $shelf {
-            async fn peek(&self, resource: &str) -> Option<Vec<u8>> {
+        impl TestStore for $store {
+            async fn read_unfenced(&self, resource: &str) -> Option<Vec<u8>> {
                 query_scalar($read).bind(key(resource)).fetch_optional(&self.pool).await.unwrap()
             }
 
-            async fn poke(&self, resource: &str, value: &[u8]) {
+            async fn write_unfenced(&self, resource: &str, value: &[u8]) {
                 query($write).bind(key(resource)).bind(value).execute(&self.pool).await.unwrap();
             }
         }
     };
 }
 
-shelf!(
-    PgShelf,
+sql_store!(
+    PgStore,
     Postgres,
     PgPool,
     PgFence,
-    "CREATE TABLE IF NOT EXISTS shelf (name TEXT PRIMARY KEY, value BYTEA)",
-    "SELECT value FROM shelf WHERE name = $1",
-    "INSERT INTO shelf (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = excluded.value"
+    "CREATE TABLE IF NOT EXISTS test_values (name TEXT PRIMARY KEY, value BYTEA)",
+    "SELECT value FROM test_values WHERE name = $1",
+    "INSERT INTO test_values (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = excluded.value"
 );
-shelf!(
-    MySqlShelf,
+sql_store!(
+    MySqlStore,
     MySql,
     MySqlPool,
     MySqlFence,
-    "CREATE TABLE IF NOT EXISTS shelf (name VARCHAR(700) PRIMARY KEY, value BLOB) ENGINE = InnoDB",
-    "SELECT value FROM shelf WHERE name = ?",
-    "REPLACE INTO shelf (name, value) VALUES (?, ?)"
+    "CREATE TABLE IF NOT EXISTS test_values (name VARCHAR(700) PRIMARY KEY, value BLOB) ENGINE = InnoDB",
+    "SELECT value FROM test_values WHERE name = ?",
+    "REPLACE INTO test_values (name, value) VALUES (?, ?)"
 );
-shelf!(
-    SqliteShelf,
+sql_store!(
+    SqliteStore,
     Sqlite,
     SqlitePool,
     SqliteFence,
-    "CREATE TABLE IF NOT EXISTS shelf (name TEXT PRIMARY KEY, value BLOB)",
-    "SELECT value FROM shelf WHERE name = ?",
-    "REPLACE INTO shelf (name, value) VALUES (?, ?)"
+    "CREATE TABLE IF NOT EXISTS test_values (name TEXT PRIMARY KEY, value BLOB)",
+    "SELECT value FROM test_values WHERE name = ?",
+    "REPLACE INTO test_values (name, value) VALUES (?, ?)"
 );
