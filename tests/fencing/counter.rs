@@ -93,7 +93,7 @@ async fn run_workers(server: &Server, database: &Database, is_fenced: bool) -> i
                 accepted += i64::from(if is_fenced {
                     increment_fenced(&pool, &fence, &token, work).await
                 } else {
-                    increment_unincrement_fenced(&pool, work).await
+                    increment_unfenced(&pool, work).await
                 });
                 drop(guard);
             }
