@@ -17,11 +17,12 @@ use crate::{Holding, Token};
 ///
 /// ```no_run
 /// # use leasehold_fencing::*;
+/// # use ::http;
 /// # async fn run(guard: impl Holding)
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::http::{NotHeld, attach};
 ///
-/// if let Err(NotHeld { token }) = attach(&guard, &mut ::http::HeaderMap::new()) {
+/// if let Err(NotHeld { token }) = attach(&guard, &mut http::HeaderMap::new()) {
 ///     eprintln!("lost the lock on {}", token.resource());
 /// }
 /// # Ok(()) }
@@ -44,9 +45,10 @@ pub struct NotHeld {
 ///
 /// ```no_run
 /// # use leasehold_fencing::*;
+/// # use ::http;
 /// # async fn run(guard: impl Holding)
 /// # -> Result<(), Box<dyn std::error::Error>> {
-/// let mut request = ::http::Request::post("/orders/42").body(())?;
+/// let mut request = http::Request::post("/orders/42").body(())?;
 /// leasehold_fencing::http::attach(&guard, request.headers_mut())?;
 /// # Ok(()) }
 /// ```
@@ -72,14 +74,15 @@ pub fn attach(held: &impl Holding, headers: &mut HeaderMap) -> Result<(), NotHel
 ///
 /// ```no_run
 /// # use leasehold_fencing::*;
+/// # use ::http;
 /// # async fn run(guard: std::sync::Arc<impl Holding>)
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::http::AttachLayer;
 /// use tower::{Layer, ServiceExt};
 ///
-/// # let transport = tower::service_fn(async |_: ::http::Request<()>| Ok::<_, std::io::Error>(()));
+/// # let transport = tower::service_fn(async |_: http::Request<()>| Ok::<_, std::io::Error>(()));
 /// let client = AttachLayer::new(guard).layer(transport);
-/// client.oneshot(::http::Request::post("/orders/42").body(())?).await?;
+/// client.oneshot(http::Request::post("/orders/42").body(())?).await?;
 /// # Ok(()) }
 /// ```
 #[derive(Debug, Clone)]

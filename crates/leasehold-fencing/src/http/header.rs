@@ -14,10 +14,11 @@ pub const FENCE_TOKEN: HeaderName = HeaderName::from_static("fence-token");
 ///
 /// ```
 /// # use leasehold_fencing::*;
+/// # use ::http;
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::http::{HeaderError, token_of};
 ///
-/// assert_eq!(token_of(&::http::HeaderMap::new()), Err(HeaderError::Missing));
+/// assert_eq!(token_of(&http::HeaderMap::new()), Err(HeaderError::Missing));
 /// # Ok(()) }
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -45,10 +46,11 @@ pub enum HeaderError {
 ///
 /// ```
 /// # use leasehold_fencing::*;
+/// # use ::http;
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::http::{FENCE_TOKEN, token_of};
 ///
-/// let mut headers = ::http::HeaderMap::new();
+/// let mut headers = http::HeaderMap::new();
 /// headers.insert(FENCE_TOKEN, "orders/42@7:00112233445566778899aabbccddeeff".parse()?);
 /// assert_eq!(token_of(&headers)?.sequence(), 7);
 /// # Ok(()) }
@@ -72,12 +74,13 @@ pub fn token_of(headers: &HeaderMap) -> Result<Token, HeaderError> {
 ///
 /// ```
 /// # use leasehold_fencing::*;
+/// # use ::http;
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::http::{FENCE_TOKEN, forward};
 ///
-/// let mut incoming = ::http::HeaderMap::new();
+/// let mut incoming = http::HeaderMap::new();
 /// incoming.insert(FENCE_TOKEN, "orders/42@7:00112233445566778899aabbccddeeff".parse()?);
-/// let mut outgoing = ::http::HeaderMap::new();
+/// let mut outgoing = http::HeaderMap::new();
 /// forward(&incoming, &mut outgoing);
 /// assert_eq!(outgoing.get(FENCE_TOKEN), incoming.get(FENCE_TOKEN));
 /// # Ok(()) }

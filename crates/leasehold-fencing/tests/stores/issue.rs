@@ -67,7 +67,7 @@ async fn tokens_increase_after_counter_loss() {
 fn aof_path(directory: &str) -> std::path::PathBuf {
     let aof_directory = std::path::Path::new(directory).join("appendonlydir");
     let mut files = std::fs::read_dir(aof_directory).unwrap().flatten().map(|entry| entry.path());
-    files.find(|file| file.to_string_lossy().ends_with(".incr.aof_path")).unwrap()
+    files.find(|file| file.to_string_lossy().ends_with(".incr.aof")).unwrap()
 }
 
 async fn wait_for_reconnect(issuer: &Issuer) {

@@ -46,8 +46,10 @@ impl<DB: Dialect> Statement<DB> {
         self.push_holder(" AND fence_holder = ", token)
     }
 
-    /// Appends the condition that `token` is newer than the mark or equal to it. The shorter `(fence_seq,
-    /// fence_holder) <= (?, ?)` would wrongly accept a duplicate with a larger holder.
+    /// Appends the condition that `token` is newer than the mark or equal to it.
+    ///
+    /// The shorter `(fence_seq, fence_holder) <= (?, ?)` would wrongly accept a duplicate with a larger
+    /// holder.
     pub(super) fn and_mark_accepts(&mut self, token: &Token) -> Result<(), FenceError<Error>> {
         self.push_sequence(" AND (fence_seq < ", token)?;
         self.push_sequence(" OR fence_seq = ", token)?;

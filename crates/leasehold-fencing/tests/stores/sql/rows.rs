@@ -87,3 +87,18 @@ macro_rules! row_level {
 row_level!(rows_in_postgres, databases::postgres, PgRowFence, "value = $1");
 row_level!(rows_in_mariadb, databases::mysql, MySqlRowFence, "value = ?");
 row_level!(rows_in_sqlite, databases::sqlite, SqliteRowFence, "value = ?");
+
+/// The futures must be `Send`, also with a borrowed key, so that they can run in a spawned task.
+#[tokio::test]
+async fn runs_in_a_spawned_task() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    query("INSERT INTO register (name, value) VALUES ('42', 10)").execute(&pool).await.unwrap();
+    let task = tokio::spawn(async move {
+        let (stock, ours) = (SqliteRowFence::new("orders", "register", "name"), token("orders:42", 7, 1));
+        let mut connection = pool.acquire().await.unwrap();
+        let claim = stock.claim(&mut connection, &ours, "42").await.unwrap();
+        claim.set("value = 9").execute(&mut connection).await.unwrap();
+        stock.claim_and_read::<_, (i32,)>(&mut connection, &ours, "42", "value").await.unwrap().1
+    });
+    assert_eq!(task.await.unwrap(), (9,));
+}
