@@ -46,7 +46,10 @@ async fn example_writes_one_report_and_serves_waiters_in_order() {
         assert_ne!(skip.process, winner.process);
         assert_eq!(skip.token, winner.token);
         assert!(skip.message.contains(&format!("held by {} (process ", winner.process)), "{stdout}");
-        assert!(skip.message.contains(" since "), "{stdout}");
+        assert!(
+            skip.message.contains(") for "),
+            "the message must say how long the lock has been held: {stdout}"
+        );
     }
     let pages = matching("wrote page");
     assert_eq!(pages.len(), 10, "{stdout}");
