@@ -1,85 +1,84 @@
-//! What the fencing token costs the script that acquires: beside the same text without the lines that
-//! issue it.
+//! The cost of the fencing token: the acquire script compared with the same script without the code that
+//! issues the token.
 
 use std::time::{Duration, Instant};
 
-use fred::clients::Client as Fred;
+use fred::clients::Client as FredClient;
 use leasehold::{Client, Lock};
-use leasehold_fencing::lua::ISSUE;
 use leasehold_testkit::{Admin, Server};
 
 use crate::measure::{Bound, Call, Failure, Ratio, Sheet, bare, recorded, server};
 
-const CLOCKED: &str = include_str!("../../crates/leasehold/src/backend/redis/lua/clocked.lua");
-
 const ROUNDS: usize = 101;
-const PAIRS: u32 = 300;
+/// Acquisitions per round and variant.
+const CYCLES: u32 = 300;
 
-pub(crate) async fn measure(sheet: &mut Sheet) -> Result<(), Failure> {
-    let server = server(sheet).await;
+pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+    let server = server(results).await;
     let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
     let lock = client.lock("bench")?;
-    let once = async |lock: &Lock| {
-        let guard = lock.try_acquire().await?.acquired().ok_or("the lock is free")?;
+    let cycle = async |lock: &Lock| {
+        let guard = lock.try_acquire().await?.acquired().ok_or("expected the lock to be free")?;
         guard.release().await.map(drop).map_err(Failure::from)
     };
-    let text = first_text(&server, once(&lock)).await?;
-    let calls = recorded(&server, once(&lock)).await?;
-    let [take, pass] = calls.as_slice() else { return Err("not two calls".into()) };
-    let bald = without_token(&text, take, &mut server.admin().await).await?;
-    let anonymous = recorded(&server, once(&lock.clone().anonymous())).await?;
-    let [lean_take, lean_pass] = anonymous.as_slice() else { return Err("not two calls".into()) };
+    let script = first_script(&server, cycle(&lock)).await?;
+    let calls = recorded(&server, cycle(&lock)).await?;
+    let [acquire, release] = calls.as_slice() else { return Err("expected two script calls".into()) };
+    let tokenless_acquire = without_token(&script, acquire, &mut server.admin().await).await?;
+    let calls = recorded(&server, cycle(&lock.clone().anonymous())).await?;
+    let [anonymous_acquire, anonymous_release] = calls.as_slice() else {
+        return Err("expected two script calls".into());
+    };
+
     let fred = bare(&server).await?;
-    let pairs = sheet.count(PAIRS);
-    let (mut ratio, mut leaner) = (Ratio::default(), Ratio::default());
-    for round in 0..=sheet.rounds(ROUNDS) {
-        let lean = takes(&fred, lean_take, lean_pass, pairs).await?;
-        let (with, without) =
-            (takes(&fred, take, pass, pairs).await?, takes(&fred, &bald, pass, pairs).await?);
-        // The first is for warming up.
+    let cycles = results.count(CYCLES);
+    let (mut token_ratio, mut anonymous_ratio) = (Ratio::default(), Ratio::default());
+    for round in 0..=results.rounds(ROUNDS) {
+        let anonymous = time_acquire(&fred, anonymous_acquire, anonymous_release, cycles).await?;
+        let normal = time_acquire(&fred, acquire, release, cycles).await?;
+        let tokenless = time_acquire(&fred, &tokenless_acquire, release, cycles).await?;
+        // The first round is a warm-up.
         if round > 0 {
-            ratio.note(with, without);
-            leaner.note(lean, with);
+            token_ratio.note(normal, tokenless);
+            anonymous_ratio.note(anonymous, normal);
         }
     }
-    ratio.say(sheet, "acquire script, with a token", Bound::Most(1.15, ""));
-    leaner.say(sheet, "that of an anonymous lock: over the usual one", Bound::None);
+    token_ratio.say(results, "acquire script with a token vs without", Bound::Most(1.15, ""));
+    anonymous_ratio.say(results, "acquire script of an anonymous lock vs a normal one", Bound::None);
     Ok(())
 }
 
-/// One take and release after the other; what a take took.
-async fn takes(fred: &Fred, take: &Call, pass: &Call, pairs: u32) -> Result<Duration, Failure> {
-    let mut taken = Duration::ZERO;
-    for _ in 0..pairs {
-        let began = Instant::now();
-        take.send(fred).await?;
-        taken += began.elapsed();
-        pass.send(fred).await?;
+/// Acquires and releases `cycles` times, and returns the mean duration of an acquisition.
+async fn time_acquire(
+    fred: &FredClient,
+    acquire: &Call,
+    release: &Call,
+    cycles: u32,
+) -> Result<Duration, Failure> {
+    let mut total = Duration::ZERO;
+    for _ in 0..cycles {
+        let start = Instant::now();
+        acquire.send(fred).await?;
+        total += start.elapsed();
+        release.send(fred).await?;
     }
-    Ok(taken / pairs)
+    Ok(total / cycles)
 }
 
-/// The same call of a text that numbers its holds by the clock alone. A free lock takes the first of its ways to a
-/// token, by the counter's last value and the clock.
-async fn without_token(text: &str, take: &Call, admin: &mut Admin) -> Result<Call, Failure> {
-    let bald = without(text, CLOCKED, "local clocked = true\n")?;
-    let bald = without(&bald, ISSUE, "local token, fault = now, nil\n")?;
-    let sha = admin.call(&["SCRIPT", "LOAD", &bald]).await.text();
-    Ok(take.with_script(&sha))
+/// Returns the same call to a script whose fast path uses the clock as the token and never touches the
+/// counter. The benchmark's lock is always free, so the slow path does not run.
+async fn without_token(script: &str, acquire: &Call, admin: &mut Admin) -> Result<Call, Failure> {
+    const CALL: &str = "try_clock_token(fence, fence_ttl, now, stamp)";
+    let missing = "cannot find the definition and the call of try_clock_token in the acquire script";
+    let (before, rest) = script.split_once(&format!("local function {CALL}\n")).ok_or(missing)?;
+    let (_body, rest) = rest.split_once("\nend\n").ok_or(missing)?;
+    let (between, after) = rest.split_once(CALL).ok_or(missing)?;
+    let sha = admin.call(&["SCRIPT", "LOAD", &format!("{before}{between}true{after}")]).await.text();
+    Ok(acquire.with_script(&sha))
 }
 
-fn without(text: &str, part: &str, instead: &str) -> Result<String, Failure> {
-    let part: String =
-        part.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("--")).collect();
-    if text.contains(&part) {
-        Ok(text.replace(&part, instead))
-    } else {
-        Err("the script issues no token".into())
-    }
-}
-
-/// The text of the first script that `work` sends to a server that knows none.
-async fn first_text(
+/// Flushes the server's script cache and returns the text of the first script that `work` sends.
+async fn first_script(
     server: &Server,
     work: impl Future<Output = Result<(), Failure>>,
 ) -> Result<String, Failure> {
@@ -90,9 +89,9 @@ async fn first_text(
     loop {
         // `<time> [<database> <client>] "EVAL" "<text>" "4" …`
         let line = monitor.next().await.text();
-        if let Some((_, words)) = line.split_once("] \"EVAL\" \"") {
-            let end = words.find("\" \"").ok_or("a line of MONITOR that is not understood")?;
-            return Ok(words[..end].replace("\\n", "\n").replace("\\\"", "\"").replace("\\\\", "\\"));
+        if let Some((_, arguments)) = line.split_once("] \"EVAL\" \"") {
+            let end = arguments.find("\" \"").ok_or("cannot parse a line of MONITOR output")?;
+            return Ok(arguments[..end].replace("\\n", "\n").replace("\\\"", "\"").replace("\\\\", "\\"));
         }
     }
 }

@@ -1,23 +1,49 @@
 //! Records the snapshot of a new release. See "Versions" in `docs/contributing.md`.
 
-use std::collections::BTreeMap;
+#[path = "../../crates/leasehold/src/backend/redis/scripts/assemble.rs"]
+mod assemble;
+
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
 use leasehold::{Client, Guard, Outcome};
-use leasehold_fencing::lua::{ISSUE, RAISE};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::take;
 use tokio::task::JoinSet;
 
-use crate::snapshot::{Snapshot, read_scripts, root, sha1};
+use self::assemble::Library;
+use crate::snapshot::{Snapshot, root, sha1};
 use crate::{HOUR, TIMEOUT, connect, join, quorum, raise};
+
+/// Each entry point and its name in a snapshot. The names are those of 0.1.0, so that the client in `old` can
+/// run every snapshot.
+const SCRIPTS: [(&str, &str); 18] = [
+    ("lock/acquire", "take"),
+    ("lock/acquire_all", "take_all"),
+    ("lock/adopt", "adopt"),
+    ("lock/batch", "gather"),
+    ("lock/claim", "claim"),
+    ("lock/inspect", "look"),
+    ("lock/raise", "raise"),
+    ("lock/release", "pass"),
+    ("lock/renew", "renew"),
+    ("quorum/unvote", "unvote"),
+    ("quorum/vote", "vote"),
+    ("shared/acquire", "shares/take"),
+    ("shared/change", "shares/change"),
+    ("shared/claim", "shares/claim"),
+    ("shared/inspect", "shares/look"),
+    ("shared/raise", "shares/raise"),
+    ("shared/release", "shares/pass"),
+    ("shared/renew", "shares/renew"),
+];
 
 #[tokio::test]
 #[ignore = "writes the snapshot of the current version"]
 async fn record_snapshot() {
     let version = library_version();
-    let snapshot = assemble();
+    let snapshot = current_scripts();
     assert_library_sends(&snapshot).await;
     let digest = snapshot
         .save(&root().join(&version))
@@ -32,38 +58,15 @@ fn library_version() -> String {
     version.trim_matches('"').to_owned()
 }
 
-/// Assembles the scripts from their sources. Every file that no other file includes is a script.
-fn assemble() -> Snapshot {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/leasehold/src/backend/redis/lua");
-    let mut sources = read_scripts(&dir).unwrap();
-    sources.insert("issue".to_owned(), ISSUE.to_owned());
-    sources.insert("raise_counter".to_owned(), RAISE.to_owned());
-    let fragments: Vec<_> = sources.values().flat_map(|text| text.lines().filter_map(included)).collect();
-    let scripts = sources.iter().filter(|(path, _)| !fragments.contains(&file_name(path)));
-    Snapshot(scripts.map(|(path, text)| (path.clone(), expand(text, &sources))).collect())
-}
-
-/// Expands includes, and drops comments and blank lines, as the library does.
-fn expand(source: &str, sources: &BTreeMap<String, String>) -> String {
-    let mut text = String::new();
-    for line in source.lines() {
-        if let Some(name) = included(line) {
-            let fragment = sources.iter().find(|(path, _)| file_name(path) == name);
-            text.push_str(&expand(fragment.unwrap_or_else(|| panic!("unknown include {name}")).1, sources));
-        } else if !line.trim_start().starts_with("--") && !line.trim_start().is_empty() {
-            text.push_str(line);
-            text.push('\n');
-        }
-    }
-    text
-}
-
-fn included(line: &str) -> Option<&str> {
-    line.trim_start().strip_prefix("--@splice ")
-}
-
-fn file_name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap()
+/// Assembles the scripts with the library's own assembler.
+fn current_scripts() -> Snapshot {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/leasehold/src/backend/redis/scripts");
+    let library = Library::load();
+    let scripts = SCRIPTS.map(|(entry_point, name)| {
+        let source = fs::read_to_string(dir.join(format!("{entry_point}.lua"))).unwrap();
+        (name.to_owned(), library.assemble(&source).unwrap())
+    });
+    Snapshot(scripts.into())
 }
 
 /// Checks the assembled scripts against the library itself: after every operation has run once, the server's

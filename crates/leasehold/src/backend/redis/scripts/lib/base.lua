@@ -1,0 +1,85 @@
+-- Numbers, time, errors and key expiry.
+
+-- Formats an integer. Lua's own conversion drops digits from 10^14, which would corrupt tokens and timestamps.
+local function format_int(value)
+  return string.format('%.0f', value)
+end
+
+-- Returns the server's clock in microseconds, as a number and as a string. The string is cheaper to build here than
+-- with format_int.
+local function server_time()
+  local time = redis.call('TIME')
+  local stamp = time[1] .. string.sub('00000' .. time[2], -6)
+  return tonumber(stamp), stamp
+end
+
+-- Bundles the values that stay the same throughout a script. Library functions take the result as `ctx`.
+--   keys    name, fence, queue, waiters and, for a shared kind, size
+--   kind    x (exclusive lock), r (read-write lock), s (semaphore), l (latch) or b (barrier)
+--   client  the UUID of the calling client
+local function new_context(keys, kind, client, fence_ttl, now, stamp)
+  return {
+    name = keys[1], fence = keys[2], queue = keys[3], waiters = keys[4], size = keys[5],
+    kind = kind, client = client, fence_ttl = fence_ttl, now = now, stamp = stamp,
+  }
+end
+
+-- Returns the milliseconds from `now` to `timestamp`, rounded up.
+local function ms_until(timestamp, now)
+  return math.ceil((timestamp - now) / 1000)
+end
+
+-- Returns the milliseconds left of a `duration` that began at `since`. The result never exceeds `duration`, even if the
+-- clock was set back.
+local function time_left(duration, since, now)
+  return math.min(tonumber(duration), ms_until(since, now) + duration)
+end
+
+-- Returns what is left of a fixed lease that began at `since`. The result is at least 1, because 0 deletes a key.
+local function fixed_lease_left(lease, since, now)
+  return math.max(1, time_left(lease, since, now))
+end
+
+local function is_wrong_type(failure)
+  return string.find(failure.err, 'WRONGTYPE', 1, true) ~= nil
+end
+
+-- Returns the error reply for a command that failed on `key`. A type error is reworded to name the key.
+local function key_error(key, expected_type, failure)
+  if is_wrong_type(failure) then
+    return redis.error_reply('WRONGTYPE ' .. key .. ' is not a ' .. expected_type)
+  end
+  return failure
+end
+
+-- Runs a write that has no effect on any key. `call` is redis.call (the default) or redis.pcall. It has two uses:
+--   * A replica rejects it, so a reply about ownership never comes from stale data.
+--   * A server at maxmemory accepts it, and then accepts every later write of the same script.
+local function require_writable(key, call)
+  return (call or redis.call)('PEXPIRE', key, 1, 'GT')
+end
+
+-- Sets an expiry on a key that has none, which PEXPIRE GT does not do. Returns the key's remaining time.
+local function restore_expiry(key, ttl)
+  local remaining = redis.call('PTTL', key)
+  if remaining ~= -1 then
+    return remaining
+  end
+  redis.call('PEXPIRE', key, ttl)
+  return ttl
+end
+
+-- Makes a key expire in `ttl` ms, unless it already expires later. Returns the key's remaining time.
+local function extend_expiry(key, ttl)
+  if redis.call('PEXPIRE', key, ttl, 'GT') == 1 then
+    return ttl
+  end
+  return restore_expiry(key, ttl)
+end
+
+-- Runs `command key member...` in chunks, because `unpack` is limited by the size of Lua's stack.
+local function call_in_chunks(command, key, members)
+  for i = 1, #members, 1000 do
+    redis.call(command, key, unpack(members, i, math.min(i + 999, #members)))
+  end
+end

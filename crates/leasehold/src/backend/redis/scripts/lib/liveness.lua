@@ -1,0 +1,128 @@
+-- Decides which waiting clients can be served. Each client has this field in the waiters hash:
+--   c:<client>  <liveness deadline, us> <mode> <channel>
+-- The client will recheck by the deadline. The mode is c (subscribed to the channel) or p (polling).
+
+-- An owner is <client>:<number>.
+local function client_of(owner)
+  return string.match(owner, '^[^:]*')
+end
+
+local function belongs_to(owner, client)
+  return string.sub(owner, 1, #client + 1) == client .. ':'
+end
+
+-- Returns the deadline, mode and channel, or nil if the entry is missing or malformed.
+local function parse_liveness(entry)
+  local deadline, mode, channel = string.match(entry or '', '^(%d+) (%a) (.*)$')
+  return deadline and tonumber(deadline), mode, channel
+end
+
+-- Returns the number of subscribers, or -1 if the ACL denies the command.
+local function count_subscribers(channel)
+  local reply = redis.pcall('PUBSUB', 'NUMSUB', channel)
+  return reply.err and -1 or reply[2]
+end
+
+-- Returns the status of a client. `subscribers` is -1 if it is unknown.
+--   live         It can be served.
+--   late         It is reachable but missed its deadline. It is served only if no live client is waiting.
+--   unreachable  It has no subscriber, or it polls and missed its deadline. Its waiters are skipped but stay queued.
+--   gone         It has no known subscriber and is a minute overdue. Its waiters are removed, and can queue again with
+--                their tickets.
+local function client_status(deadline, mode, subscribers, now)
+  local late = deadline <= now
+  if subscribers < 1 and deadline + 60000000 <= now then
+    return 'gone'
+  elseif (mode == 'c' and subscribers == 0) or (mode == 'p' and late) then
+    return 'unreachable'
+  end
+  return late and 'late' or 'live'
+end
+
+-- Returns an empty cache of client statuses, which classify_clients fills with up to `limit` clients.
+--   status     by client. The calling client is live.
+--   channels   by client. The calling client and polling clients have none, because they get no message.
+--   uncounted  whether subscribers could not be counted. A client may then be subscribed on another server.
+local function new_client_cache(ctx, limit)
+  return {status = {[ctx.client] = 'live'}, channels = {}, uncounted = false, capacity = limit}
+end
+
+-- Adds `clients` to the cache, with two commands for all of them. The list may contain duplicates and false.
+local function classify_clients(ctx, cache, clients)
+  local status, added, fields = cache.status, {}, {}
+  for i = 1, #clients do
+    local client = clients[i]
+    if client and not status[client] and #added < cache.capacity then
+      -- A client without a valid entry keeps this status.
+      status[client] = 'gone'
+      added[#added + 1] = client
+      fields[#added] = 'c:' .. client
+    end
+  end
+  if #added == 0 then
+    return
+  end
+  cache.capacity = cache.capacity - #added
+
+  local entries = redis.call('HMGET', ctx.waiters, unpack(fields))
+  local known, deadlines, modes, channels = {}, {}, {}, {}
+  for i = 1, #added do
+    local deadline, mode, channel = parse_liveness(entries[i])
+    if deadline then
+      local n = #known + 1
+      known[n], deadlines[n], modes[n], channels[n] = added[i], deadline, mode, channel
+    end
+  end
+  if #known == 0 then
+    return
+  end
+  -- The count that PUBLISH returns would come too late, and includes the pattern subscribers of monitoring tools.
+  local counts = redis.pcall('PUBSUB', 'NUMSUB', unpack(channels))
+  cache.uncounted = cache.uncounted or counts.err ~= nil
+  for n = 1, #known do
+    status[known[n]] = client_status(deadlines[n], modes[n], counts.err and -1 or counts[2 * n], ctx.now)
+    if modes[n] ~= 'p' then
+      cache.channels[known[n]] = channels[n]
+    end
+  end
+end
+
+-- Classifies the clients of up to 512 owners. Returns the cache and each owner's client.
+local function classify_owners(ctx, owners)
+  local cache, clients = new_client_cache(ctx, #owners), {}
+  for i = 1, #owners do
+    clients[i] = client_of(owners[i])
+  end
+  classify_clients(ctx, cache, clients)
+  return cache, clients
+end
+
+-- Stores when the calling client will have rechecked: after the `remaining` ms in its reply, or after its longest
+-- recheck interval, plus an eighth and 300 ms.
+local function write_liveness(ctx, request, remaining)
+  local interval = math.min(tonumber(remaining), request.check_max)
+  if interval < 0 then
+    interval = request.check_max
+  end
+  local deadline = ctx.now + interval * 1125 + 300000
+  redis.call('HSET', ctx.waiters, 'c:' .. ctx.client,
+    format_int(deadline) .. ' ' .. request.mode .. ' ' .. request.channel)
+  extend_expiry(ctx.waiters, request.side_key_ttl)
+  sweep_waiters(ctx)
+end
+
+-- Marks the client whose grant expired unclaimed as late, unless it is the caller, and forgets the grant. `grant`
+-- begins with the owner, or is false if there is none.
+local function expire_grant(ctx, grant)
+  if not grant then
+    return
+  end
+  local client = string.match(grant, '^([^:]+):')
+  if client and client ~= ctx.client then
+    local deadline, mode, channel = parse_liveness(redis.call('HGET', ctx.waiters, 'c:' .. client))
+    if deadline and deadline > ctx.now then
+      redis.call('HSET', ctx.waiters, 'c:' .. client, ctx.stamp .. ' ' .. mode .. ' ' .. channel)
+    end
+  end
+  redis.call('HDEL', ctx.waiters, 'g')
+end

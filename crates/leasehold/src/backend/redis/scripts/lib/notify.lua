@@ -1,0 +1,22 @@
+-- Push messages. Scripts publish after all their writes.
+
+-- All arguments are strings. See "Push messages" in docs/protocol.md for the kinds.
+local function format_message(ctx, kind, owner, token_str, ttl)
+  return kind .. ' ' .. owner .. ' ' .. token_str .. ' ' .. ctx.stamp .. ' ' .. ttl
+    .. ' ' .. #ctx.name .. ' ' .. ctx.name
+end
+
+-- Publishes `message`, unless `channel` is nil. Returns the channel if it was denied, and nil otherwise. A denial is
+-- not an error, because the change that the message reports has already happened.
+local function publish(channel, message)
+  if channel and type(redis.pcall('PUBLISH', channel, message)) == 'table' then
+    return channel
+  end
+  return nil
+end
+
+-- Returns the message that tells a waiter that the token counter is unusable. The waiter then sends its own acquire
+-- request, which fails with the error.
+local function counter_failure_message(ctx, owner)
+  return format_message(ctx, 'c', owner, '0', '0')
+end

@@ -1,0 +1,127 @@
+-- The queue, which is a sorted set of owners scored by ticket, and the steps that both acquire scripts have in common.
+
+-- Parses the arguments that lock/acquire.lua describes.
+local function parse_acquire(args)
+  local claim, action, ticket, check_max, max_waiters, client, mode, channel =
+    string.match(args[5], '^(%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (.*)$')
+  return {
+    owner = args[1], lease = args[2], claim = claim, waits = action == 'wait', ticket = ticket ~= '0' and ticket,
+    check_max = check_max, max_waiters = tonumber(max_waiters), client = client, mode = mode, channel = channel,
+    -- A minute beyond the latest liveness deadline that this request can set.
+    side_key_ttl = math.ceil(check_max * 1.125) + 60300,
+  }
+end
+
+-- Returns the owner's ticket in the queue or false, or nil and an error reply.
+local function read_ticket(ctx, owner)
+  local ticket = redis.pcall('ZSCORE', ctx.queue, owner)
+  if type(ticket) == 'table' and ticket.err then
+    return nil, key_error(ctx.queue, 'sorted set', ticket)
+  end
+  return ticket, nil
+end
+
+-- Returns the kind of the first waiter if it differs from the caller's. While nothing is held, that waiter determines
+-- which kind may use the name. `call` is redis.call, or redis.pcall to ignore side keys of the wrong type.
+local function conflicting_waiter_kind(ctx, call)
+  local owner = call('ZRANGE', ctx.queue, '0', '0')[1]
+  local entry = owner and call('HGET', ctx.waiters, 'w:' .. owner)
+  local _, _, kind = parse_waiter(type(entry) == 'string' and entry)
+  return kind ~= ctx.kind and kind
+end
+
+-- Returns the fields of the waiters hash that hold the entries of `owners`.
+local function waiter_fields(owners)
+  local fields = {}
+  for i = 1, #owners do
+    fields[i] = 'w:' .. owners[i]
+  end
+  return fields
+end
+
+-- Returns the next owners from rank `from`, and their entries. The first page has one owner, which is nearly always
+-- enough, and later pages have 64.
+local function read_queue_page(ctx, from)
+  local owners = redis.call('ZRANGE', ctx.queue, from, from == 0 and 0 or from + 63)
+  return owners, #owners > 0 and redis.call('HMGET', ctx.waiters, unpack(waiter_fields(owners))) or {}
+end
+
+local function remove_waiters(ctx, owners)
+  call_in_chunks('ZREM', ctx.queue, owners)
+  call_in_chunks('HDEL', ctx.waiters, waiter_fields(owners))
+end
+
+-- Returns whether the request's max_waiters keeps it out of the queue, and the waiters whose clients are gone. The
+-- limit does not apply to a waiter that has or had a ticket. Among the first 512 waiters, those that cannot be served
+-- do not count. This function writes nothing, so that a full server still rejects a new waiter.
+local function queue_is_full(ctx, request, queued_ticket)
+  if not request.waits or queued_ticket or request.ticket or request.max_waiters == 0 then
+    return false, nil
+  end
+  local waiting = redis.call('ZCARD', ctx.queue)
+  if waiting < request.max_waiters then
+    return false, nil
+  end
+  local owners, gone = redis.call('ZRANGE', ctx.queue, 0, 511), {}
+  local cache, clients = classify_owners(ctx, owners)
+  for i = 1, #owners do
+    local status = cache.status[clients[i]]
+    if status == 'gone' then
+      gone[#gone + 1] = owners[i]
+    end
+    if status == 'gone' or status == 'unreachable' then
+      waiting = waiting - 1
+    end
+  end
+  return waiting >= request.max_waiters, gone
+end
+
+-- Adds the caller to the queue or refreshes its entry. A request that does not wait is not added. Returns the ticket.
+--   share       '1' for an exclusive lock, else '<share>/<capacity>'
+--   stored      {ticket, entry}: what the server has for this owner. Each is false if it is missing.
+--   will_serve  whether nothing is held, so that this script goes on to serve the queue
+--   gone        nil, or waiters to remove after the first write
+--
+-- If the script may hand over or the caller is already queued, the first write is PEXPIRE, which a full server accepts.
+-- Otherwise it is ZADD, which a full server rejects.
+local function enqueue(ctx, request, share, stored, will_serve, gone)
+  local extend_first = will_serve or stored.ticket
+  if extend_first then
+    extend_expiry(ctx.queue, request.side_key_ttl)
+  end
+  if not request.waits then
+    return nil
+  end
+  local ticket = request.ticket or stored.ticket
+  if not ticket then
+    local last = redis.call('ZRANGE', ctx.queue, -1, -1, 'WITHSCORES')[2]
+    ticket = format_int(math.max((tonumber(last) or 0) + 1, ctx.now))
+  end
+  if ticket ~= stored.ticket then
+    -- A barrier waiter may have been moved behind a departing party, and stays there. Any other waiter returns to its
+    -- ticket, in case a late request queued it again with a new one.
+    redis.call('ZADD', ctx.queue, ctx.kind == 'b' and 'GT' or 'CH', ticket, request.owner)
+    if not extend_first then
+      extend_expiry(ctx.queue, request.side_key_ttl)
+    end
+  end
+  local entry = request.lease .. ' ' .. request.claim .. ' ' .. ctx.kind .. ' ' .. share .. ' ' .. ctx.client
+  if entry ~= stored.entry then
+    redis.call('HSET', ctx.waiters, 'w:' .. request.owner, entry)
+  end
+  if will_serve then
+    -- The script may return before write_liveness sets the expiry.
+    extend_expiry(ctx.waiters, request.side_key_ttl)
+  end
+  if gone then
+    remove_waiters(ctx, gone)
+  end
+  return ticket
+end
+
+-- Returns the last three fields of a `queued` reply: rank, missing and subscribers.
+local function queue_status(ctx, request, stored)
+  local rank = redis.call('ZRANK', ctx.queue, request.owner) or 0
+  local missing = request.ticket and not stored.ticket
+  return rank, missing and 1 or 0, request.mode == 'p' and -1 or count_subscribers(request.channel)
+end

@@ -1,0 +1,97 @@
+-- The record of an exclusive lock, which is a hash with these fields:
+--   <owner>  1, as in Redisson. It is deleted when the hold ends.
+--   owner    o<owner>
+--   f        the metadata: t<token> s<since, us> l<lease, ms>
+--   who      the holder's process, host and label
+--   resting  r<us>, if the lock was released before its minimum hold time and stays taken until then
+
+-- All arguments are strings.
+local function format_metadata(token_str, since, lease)
+  return 't' .. token_str .. ' s' .. since .. ' l' .. lease
+end
+
+-- Returns the token as a string, or nil.
+local function parse_token(metadata)
+  return string.match(metadata, '^t(%d+)')
+end
+
+-- Returns the start of the hold as a string, or nil.
+local function parse_since(metadata)
+  return string.match(metadata, ' s(%d+)')
+end
+
+-- Stores `owner` as the holder. If `who` or `ttl` is false or nil, that field or the expiry is left as it is.
+local function write_holder(name, owner, metadata, who, ttl)
+  if who then
+    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', metadata, 'who', who)
+  else
+    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', metadata)
+  end
+  if ttl then
+    redis.call('PEXPIRE', name, ttl)
+  end
+end
+
+-- Returns the fields owner, f and who as a list, which is empty if the key cannot be a lock record.
+local function read_lock_fields(name)
+  local length = optional_call('HSTRLEN', name, 'owner')
+  if type(length) == 'number' then
+    if length == 0 or length > max_length() or redis.call('HSTRLEN', name, 'f') > max_length()
+      or redis.call('HSTRLEN', name, 'who') > max_length() then
+      return {}
+    end
+    return redis.call('HMGET', name, 'owner', 'f', 'who')
+  elseif not (has_field(name, 'owner') and has_field(name, 'f')) then
+    return {}
+  end
+  local fields = redis.call('HMGET', name, 'owner', 'f', 'who')
+  return math.max(#fields[1], #fields[2], #(fields[3] or '')) <= max_length() and fields or {}
+end
+
+-- Reads a key of any type and returns {owner, has_prefix, metadata, who}. `owner` is nil if the key cannot be a lock
+-- record. `has_prefix` says whether the owner field begins with o, as it does in every record of this library.
+local function read_lock_record(name)
+  local fields = read_lock_fields(name)
+  return {
+    owner = fields[1] and string.sub(fields[1], 2),
+    has_prefix = string.sub(fields[1] or '', 1, 1) == 'o',
+    metadata = fields[2] or '',
+    who = fields[3] or '',
+  }
+end
+
+-- Returns the kind of the shared record at `name`, if there is one. Such a record always has the field `used`.
+local function read_shared_kind(name)
+  return has_field(name, 'used') and string.match(short_field(name, 'kind') or '', '^leasehold:(%a)$')
+end
+
+-- A foreign hash may have a field named `owner`, so a holder must also have its own field.
+local function is_held(name, record)
+  return record.owner and redis.call('HEXISTS', name, record.owner) == 1
+end
+
+-- Returns the four reply fields that describe a holder: state, owner, metadata and who. The state is 'ours' (held),
+-- 'resting', the type of a foreign value, or '' if the key is absent.
+local function describe_holder(name, record)
+  if is_held(name, record) then
+    return 'ours', record.owner, record.metadata, record.who
+  elseif record.owner and redis.call('HEXISTS', name, 'resting') == 1 then
+    return 'resting', record.owner, record.metadata, record.who
+  end
+  local key_type = redis.call('TYPE', name).ok
+  return key_type == 'none' and '' or key_type, '', '', ''
+end
+
+-- Returns what is at `name` instead of the caller's hold: 'other' (another holder), 'absent' or 'foreign'.
+local function found_instead(name, record)
+  if is_held(name, record) then
+    return 'other'
+  end
+  return redis.call('EXISTS', name) == 0 and 'absent' or 'foreign'
+end
+
+-- Returns the reply for a caller that does not hold the lock.
+local function not_holder_reply(name, now)
+  require_writable(name)
+  return {'no', now, found_instead(name, read_lock_record(name))}
+end

@@ -1,0 +1,60 @@
+-- The steps that both release scripts have in common.
+
+-- Parses the arguments that lock/release.lua describes. A plain release has only the first two.
+local function parse_release(args)
+  return {
+    owner = args[1], tombstone_ttl = args[4] ~= '0' and args[4], target = args[5] or 'own', expected = args[6],
+    channel = args[7] ~= '' and args[7], min_hold = tonumber(args[8] or 0),
+  }
+end
+
+-- Updates the waiters hash after a hold has ended. Returns whether there is a queue to serve, and the name of a side
+-- key that has the wrong type or ''. Such a key does not fail the release.
+local function record_release(ctx, request)
+  local waiters_type = redis.call('TYPE', ctx.waiters).ok
+  if waiters_type == 'hash' then
+    -- A forced release does not set prev, so that the holder's own release later reports a loss.
+    if request.target == 'own' then
+      redis.call('HSET', ctx.waiters, 'prev', request.owner)
+    end
+    if ctx.kind == 'x' then
+      redis.call('HDEL', ctx.waiters, 'g')
+    end
+  elseif waiters_type ~= 'none' then
+    return false, ctx.waiters
+  end
+  if request.tombstone_ttl and request.target ~= 'foreign' then
+    write_tombstone(ctx, request.owner, request.tombstone_ttl)
+  end
+  local queue_type = redis.call('TYPE', ctx.queue).ok
+  if queue_type ~= 'zset' and queue_type ~= 'none' then
+    return false, ctx.queue
+  end
+  return queue_type == 'zset', ''
+end
+
+-- Removes an owner that holds nothing from the queue. Returns {queued, released_before}, or nil and an error reply.
+-- Its first write is ZREM, which a full server accepts.
+local function cancel_wait(ctx, request)
+  local has_prev = redis.pcall('HEXISTS', ctx.waiters, 'prev')
+  if type(has_prev) == 'table' then
+    return nil, key_error(ctx.waiters, 'hash', has_prev)
+  end
+  local previous = has_prev == 1 and short_field(ctx.waiters, 'prev')
+  local queued = redis.pcall('ZREM', ctx.queue, request.owner)
+  if type(queued) == 'table' then
+    return nil, key_error(ctx.queue, 'sorted set', queued)
+  end
+  redis.call('HDEL', ctx.waiters, 'w:' .. request.owner)
+  if request.tombstone_ttl then
+    write_tombstone(ctx, request.owner, request.tombstone_ttl)
+  end
+  return {queued = queued, released_before = previous == request.owner}, nil
+end
+
+-- If the release was forced, notifies the former holder's client.
+local function notify_evicted(ctx, request)
+  if request.target == 'seen' and request.channel then
+    publish(request.channel, format_message(ctx, 'e', request.owner, request.expected, '0'))
+  end
+end

@@ -1,0 +1,185 @@
+-- The record of a read-write lock, semaphore, latch or barrier, which is a hash with these fields:
+--   kind     leasehold:<kind>
+--   used     u<sum of the shares>, or the remaining count of a latch
+--   first    e<us>, before which no hold expires
+--   born     b<us>, when a latch was closed. It distinguishes successive latches with the same name.
+--   <owner>  <state><share>[/<change number>] e<end, us> t<token> s<since, us> l<lease, ms> <who>
+-- The state is h for a hold and g for an unclaimed grant. A latch has no owners and no `first`.
+--
+-- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update.
+
+-- Parses an owner's field, or returns nil. `expires` is a number, and the other values are strings. `change` is '' or
+-- '/<change number>'.
+local function parse_hold(value)
+  local state, share, change, expires, token_str, since, lease, who =
+    string.match(value or '', '^(%a)(%d+)(%S*) e(%d+) t(%d+) s(%d+) l(%d+) ?(.*)$')
+  return state and {
+    state = state, share = share, change = change, expires = tonumber(expires), token = token_str, since = since,
+    lease = lease, who = who,
+  }
+end
+
+local function format_hold(hold)
+  return string.format('%s%s%s e%.0f t%s s%s l%s %s',
+    hold.state, hold.share, hold.change, hold.expires, hold.token, hold.since, hold.lease, hold.who)
+end
+
+local function hold_metadata(hold)
+  return format_metadata(hold.token, hold.since, hold.lease)
+end
+
+-- Reads the whole record and writes nothing. Returns the unexpired and the expired holds, each with its `owner`.
+local function read_holds(name, now)
+  local all, holds, expired = redis.call('HGETALL', name), {}, {}
+  for i = 1, #all, 2 do
+    local hold = parse_hold(all[i + 1])
+    if hold then
+      hold.owner = all[i]
+      local list = hold.expires > now and holds or expired
+      list[#list + 1] = hold
+    end
+  end
+  return holds, expired
+end
+
+-- Removes the expired holds, recomputes `record` and returns the other holds. It must not be called for a latch, whose
+-- record it would delete.
+local function purge_expired(ctx, record)
+  local holds, expired = read_holds(ctx.name, ctx.now)
+  local old_first = record.first
+  record.used, record.first = 0, nil
+  for _, hold in ipairs(holds) do
+    record.used = record.used + hold.share
+    record.first = math.min(record.first or hold.expires, hold.expires)
+  end
+  local owners, unclaimed = {}, {}
+  for i, hold in ipairs(expired) do
+    owners[i] = hold.owner
+    if hold.state == 'g' then
+      unclaimed[client_of(hold.owner)] = hold.owner
+    end
+  end
+  -- HDEL and DEL come first, because a full server accepts them and then accepts the other writes.
+  call_in_chunks('HDEL', ctx.name, owners)
+  if #holds == 0 then
+    redis.call('DEL', ctx.name)
+  elseif #expired > 0 then
+    redis.call('HSET', ctx.name, 'used', 'u' .. format_int(record.used), 'first', 'e' .. format_int(record.first))
+  elseif record.first ~= old_first then
+    -- Every hold was renewed. If a full server rejects this write, the next script reads the holds again.
+    redis.pcall('HSET', ctx.name, 'first', 'e' .. format_int(record.first))
+  end
+  -- Holds must expire and be released even if the waiters key has the wrong type.
+  if next(unclaimed) and redis.call('TYPE', ctx.waiters).ok == 'hash' then
+    for _, owner in pairs(unclaimed) do
+      expire_grant(ctx, owner)
+    end
+  end
+  return holds
+end
+
+-- Returns all holds if there are at most `limit`, and an empty list otherwise.
+local function holds_if_few(ctx, record, limit)
+  return record.first and redis.call('HLEN', ctx.name) <= limit + 3 and purge_expired(ctx, record) or {}
+end
+
+-- Returns the `kind` reply for an existing key that the caller's kind cannot use. `shared_kind` is the result of
+-- read_shared_kind.
+local function wrong_kind_reply(name, shared_kind, now)
+  return {'kind', now, shared_kind or read_lock_record(name).has_prefix and 'x' or redis.call('TYPE', name).ok}
+end
+
+-- Reads the totals, and purges expired holds if `first` has passed. Returns `record`, and a `kind` reply if another
+-- kind or a foreign value uses the name. `trusted` skips the size checks, and is for a record in which the caller's
+-- owner has a field.
+local function load_record(ctx, trusted)
+  local record = {used = 0, first = nil, born = 0}
+  local kind = not trusted and read_shared_kind(ctx.name)
+  local fields = (trusted or kind == ctx.kind) and redis.call('HMGET', ctx.name, 'kind', 'used', 'first', 'born')
+  if fields and fields[1] == 'leasehold:' .. ctx.kind then
+    record.used = tonumber(string.sub(fields[2] or '', 2)) or 0
+    record.first = tonumber(string.sub(fields[3] or '', 2))
+    record.born = tonumber(string.sub(fields[4] or '', 2)) or 0
+    if record.first and record.first <= ctx.now then
+      purge_expired(ctx, record)
+    end
+    return record, nil
+  elseif redis.call('EXISTS', ctx.name) == 1 then
+    return record, wrong_kind_reply(ctx.name, trusted and read_shared_kind(ctx.name) or kind, ctx.now)
+  end
+  local waiter_kind = conflicting_waiter_kind(ctx, redis.pcall)
+  return record, waiter_kind and {'kind', ctx.now, waiter_kind}
+end
+
+-- Returns the size that was set for a semaphore, which applies to all clients, or else the capacity in the request.
+-- Caches the size in `record.size`, which is false if none is set.
+local function effective_capacity(ctx, record, requested)
+  if record.size == nil then
+    local size = ctx.kind == 's' and short_string(ctx.size)
+    record.size = size and tonumber(size)
+  end
+  return record.size or tonumber(requested)
+end
+
+-- Writes a hold (state h) or a grant (state g) that expires in `ttl` ms. Returns its token. If no token can be issued,
+-- returns nil and an error reply, and writes no hold. Its first write is INCR.
+local function add_hold(ctx, record, owner, state, share, lease, ttl, who)
+  local token, failure = issue_token(ctx.fence, ctx.fence_ttl, ctx.now)
+  if not token then
+    return nil, failure
+  end
+  local expires = ctx.now + ttl * 1000
+  record.used, record.first = record.used + share, math.min(record.first or expires, expires)
+  local value = format_hold({
+    state = state, share = format_int(share), change = '', expires = expires, token = format_int(token),
+    since = ctx.stamp, lease = lease, who = who,
+  })
+  redis.call('HSET', ctx.name, 'kind', 'leasehold:' .. ctx.kind, 'used', 'u' .. format_int(record.used),
+    'first', 'e' .. format_int(record.first), owner, value)
+  extend_expiry(ctx.name, ttl)
+  return token, nil
+end
+
+-- Extends a hold or grant to `lease` ms from now, or from its start if `fixed`, and marks it as claimed. Never shortens
+-- it. `who` replaces the holder's description unless it is nil. Returns one of:
+--   {'yes', metadata, remaining}
+--   {'no', 'absent' | 'foreign'}
+--   {'err', message}
+-- An expired hold is not revived even if its field still exists, because its share may have been granted again.
+local function extend_hold(name, owner, lease, now, fixed, who)
+  local values = redis.pcall('HMGET', name, owner)
+  local hold = parse_hold(values[1])
+  if not hold or hold.expires <= now then
+    --@include is_wrong_type require_writable read_shared_kind
+    if values.err and not is_wrong_type(values) then
+      return {'err', values.err}
+    end
+    local written = require_writable(name, redis.pcall)
+    if type(written) == 'table' then
+      return {'err', written.err}
+    end
+    local absent = read_shared_kind(name) or redis.call('EXISTS', name) == 0
+    return {'no', absent and 'absent' or 'foreign'}
+  end
+
+  local ttl = lease
+  if fixed then
+    --@include fixed_lease_left
+    ttl = fixed_lease_left(lease, hold.since, now)
+  end
+  hold.state, hold.expires, hold.who = 'h', math.max(hold.expires, now + ttl * 1000), who or hold.who
+  local remaining = ms_until(hold.expires, now)
+  -- The first write. A full server accepts PEXPIRE, and then the HSET.
+  local extended = redis.pcall('PEXPIRE', name, remaining, 'GT')
+  if type(extended) == 'table' then
+    return {'err', extended.err}
+  elseif extended == 0 then
+    --@include restore_expiry
+    restore_expiry(name, remaining)
+  end
+  local written = redis.pcall('HSET', name, owner, format_hold(hold))
+  if type(written) == 'table' then
+    return {'err', written.err}
+  end
+  return {'yes', hold_metadata(hold), remaining}
+end

@@ -1,0 +1,139 @@
+-- Acquires an exclusive lock, joins its queue, or rechecks a wait. It never extends an existing hold.
+--
+-- KEYS  name, fence, queue, waiters
+-- ARGV  owner, lease (ms), fence_ttl (ms), who ('' if anonymous), options
+--       Only the slow path needs the options, so they share one argument, separated by spaces:
+--         claim time (ms), try | wait, ticket (0: none), check_max (longest recheck interval, ms),
+--         max_waiters (0: no limit), client, c (subscribed) | p (polling), channel
+-- Replies, which may grow at the end
+--   metadata, as a string                 acquired on the fast path, for the full lease
+--   held now token remaining unclaimed    unclaimed is 1 for a grant that still needs a claim
+--   queued now remaining HOLDER ticket rank missing subscribers
+--                                         missing is 1 if the owner had a ticket but was not in the queue;
+--                                         subscribers counts those of the client's channel, or is -1
+--   busy now remaining HOLDER
+--   full now remaining HOLDER             not queued, because of max_waiters
+--   void now                              the owner has a tombstone
+--   kind now letter                       another kind uses the name
+--   HOLDER is the four results of describe_holder. If remaining is -2, the lock is free but was not handed over, and
+--   the client should recheck.
+-- First write
+--   INCR for a free lock and ZADD for a new waiter, which a full server rejects. Otherwise PEXPIRE, which it accepts.
+local name, fence, queue, waiters = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
+local owner, lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3], ARGV[4] ~= '' and ARGV[4]
+
+--@include server_time try_clock_token format_metadata write_holder
+local now, stamp = server_time()
+
+-- Fast path: there is no holder and no waiter.
+local existing_keys = fence_ttl ~= '0' and redis.call('EXISTS', name, queue, waiters)
+local uncontended = existing_keys == 0
+if existing_keys == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
+  -- The waiters hash outlives the last waiter by a minute. Only a tombstone or an unclaimed grant in it matters here.
+  uncontended = redis.call('HEXISTS', waiters, 'v:' .. owner) == 0 and redis.call('HEXISTS', waiters, 'g') == 0
+end
+if uncontended and try_clock_token(fence, fence_ttl, now, stamp) then
+  local metadata = format_metadata(stamp, stamp, lease)
+  write_holder(name, owner, metadata, who, lease)
+  return metadata
+end
+
+--@include parse_acquire new_context key_error short_field has_field read_lock_record read_shared_kind describe_holder
+local request = parse_acquire(ARGV)
+local ctx = new_context(KEYS, 'x', request.client, fence_ttl, now, stamp)
+
+local fields = redis.pcall('HMGET', waiters, 'v:' .. owner, 'w:' .. owner)
+if fields.err then
+  return key_error(waiters, 'hash', fields)
+elseif fields[1] then
+  return {'void', now}
+end
+
+local remaining = redis.call('PTTL', name)
+local free = remaining == -2
+local expired_grant = free and short_field(waiters, 'g')
+local record = not free and read_lock_record(name)
+if not free then
+  if has_field(name, owner) then
+    --@include require_writable parse_token
+    require_writable(name)
+    local token_str = parse_token(record.metadata) or '0'
+    local unclaimed = short_field(waiters, 'g') == owner .. ' ' .. token_str
+    return {'held', now, token_str, remaining, unclaimed and 1 or 0}
+  end
+  local kind = not record.owner and read_shared_kind(name)
+  if kind then
+    return {'kind', now, kind}
+  elseif not request.waits then
+    return {'busy', now, remaining, describe_holder(name, record)}
+  end
+end
+
+--@include read_ticket issue_token format_int
+local queued_ticket, queue_failure = read_ticket(ctx, owner)
+if queue_failure then
+  return queue_failure
+end
+
+-- Makes the caller the holder. Returns the reply, or nil and an error reply.
+local function acquire_free_lock()
+  local token, failure = issue_token(fence, fence_ttl, now)
+  if not token then
+    return nil, failure
+  end
+  write_holder(name, owner, format_metadata(format_int(token), stamp, lease), who, lease)
+  return {'held', now, token, lease, 0}, nil
+end
+
+if free and redis.call('EXISTS', queue) == 0 then
+  local reply, failure = acquire_free_lock()
+  if reply and expired_grant then
+    redis.call('HDEL', waiters, 'g')
+  end
+  return reply or failure
+end
+
+--@include queue_is_full enqueue write_liveness queue_status publish
+local full, gone
+if free then
+  --@include conflicting_waiter_kind
+  local kind = conflicting_waiter_kind(ctx, redis.call)
+  if kind then
+    return {'kind', now, kind}
+  end
+else
+  full, gone = queue_is_full(ctx, request, queued_ticket)
+end
+if full then
+  return {'full', now, remaining, describe_holder(name, record)}
+end
+local stored = {ticket = queued_ticket, entry = fields[2]}
+local ticket = enqueue(ctx, request, '1', stored, free, gone)
+
+local state, holder, metadata, holder_who = '', '', '', ''
+local result = {}
+if free then
+  --@include expire_grant hand_over
+  expire_grant(ctx, expired_grant)
+  result = hand_over(ctx, request.waits and owner)
+  if result.owner == owner then
+    return {'held', now, result.token, result.ttl, 1}
+  elseif result.owner then
+    remaining, state, holder, metadata = result.ttl, 'ours', result.owner, result.metadata
+  elseif not (request.waits or result.failure or result.truncated) then
+    -- No waiter can be served, so the caller may go first.
+    local reply, failure = acquire_free_lock()
+    return reply or failure
+  end
+else
+  state, holder, metadata, holder_who = describe_holder(name, record)
+end
+
+local reply = result.failure
+if request.waits then
+  write_liveness(ctx, request, remaining)
+  reply = reply
+    or {'queued', now, remaining, state, holder, metadata, holder_who, ticket, queue_status(ctx, request, stored)}
+end
+publish(result.channel, result.message)
+return reply or {'busy', now, remaining, state, holder, metadata, holder_who}

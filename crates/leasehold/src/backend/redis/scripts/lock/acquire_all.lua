@@ -1,0 +1,61 @@
+-- Acquires several exclusive locks or none of them, and never queues. A repeated request that already holds them all
+-- gets the same tokens and extends nothing.
+--
+-- KEYS  name, fence, queue and waiters of each lock
+-- ARGV  lease (ms), fence_ttl (ms), who, and the owner for each lock
+-- Replies
+--   held now, then token and remaining for each lock
+--   busy now remaining HOLDER index     about the first unavailable lock. The index counts from 0.
+--   void now                            an owner has a tombstone
+--   kind now letter index               another kind uses the name
+--   HOLDER is the four results of describe_holder.
+-- First write
+--   INCR, which a full server rejects. For a repeated request PEXPIRE, which it accepts.
+local lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3]
+local lock_count = #KEYS / 4
+
+--@include server_time read_tombstone
+local now, stamp = server_time()
+local reply, already_held = {'held', now}, 0
+for i = 1, lock_count do
+  local name, queue, waiters, owner = KEYS[4 * i - 3], KEYS[4 * i - 1], KEYS[4 * i], ARGV[i + 3]
+  local tombstone, failure = read_tombstone(waiters, owner)
+  if failure then
+    return failure
+  elseif tombstone then
+    return {'void', now}
+  end
+  if redis.call('EXISTS', name, queue) > 0 then
+    --@include read_lock_record read_shared_kind has_field describe_holder parse_token
+    local record, kind = read_lock_record(name), read_shared_kind(name)
+    if kind then
+      return {'kind', now, kind, i - 1}
+    elseif not has_field(name, owner) then
+      local state, holder, metadata, holder_who = describe_holder(name, record)
+      return {'busy', now, redis.call('PTTL', name), state, holder, metadata, holder_who, i - 1}
+    end
+    already_held = already_held + 1
+    reply[2 * i + 1], reply[2 * i + 2] = parse_token(record.metadata) or '0', redis.call('PTTL', name)
+  end
+end
+if already_held == lock_count then
+  --@include require_writable
+  require_writable(KEYS[1])
+  return reply
+end
+
+--@include issue_token format_int format_metadata write_holder
+for i = 1, lock_count do
+  local name, fence, owner = KEYS[4 * i - 3], KEYS[4 * i - 2], ARGV[i + 3]
+  local token, failure = issue_token(fence, fence_ttl, now)
+  if not token then
+    -- Release the locks acquired so far.
+    for j = 1, i - 1 do
+      redis.call('DEL', KEYS[4 * j - 3])
+    end
+    return failure
+  end
+  write_holder(name, owner, format_metadata(format_int(token), stamp, lease), who, lease)
+  reply[2 * i + 1], reply[2 * i + 2] = token, lease
+end
+return reply

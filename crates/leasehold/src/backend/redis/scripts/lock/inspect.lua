@@ -1,0 +1,30 @@
+#!lua flags=no-writes
+-- Reports the holder of an exclusive lock and the length of its queue.
+--
+-- KEYS  name, queue
+-- ARGV  none
+-- Replies
+--   now remaining waiters state owner metadata who      state is ours (held) or resting
+--   now remaining waiters type preview fingerprint ''   a foreign value; the last four are '' if the key is absent
+-- First write
+--   None, so a full server or a replica also runs it.
+local name, queue = KEYS[1], KEYS[2]
+
+--@include server_time is_wrong_type read_lock_record describe_holder
+local now = server_time()
+local remaining = redis.call('PTTL', name)
+local queued = redis.pcall('ZCARD', queue)
+if type(queued) == 'table' then
+  if not is_wrong_type(queued) then
+    return queued
+  end
+  queued = 0
+end
+
+local state, owner, metadata, who = describe_holder(name, read_lock_record(name))
+if state == 'ours' or state == 'resting' or state == '' then
+  return {now, remaining, queued, state, owner, metadata, who}
+end
+--@include fingerprint
+local digest, preview = fingerprint(name, state)
+return {now, remaining, queued, state, preview, digest, ''}

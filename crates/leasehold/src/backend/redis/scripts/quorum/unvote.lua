@@ -1,0 +1,14 @@
+-- Releases a lock on one server of a quorum, if it has no queue there. This is a cheaper form of lock/release.lua.
+--
+-- KEYS  name, queue
+-- ARGV  owner
+-- Replies
+--   1  released
+--   0  nothing was done, and the client must use lock/release.lua
+-- First write
+--   DEL, which a full server accepts.
+local name, queue, owner = KEYS[1], KEYS[2], ARGV[1]
+if redis.pcall('HEXISTS', name, owner) ~= 1 or redis.call('EXISTS', queue) == 1 then
+  return 0
+end
+return redis.call('DEL', name)

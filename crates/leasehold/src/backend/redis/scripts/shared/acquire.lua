@@ -1,0 +1,147 @@
+-- Acquires a share of a read-write lock or semaphore, waits at a latch or barrier, or rechecks a wait.
+--
+-- KEYS  name, fence, queue, waiters, size
+-- ARGV  the five of lock/acquire.lua, then kind, share, capacity (as this client knows it)
+--       The share is 0 for a latch or barrier. The capacity of a barrier is its number of parties.
+-- Replies
+--   The lists of lock/acquire.lua. All but `kind` have two more fields after now:
+--     more    1 if the client should run a release, because more waiters can be served
+--     grants  the grants to other owners of this client (see lib/shared_grants.lua)
+--   The state in HOLDER is `several` if the holders were not read.
+-- First write
+--   As in lock/acquire.lua, unless the script first purges expired holds or reads a mailbox.
+local name, queue, waiters = KEYS[1], KEYS[3], KEYS[4]
+local owner, lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
+local kind, share, requested_capacity = ARGV[6], tonumber(ARGV[7]), ARGV[8]
+
+--@include server_time parse_acquire new_context key_error require_writable ms_until format_int read_ticket
+--@include load_record parse_hold effective_capacity add_hold
+local now, stamp = server_time()
+local request = parse_acquire(ARGV)
+local ctx = new_context(KEYS, kind, request.client, fence_ttl, now, stamp)
+
+local fields = redis.pcall('HMGET', waiters, 'v:' .. owner, 'w:' .. owner, 'm:' .. ctx.client, 'o:' .. owner)
+if fields.err then
+  return key_error(waiters, 'hash', fields)
+end
+local tombstone, entry, mailbox, barrier_mark = fields[1], fields[2], fields[3], fields[4]
+if tombstone then
+  return {'void', now, 0, ''}
+end
+local queued_ticket, queue_failure = read_ticket(ctx, owner)
+if queue_failure then
+  return queue_failure
+end
+local record, wrong_kind = load_record(ctx, false)
+
+local grants, passed = '', false
+if mailbox then
+  --@include read_mailbox
+  grants, passed = read_mailbox(ctx, request, mailbox, not wrong_kind)
+end
+if barrier_mark then
+  -- The client has not received the message, which also covered its other owners at this barrier.
+  --@include list_passed_owners
+  grants, passed = grants .. list_passed_owners(ctx, owner), true
+  require_writable(name)
+end
+if passed then
+  return {'held', now, 0, grants, 0, 0, 0}
+elseif wrong_kind then
+  return wrong_kind
+end
+
+local own_hold = parse_hold(redis.call('HGET', name, owner))
+if own_hold then
+  --@include list_caller_grants new_outcome holds_if_few
+  require_writable(name)
+  grants = grants .. ' ' .. list_caller_grants(ctx, new_outcome(), holds_if_few(ctx, record, 256), owner)
+  return {'held', now, 0, grants, own_hold.token, ms_until(own_hold.expires, now), own_hold.state == 'g' and 1 or 0}
+end
+
+local capacity = effective_capacity(ctx, record, requested_capacity)
+local queued = redis.call('ZCARD', queue)
+-- A waiter that is older than the latch waited for an earlier one, which has opened.
+local latch_opened = kind == 'l' and request.ticket and tonumber(request.ticket) < record.born
+if latch_opened or (queued == 0 and record.used + share <= capacity and kind ~= 'b') then
+  if share > 0 then
+    local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
+    return failure or {'held', now, 0, grants, token, lease, 0}
+  end
+  require_writable(name)
+  if latch_opened then
+    --@include remove_waiters
+    remove_waiters(ctx, {owner})
+  end
+  return {'held', now, 0, grants, 0, 0, 0}
+end
+
+--@include queue_is_full enqueue write_liveness queue_status holds_if_few hold_metadata serve_queue list_caller_grants
+--@include publish_grants
+
+-- Returns remaining and HOLDER for the hold that expires first, which is when the client should recheck in case that
+-- holder has crashed. `holds` is empty if there are too many to read.
+local function describe_blocker(holds)
+  local first = holds[1]
+  for i = 2, #holds do
+    if holds[i].expires < first.expires then
+      first = holds[i]
+    end
+  end
+  if first then
+    return ms_until(first.expires, now), 'ours', first.owner, hold_metadata(first), first.who
+  end
+  local remaining = record.first and ms_until(record.first, now) or request.check_max
+  if kind == 'l' and record.used > 0 then
+    -- A latch with a time limit opens without a message when its key expires.
+    local ttl = redis.call('PTTL', name)
+    remaining = ttl > 0 and ttl or remaining
+  end
+  return remaining, record.used > 0 and 'several' or '', '', '', ''
+end
+
+local will_serve = record.used == 0 and queued > 0
+local full, gone
+if not (will_serve and share <= capacity) then
+  full, gone = queue_is_full(ctx, request, queued_ticket)
+end
+if full then
+  return {'full', now, 0, grants, describe_blocker(holds_if_few(ctx, record, 16))}
+end
+local stored = {ticket = queued_ticket, entry = entry}
+local ticket = enqueue(ctx, request, format_int(share) .. '/' .. requested_capacity, stored, will_serve, gone)
+
+local outcome = serve_queue(ctx, record, request.waits and owner)
+local holds = holds_if_few(ctx, record, 16)
+local more = outcome.more and 1 or 0
+grants = grants .. ' ' .. list_caller_grants(ctx, outcome, holds, owner)
+for _, waiter in ipairs(outcome.served) do
+  if waiter.owner == owner then
+    publish_grants(ctx, outcome)
+    return {'held', now, more, grants, waiter.token or 0, waiter.ttl, 1}
+  end
+end
+
+local fits = record.used + share <= capacity
+local stopped_early = outcome.blocked or outcome.truncated or outcome.more or outcome.failure
+if not request.waits and share > 0 and fits and not stopped_early then
+  -- No remaining waiter can be served, so the caller may go first.
+  local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
+  publish_grants(ctx, outcome)
+  return failure or {'held', now, 0, grants, token, lease, 0}
+end
+
+local remaining, state, holder, metadata, holder_who = describe_blocker(holds)
+if outcome.truncated and fits then
+  remaining = -2
+end
+local reply = outcome.failure
+if request.waits then
+  write_liveness(ctx, request, remaining)
+  reply = reply or {
+    'queued', now, more, grants, remaining, state, holder, metadata, holder_who, ticket,
+    queue_status(ctx, request, stored),
+  }
+end
+publish_grants(ctx, outcome)
+return reply or {'busy', now, more, grants, remaining, state, holder, metadata, holder_who}

@@ -1,0 +1,65 @@
+-- Releases a share, cancels a wait or releases by force, and then serves the waiters that fit. An unusable counter, a
+-- side key of the wrong type or a denied channel never keeps a hold from ending.
+--
+-- KEYS  name, fence, queue, waiters, size
+-- ARGV  all eight of lock/release.lua, then kind. The target is own or seen, and min_hold is ignored.
+-- Replies
+--   released now more grants broken
+--   not now more grants found queued before
+--   See shared/acquire.lua for more and grants, and lock/release.lua for the other fields.
+-- First write
+--   HDEL, DEL, ZREM or PEXPIRE, all of which a full server accepts. The script does not depend on the HSET that a purge
+--   may try before them.
+local name, queue = KEYS[1], KEYS[3]
+local owner, fence_ttl, client, kind = ARGV[1], ARGV[2], ARGV[3], ARGV[9]
+
+--@include server_time new_context format_int parse_release has_field load_record parse_hold notify_evicted
+local now, stamp = server_time()
+local ctx = new_context(KEYS, kind, client, fence_ttl, now, stamp)
+local request = parse_release(ARGV)
+local record, wrong_kind = load_record(ctx, has_field(name, owner))
+local hold = not wrong_kind and parse_hold(redis.call('HGET', name, owner))
+local found = wrong_kind and 'foreign' or 'absent'
+
+local has_queue, broken, cancelled, failure
+if hold and (request.target == 'own' or hold.token == request.expected) then
+  --@include record_release
+  redis.call('HDEL', name, owner)
+  record.used = record.used - hold.share
+  if record.used <= 0 then
+    redis.call('DEL', name)
+    record.used, record.first = 0, nil
+  else
+    redis.call('HSET', name, 'used', 'u' .. format_int(record.used))
+  end
+  has_queue, broken = record_release(ctx, request)
+  if not has_queue then
+    notify_evicted(ctx, request)
+    return {'released', now, 0, '', broken}
+  end
+elseif request.target == 'own' then
+  --@include cancel_wait
+  cancelled, failure = cancel_wait(ctx, request)
+  if failure then
+    return failure
+  end
+  -- The cancelled waiter may have blocked others.
+  has_queue = not wrong_kind and redis.call('EXISTS', queue) == 1
+else
+  --@include require_writable
+  require_writable(name)
+  return {'not', now, 0, '', found, 0, 0}
+end
+
+--@include serve_queue new_outcome holds_if_few list_caller_grants list_new_grants publish_grants
+local outcome = has_queue and serve_queue(ctx, record, nil) or new_outcome()
+local more = outcome.more and 1 or 0
+if cancelled then
+  -- This may be a repeated release whose first reply, which carried grants, was lost.
+  local grants = list_caller_grants(ctx, outcome, holds_if_few(ctx, record, 256), nil)
+  publish_grants(ctx, outcome)
+  return {'not', now, more, grants, found, cancelled.queued, cancelled.released_before and 1 or 0}
+end
+broken = publish_grants(ctx, outcome) or broken
+notify_evicted(ctx, request)
+return {'released', now, more, list_new_grants(outcome, client, nil), broken}
