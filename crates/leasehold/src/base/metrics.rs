@@ -56,7 +56,7 @@ impl<'a> AcquireTimer<'a> {
         self.count(outcome);
         if outcome == "acquired" {
             record(|| {
-                histogram!("leasehold_wait_seconds", self.class.labels()).record(seconds_since(self.started))
+                histogram!("leasehold_wait_seconds", self.class.labels()).record(seconds_since(self.started));
             });
         }
         self.forget();
@@ -69,7 +69,7 @@ impl<'a> AcquireTimer<'a> {
 
     fn count(&self, outcome: &'static str) {
         record(|| {
-            counter!("leasehold_acquisitions_total", self.class.labels_with("outcome", outcome)).increment(1)
+            counter!("leasehold_acquisitions_total", self.class.labels_with("outcome", outcome)).increment(1);
         });
     }
 }
@@ -135,7 +135,7 @@ pub(crate) fn renewal_timer(due: Moment) {
 pub(crate) fn script_call(script: &'static str, replied: bool) {
     let outcome = if replied { "answered" } else { "failed" };
     record(|| {
-        counter!("leasehold_script_calls_total", "script" => script, "outcome" => outcome).increment(1)
+        counter!("leasehold_script_calls_total", "script" => script, "outcome" => outcome).increment(1);
     });
 }
 
