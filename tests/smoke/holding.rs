@@ -91,7 +91,7 @@ async fn invalid_names_and_leases_are_explained() {
         assert!(error.to_string().contains(rule), "{error}");
     }
     let error = client.lock("a").unwrap().renewed(ms(100)).unwrap_err();
-    assert!(error.to_string().contains("the shortest is 200ms"), "{error}");
+    assert!(error.to_string().contains("at least 200ms"), "{error}");
 }
 
 #[tokio::test]

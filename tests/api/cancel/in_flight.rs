@@ -145,7 +145,7 @@ async fn timed_out_acquire_is_undone() {
     println!("{error}");
     assert_eq!(error.kind(), ErrorKind::TimedOut, "{error}");
     assert!(error.may_have_changed_server(), "{error}");
-    assert!(error.to_string().contains("may have changed"), "{error}");
+    assert!(error.to_string().contains("may have been applied"), "{error}");
     // The cleanup goes over a new connection.
     relay.cut();
     relay.let_go();

@@ -40,8 +40,7 @@ async fn late_reply_never_yields_an_expired_guard() {
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, TIMEOUT * 2).await;
     let lock = client.lock("a").unwrap().fixed(Duration::from_secs(3)).unwrap();
-    drop(take(&lock).await);
-    inspector.nothing_left(TIMEOUT).await;
+    let _ = take(&lock).await.release().await.unwrap();
     for waits in [false, true] {
         relay.hold(Direction::ToClient);
         let lock = lock.clone();

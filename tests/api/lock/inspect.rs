@@ -113,7 +113,7 @@ async fn busy_reports_holder_lease_and_queue_position() {
     };
     assert_eq!(busy.place(), Some(2), "behind the first waiter");
     assert_eq!(busy.holder().unwrap().client().unwrap().owner(), guard.owner_id());
-    assert!(busy.to_string().contains("place 2"), "{busy}");
+    assert!(busy.to_string().contains("position 2"), "{busy}");
     until_queued(&three.lock("a").unwrap(), 1).await;
     first.abort();
 }

@@ -24,7 +24,10 @@ async fn early_release_leaves_the_lock_resting() {
     let busy = assert_busy(&other).await;
     let Some(Holder::Resting(last)) = busy.holder() else { panic!("{busy:?}") };
     assert_eq!((last.owner(), last.label()), (&*owner, Some("web-1")));
-    assert!(busy.to_string().contains("resting for another") && busy.to_string().contains("web-1"), "{busy}");
+    assert!(
+        busy.to_string().contains("reserved for another") && busy.to_string().contains("web-1"),
+        "{busy}"
+    );
     let Remaining::For(rest) = busy.remaining() else { panic!("{busy:?}") };
     assert!(
         rest > Duration::from_secs(30) && rest <= Duration::from_secs(60),

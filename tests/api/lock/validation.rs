@@ -64,7 +64,7 @@ async fn name_that_is_only_a_hash_tag_is_rejected() {
     let mut admin = server.admin().await;
     let client = Client::connect(&server.url()).await.unwrap();
     let before = stats(&mut admin).await;
-    assert_rejected(&client.lock("{lock:a}").unwrap_err(), "wholly a hash tag");
+    assert_rejected(&client.lock("{lock:a}").unwrap_err(), "only a hash tag");
     assert_rejected(&client.lock("{lock:a}:queue").unwrap_err(), "`:queue`");
     assert_eq!(sent_since(&mut admin, &before).await, []);
 }
@@ -79,15 +79,15 @@ async fn invalid_durations_and_labels_are_rejected_before_any_command() {
     let before = stats(&mut admin).await;
     let too_long = Duration::from_secs(24 * 3_600) + ms(1);
     for bad in [Duration::ZERO, ms(1), ms(199)] {
-        assert_rejected(&lock.clone().renewed(bad).unwrap_err(), "the shortest is 200ms");
-        assert_rejected(&lock.clone().fixed(bad).unwrap_err(), "the shortest is 200ms");
-        assert_rejected(&lock.clone().max_hold(bad).unwrap_err(), "the shortest is 200ms");
-        assert_rejected(&guard.extend_to(bad).await.unwrap_err(), "the shortest is 200ms");
+        assert_rejected(&lock.clone().renewed(bad).unwrap_err(), "at least 200ms");
+        assert_rejected(&lock.clone().fixed(bad).unwrap_err(), "at least 200ms");
+        assert_rejected(&lock.clone().max_hold(bad).unwrap_err(), "at least 200ms");
+        assert_rejected(&guard.extend_to(bad).await.unwrap_err(), "at least 200ms");
     }
     for bad in [too_long, Duration::MAX] {
-        assert_rejected(&lock.clone().renewed(bad).unwrap_err(), "the longest is");
-        assert_rejected(&lock.clone().fixed(bad).unwrap_err(), "the longest is");
-        assert_rejected(&guard.extend_to(bad).await.unwrap_err(), "the longest is");
+        assert_rejected(&lock.clone().renewed(bad).unwrap_err(), "at most 86400s");
+        assert_rejected(&lock.clone().fixed(bad).unwrap_err(), "at most 86400s");
+        assert_rejected(&guard.extend_to(bad).await.unwrap_err(), "at most 86400s");
     }
     assert_rejected(&lock.clone().label(&"x".repeat(33)).unwrap_err(), "at most 32");
     assert_rejected(&lock.clone().label("two\nlines").unwrap_err(), "control character");
@@ -126,20 +126,20 @@ async fn invalid_client_options_are_rejected_before_connecting() {
     let relay = Relay::to(&server);
     let with = |change: fn(ClientBuilder) -> ClientBuilder| change(Client::builder(&relay.url()));
     let cases: [(ClientBuilder, &str); 14] = [
-        (with(|b| b.lease(ms(199))), "the shortest is 200ms"),
-        (with(|b| b.lease(Duration::MAX)), "the longest is"),
+        (with(|b| b.lease(ms(199))), "at least 200ms"),
+        (with(|b| b.lease(Duration::MAX)), "at most 86400s"),
         (with(|b| b.margin(Duration::from_secs(11))), "margin"),
-        (with(|b| b.connect_timeout(Duration::ZERO)), "connect time-out"),
-        (with(|b| b.connect_timeout(Duration::MAX)), "connect time-out"),
-        (with(|b| b.command_timeout(ms(9))), "command time-out"),
-        (with(|b| b.command_timeout(Duration::from_secs(61))), "command time-out"),
+        (with(|b| b.connect_timeout(Duration::ZERO)), "connect_timeout"),
+        (with(|b| b.connect_timeout(Duration::MAX)), "connect_timeout"),
+        (with(|b| b.command_timeout(ms(9))), "command_timeout"),
+        (with(|b| b.command_timeout(Duration::from_secs(61))), "command_timeout"),
         (with(|b| b.retry(ms(2), ms(1), ms(0))), "above its cap"),
         (with(|b| b.retry(ms(1), Duration::from_secs(61), ms(0))), "at most 60s"),
         (with(|b| b.retry(ms(1), ms(1), Duration::MAX)), "at most 60s"),
         (with(|b| b.label(&"x".repeat(33))), "at most 32"),
         (with(|b| b.label("a\tb")), "control character"),
-        (with(|b| b.keep_counters(Duration::ZERO)), "fence counters cannot be kept"),
-        (with(|b| b.keep_counters(Duration::MAX)), "fence counters cannot be kept"),
+        (with(|b| b.keep_counters(Duration::ZERO)), "keep_counters must be"),
+        (with(|b| b.keep_counters(Duration::MAX)), "keep_counters must be"),
     ];
     for (builder, rule) in cases {
         assert_rejected(&builder.connect().await.unwrap_err(), rule);
@@ -168,6 +168,6 @@ async fn owner_of_another_lock_is_rejected_before_any_command() {
     let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
     let guard = take(&a).await;
     let before = stats(&mut admin).await;
-    assert_rejected(&b.acquire_as(&guard.owner()).unwrap_err(), "this owner holds");
+    assert_rejected(&b.acquire_as(&guard.owner()).unwrap_err(), "the owner holds");
     assert_eq!(sent_since(&mut admin, &before).await, []);
 }

@@ -1,6 +1,6 @@
 //! Holders in separate processes that are suspended, killed or terminated.
 
 mod controller;
+mod example;
 mod exit;
-mod story;
 mod suspend;

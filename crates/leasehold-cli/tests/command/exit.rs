@@ -106,7 +106,7 @@ async fn max_hold_exits_124_and_min_hold_keeps_the_lock() {
     assert_eq!(min_hold.code, Some(0), "exits at once with the job's code: {min_hold:?}");
     let next = execute(&mut leasehold(&server, &["run", "short", "-n", "true"])).await;
     assert_eq!(next.code, Some(75), "{next:?}");
-    assert!(next.err.contains("short is busy: resting for another "), "{next:?}");
+    assert!(next.err.contains("short is busy: reserved for another "), "{next:?}");
 }
 
 #[tokio::test]
