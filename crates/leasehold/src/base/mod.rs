@@ -12,3 +12,4 @@ pub(crate) mod metrics;
 pub(crate) mod metrics;
 pub(crate) mod outcome;
 pub(crate) mod owner;
+pub(crate) mod panic;

@@ -2,19 +2,21 @@
 //!
 //! When `main` returns, its guards are dropped, then the runtime, and then the process exits, which ends the
 //! background thread. So each runtime that uses a client gets an idle task whose destructor waits for the releases.
+//! This is the only task that the engine spawns outside the background thread.
 //!
 //! A guard owned by another task may be dropped after that destructor has run. It then spawns a new task, which a
 //! runtime that is shutting down drops immediately, so the wait happens there.
 
 use std::cell::Cell;
 use std::collections::HashSet;
-use std::sync::{Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::runtime::{Handle, Id};
 use tokio_util::sync::CancellationToken;
 
-use super::context::Context;
+use super::state::{PendingReleases, Table};
 
 /// The longest time that releases delay the shutdown of one runtime, for all clients together.
 pub(crate) const SHUTDOWN_WAIT: Duration = Duration::from_secs(2);
@@ -24,8 +26,9 @@ thread_local! {
     static SHUTTING_DOWN: Cell<Option<(Id, Duration)>> = const { Cell::new(None) };
 }
 
-pub(crate) struct ShutdownHooks {
-    client: Weak<Context>,
+pub(super) struct ShutdownHooks {
+    table: Arc<Mutex<Table>>,
+    releases: Arc<PendingReleases>,
     /// The runtimes that have a hook, or need none.
     runtimes: Mutex<HashSet<Id>>,
     /// Cancelled when the client has no releases left to send. The hooks then end without waiting.
@@ -33,16 +36,20 @@ pub(crate) struct ShutdownHooks {
 }
 
 impl ShutdownHooks {
-    pub(super) fn new(client: Weak<Context>, background: Id) -> Self {
-        Self { client, runtimes: Mutex::new([background].into()), finished: CancellationToken::new() }
+    pub(super) fn new(table: Arc<Mutex<Table>>, releases: Arc<PendingReleases>, background: Id) -> Self {
+        Self {
+            table,
+            releases,
+            runtimes: Mutex::new([background].into()),
+            finished: CancellationToken::new(),
+        }
     }
 
-    /// Gives the current runtime a hook, if there is a runtime and it has none. Must not be called while the
-    /// client's table is locked.
-    pub(super) fn install(&self) {
+    /// Gives the current runtime a hook, if there is a runtime and it has none. The table must not be locked.
+    pub(super) fn install(self: &Arc<Self>) {
         let Ok(runtime) = Handle::try_current() else { return };
-        if self.runtimes.lock().unwrap_or_else(PoisonError::into_inner).insert(runtime.id()) {
-            let hook = Hook { client: self.client.clone(), runtime: runtime.id() };
+        if self.runtimes.lock().insert(runtime.id()) {
+            let hook = Hook { hooks: Arc::downgrade(self), runtime: runtime.id() };
             let finished = self.finished.clone();
             runtime.spawn(async move {
                 let _hook = hook;
@@ -53,26 +60,23 @@ impl ShutdownHooks {
 }
 
 struct Hook {
-    client: Weak<Context>,
+    hooks: Weak<ShutdownHooks>,
     runtime: Id,
 }
 
 impl Drop for Hook {
     fn drop(&mut self) {
-        let Some(client) = self.client.upgrade().filter(|client| !client.hooks.finished.is_cancelled())
-        else {
-            return;
-        };
-        client.hooks.runtimes.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.runtime);
+        let Some(hooks) = self.hooks.upgrade().filter(|hooks| !hooks.finished.is_cancelled()) else { return };
+        hooks.runtimes.lock().remove(&self.runtime);
         let waited = match SHUTTING_DOWN.get() {
             Some((runtime, waited)) if runtime == self.runtime => waited,
             _ => Duration::ZERO,
         };
         // Guards that are dropped one by one wait a round trip each. Half of the time is kept for the last of
         // them, which then waits for all the others together.
-        let limit = if client.table().holders.is_empty() { SHUTDOWN_WAIT } else { SHUTDOWN_WAIT / 2 };
-        let began = Instant::now();
-        client.releases.block_until_attempted(limit.saturating_sub(waited));
-        SHUTTING_DOWN.set(Some((self.runtime, waited + began.elapsed())));
+        let limit = if hooks.table.lock().holders.is_empty() { SHUTDOWN_WAIT } else { SHUTDOWN_WAIT / 2 };
+        let started = Instant::now();
+        hooks.releases.block_until_attempted(limit.saturating_sub(waited));
+        SHUTTING_DOWN.set(Some((self.runtime, waited + started.elapsed())));
     }
 }

@@ -1,133 +1,133 @@
-//! Whether work may start on a hold that was handed over before the hold is claimed, and until when it is ours then.
+//! Decides whether a granted lock may be used before the grant is claimed, and computes its deadline.
 //!
-//! A push says when it was written, by the server's clock alone. Which moment of ours that was follows from a reply
-//! of the same server process that named an *earlier* holder: an [`Anchor`].
+//! A pushed grant carries the time at which it was written, but on the server's clock. To translate that to the
+//! client's clock, the client needs an [`Anchor`]: a reply from the same server process that named an *earlier*
+//! holder.
 
 use std::time::Duration;
 
-use super::deadline::{Margin, deadline};
+use super::deadline::deadline;
 use crate::base::clock::Moment;
 
-/// As many hands as a lock can pass through while a push is on its way, and more.
-const KEPT: usize = 8;
+/// The number of anchors kept per lock. A lock changes holders less often than this while a push is in transit.
+const MAX_ANCHORS: usize = 8;
 
 /// How long a hold runs before it is claimed. A shorter hold saves the claim, and a longer one has its full
 /// lease from then on.
 const CLAIM_DELAY: Duration = Duration::from_millis(80);
 
-/// A server process, which has one clock.
+/// Identifies a server process, and therefore a clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RunId(pub(crate) u64);
 
-/// When a push was written: microseconds on the clock of that process.
+/// The time at which a push message was written, in microseconds on the clock of one server process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stamp {
+    // RENAME: run_id
     pub(crate) process: RunId,
     pub(crate) at: u64,
 }
 
-/// A reply that named the lock's holder by its token. Its script read `at` after the request was first sent.
+/// Relates the two clocks: after `sent`, the server read `server_time` while the holder had `token`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Anchor {
     pub(crate) sent: Moment,
-    pub(crate) at: u64,
+    pub(crate) server_time: u64,
     pub(crate) token: u64,
 }
 
-/// A hold that was written for a waiter, with its claim time.
+/// The short lease that a hand-over gave to a waiter.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct HandedOver {
+pub(crate) struct GrantedLease {
     pub(crate) token: u64,
     pub(crate) remaining: Duration,
-    pub(crate) told: Told,
+    pub(crate) source: GrantSource,
 }
 
-impl HandedOver {
-    /// It lives until then, or a little longer, unless it is claimed.
-    pub(crate) fn until(&self) -> Moment {
-        let (Told::Push { arrived: told, .. } | Told::Reply { sent: told }) = self.told;
-        told + self.remaining
+impl GrantedLease {
+    /// Estimates when the grant expires if it is not claimed.
+    pub(crate) fn expires(&self) -> Moment {
+        let (GrantSource::Push { arrived: start, .. } | GrantSource::Reply { sent: start }) = self.source;
+        start + self.remaining
     }
 }
 
+/// How the client learned of a grant.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Told {
-    /// By a push. Without a stamp it is not certain which process wrote it.
+pub(crate) enum GrantSource {
+    /// A push message. It has no stamp if the server process that wrote it is unknown.
     Push { arrived: Moment, stamp: Option<Stamp> },
-    /// By the reply to a request that was first sent then, which is all that it takes.
+    /// The reply to a request that was first sent at `sent`. This needs no anchor.
     Reply { sent: Moment },
 }
 
-/// A hold that begins unclaimed.
+/// The timing of a hold that starts before it is claimed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Early {
+pub(crate) struct EarlyStart {
     pub(crate) deadline: Moment,
     /// After [`CLAIM_DELAY`], or earlier if less than two thirds of the claim time would be left for retries.
     pub(crate) claim_at: Moment,
 }
 
-/// What replies have said about one lock: the last one about each of its last holders.
+/// The latest anchor for each recent holder of one lock.
 #[derive(Debug, Default)]
 pub(crate) struct Anchors {
-    process: Option<RunId>,
-    /// By token: that, and no clock, says which script ran before which.
-    known: Vec<Anchor>,
-    /// The largest token that was heard of.
-    newest: u64,
+    run_id: Option<RunId>,
+    /// Sorted by token. Tokens show the order in which scripts ran; the server's clock may have been stepped.
+    by_token: Vec<Anchor>,
+    highest_token: u64,
 }
 
 impl Anchors {
-    pub(crate) fn note(&mut self, process: RunId, anchor: Anchor) {
-        if self.process != Some(process) {
-            *self = Self { process: Some(process), ..Self::default() };
+    pub(crate) fn insert(&mut self, run_id: RunId, anchor: Anchor) {
+        if self.run_id != Some(run_id) {
+            *self = Self { run_id: Some(run_id), ..Self::default() };
         }
-        self.newest = self.newest.max(anchor.token);
-        let place = self.known.partition_point(|known| known.token < anchor.token);
-        match self.known.get_mut(place) {
-            Some(known) if known.token == anchor.token => *known = anchor,
-            _ => self.known.insert(place, anchor),
+        self.highest_token = self.highest_token.max(anchor.token);
+        match self.by_token.binary_search_by_key(&anchor.token, |known| known.token) {
+            Ok(index) => self.by_token[index] = anchor,
+            Err(index) => self.by_token.insert(index, anchor),
         }
-        if self.known.len() > KEPT {
-            self.known.remove(0);
+        if self.by_token.len() > MAX_ANCHORS {
+            self.by_token.remove(0);
         }
     }
 
-    /// `None`: the hold is to be claimed first. `claim` is the whole claim time.
-    pub(crate) fn start(
+    /// Returns the timing for an early start, or `None` if the grant must be claimed first.
+    pub(crate) fn early_start(
         &mut self,
-        hold: &HandedOver,
-        claim: Duration,
+        grant: &GrantedLease,
+        claim_time: Duration,
         now: Moment,
-        margin: Margin,
-    ) -> Option<Early> {
-        // Somebody has had the lock since.
-        if hold.token < self.newest {
+        margin: Duration,
+    ) -> Option<EarlyStart> {
+        if grant.token < self.highest_token {
+            // The lock has had a later holder.
             return None;
         }
-        self.newest = hold.token;
-        let written = match hold.told {
-            Told::Reply { sent } => sent,
-            Told::Push { arrived, stamp } => self.written(hold.token, stamp?, arrived)?,
+        self.highest_token = grant.token;
+        let written = match grant.source {
+            GrantSource::Reply { sent } => sent,
+            GrantSource::Push { arrived, stamp } => self.earliest_write(grant.token, stamp?, arrived)?,
         };
-        // More is left where it is no hand-over: a request that was given up has taken the lock all the same.
-        let remaining = hold.remaining.min(claim);
+        // More than the claim time remains if a request that timed out acquired the lock with a full lease.
+        let remaining = grant.remaining.min(claim_time);
         let deadline = deadline(written, remaining, margin);
-        let claim_at = (written + remaining.saturating_sub(claim * 2 / 3)).min(now + CLAIM_DELAY);
-        (deadline.since(now) >= claim / 2).then_some(Early { deadline, claim_at })
+        let claim_at = (written + remaining.saturating_sub(claim_time * 2 / 3)).min(now + CLAIM_DELAY);
+        (deadline.since(now) >= claim_time / 2).then_some(EarlyStart { deadline, claim_at })
     }
 
-    /// A moment before which the push was not written. Counting from its arrival would be wrong: it may have been on
-    /// its way for longer than the hold lasts.
-    fn written(&mut self, token: u64, stamp: Stamp, arrived: Moment) -> Option<Moment> {
-        if self.process != Some(stamp.process) {
+    /// Returns the earliest time at which a push can have been written. Its arrival time would be unsafe, because
+    /// the message may have been in transit for longer than the grant lasts.
+    fn earliest_write(&mut self, token: u64, stamp: Stamp, arrived: Moment) -> Option<Moment> {
+        if self.run_id != Some(stamp.process) {
             return None;
         }
-        let before = |known: &&Anchor| known.token < token;
-        let anchor = self.known.iter().rfind(before)?;
-        let passed = stamp.at.checked_sub(anchor.at).map(|passed| Duration::from_micros(passed) * 9 / 10);
-        let written = passed.map(|passed| anchor.sent + passed).filter(|written| *written <= arrived);
+        let anchor = self.by_token.iter().rfind(|anchor| anchor.token < token)?;
+        let elapsed = stamp.at.checked_sub(anchor.server_time).map(Duration::from_micros);
+        let written = elapsed.map(|elapsed| anchor.sent + elapsed * 9 / 10).filter(|time| *time <= arrived);
         if written.is_none() {
-            // The server's clock was stepped: back, or forward by more than the push was on its way.
+            // The server's clock was stepped backward, or forward by more than the push's transit time.
             *self = Self::default();
         }
         written

@@ -1,0 +1,153 @@
+//! Starts a client's background tasks, and stops them when the client is closed or dropped.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, mpsc};
+use tokio::task::{AbortHandle, JoinHandle};
+use tokio_util::sync::CancellationToken;
+use tracing::{debug, warn};
+use uuid::Uuid;
+
+use super::context::{Context, Settings};
+use super::events::{loss, push};
+use super::state::{OwnerState, ReleaseJob, ServerResidue};
+use super::tasks::{cleanup, recheck, renewal};
+use crate::backend::api::{Backend, PushHandler};
+use crate::base::background::Background;
+use crate::base::outcome::LostReason;
+use crate::base::panic;
+
+const RESTART_DELAY: Duration = Duration::from_millis(50);
+
+/// Owns a client's tasks. When the last handle drops it, the tasks finish the pending releases and end.
+pub(crate) struct Driver {
+    pub(crate) context: Arc<Context>,
+    /// Keeps the thread, whose timers the blocking API uses, running for as long as a handle exists.
+    #[cfg_attr(not(feature = "blocking"), expect(dead_code, reason = "only kept alive"))]
+    pub(crate) background: Background,
+    stop: CancellationToken,
+    abort_handles: Vec<AbortHandle>,
+    tasks: Mutex<Vec<JoinHandle<()>>>,
+}
+
+impl Driver {
+    pub(crate) fn start(
+        backend: Arc<dyn Backend>,
+        pushes: &PushHandler,
+        client_id: Uuid,
+        settings: Settings,
+        background: Background,
+    ) -> Arc<Self> {
+        let (sender, mut jobs) = mpsc::unbounded_channel();
+        let context = Arc::new(Context::new(backend, client_id, settings, sender, background.runtime().id()));
+        push::register(&context, pushes);
+        context.hooks.install();
+        let stop = CancellationToken::new();
+        let tasks = vec![
+            background.spawn({
+                let (context, stop) = (context.clone(), stop.clone());
+                async move { while panicked("renewal", renewal::run(&context, &stop)).await {} }
+            }),
+            background.spawn({
+                let (context, stop) = (context.clone(), stop.clone());
+                async move { while panicked("recheck", recheck::run(&context, &stop)).await {} }
+            }),
+            background.spawn({
+                let (context, stop) = (context.clone(), stop.clone());
+                let finished = context.hooks.finished.clone().drop_guard();
+                async move {
+                    while panicked("cleanup", cleanup::run(&context, &mut jobs, &stop)).await {}
+                    drop(finished);
+                    // The guards that were dropped with the last handle have now been released.
+                    context.backend.close(context.settings.command_timeout).await;
+                }
+            }),
+        ];
+        let abort_handles = tasks.iter().map(JoinHandle::abort_handle).collect();
+        Arc::new(Self { context, background, stop, abort_handles, tasks: Mutex::new(tasks) })
+    }
+
+    /// Stops the tasks and waits for them to end. Cancel safe, and concurrent callers all wait.
+    async fn stop(&self) {
+        self.stop.cancel();
+        let mut tasks = self.tasks.lock().await;
+        while let Some(task) = tasks.last_mut() {
+            let _ = task.await;
+            tasks.pop();
+        }
+    }
+
+    /// Ends the tasks and closes the connections immediately.
+    async fn abort(&self) {
+        self.stop.cancel();
+        self.abort_handles.iter().for_each(AbortHandle::abort);
+        self.context.cleanup.abandon();
+        self.context.backend.close(Duration::ZERO).await;
+    }
+}
+
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.stop.cancel();
+    }
+}
+
+/// Runs a task's loop. If it panics, waits briefly and returns `true` so that the caller restarts it: one bad hold
+/// must not stop the renewal of all others.
+async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
+    let panicked = panic::contain_async(task, run).await.is_none();
+    if panicked {
+        tokio::time::sleep(RESTART_DELAY).await;
+    }
+    panicked
+}
+
+/// Closes the client. Waiters are cancelled first, so that releasing the holds does not grant a lock to them.
+pub(crate) async fn close(driver: &Driver, within: Duration) {
+    let context = &driver.context;
+    context.table().closing = true;
+    let graceful = async {
+        let waiters = cancel_pending(context);
+        // Half of the time is reserved for the holds, which matter more.
+        let _ = tokio::time::timeout(within / 2, context.cleanup.idle()).await;
+        let holds = end_holds(context);
+        debug!(waiters, holds, "closing");
+        context.cleanup.idle().await;
+        driver.stop().await;
+    };
+    if tokio::time::timeout(within, graceful).await.is_err() {
+        warn!(?within, "closing timed out; locks that were not released will expire with their leases");
+        end_holds(context);
+        driver.abort().await;
+    }
+}
+
+/// Removes all pending owners, which makes their callers return a `Closed` error. Returns their number.
+fn cancel_pending(context: &Context) -> usize {
+    let owners = context.table().pending_owners();
+    for &owner in &owners {
+        let Some(OwnerState::Pending(pending)) = context.table().remove(owner) else { continue };
+        if pending.residue != ServerResidue::None {
+            let tombstone = pending.needs_tombstone();
+            context.queue_release(ReleaseJob::for_owner(
+                &pending.spec.keys,
+                context.owner_id(owner),
+                tombstone,
+            ));
+        }
+        if let Some(waker) = pending.waker {
+            waker.wake();
+        }
+    }
+    owners.len()
+}
+
+/// Marks all holds as lost, which queues their release. Returns their number.
+fn end_holds(context: &Context) -> usize {
+    let records = context.table().held_records();
+    for record in &records {
+        loss::lose(context, record, LostReason::Closed);
+    }
+    records.len()
+}

@@ -1,0 +1,210 @@
+//! Sends an acquire request and applies its reply, for both callers and the recheck task.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::{debug, trace};
+
+use super::grant;
+use super::timers::{self, MIN_INTERVAL, RecheckPolicy};
+use crate::backend::api::{
+    Acquire, AcquireReply, BackendError, Call, Contention, Holder, Mode, Remaining, Reply,
+};
+use crate::base::clock::{self, Moment};
+use crate::base::owner::OwnerId;
+use crate::engine::context::Context;
+use crate::engine::state::{ReleaseJob, Spec, Stage, Table, Win};
+use crate::lease::{self, Anchor, GrantSource, GrantedLease, RunId};
+use crate::types::busy::Busy;
+
+/// Why an acquire request is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// The caller tries to acquire the lock without joining the queue.
+    Try,
+    /// The caller acquires the lock or joins the queue.
+    Wait,
+    /// The recheck task repeats a waiter's request.
+    Recheck,
+}
+
+/// An acquire request that is recorded in the table as in flight.
+pub(crate) struct AcquireCall {
+    owner: OwnerId,
+    spec: Arc<Spec>,
+    mode: Mode,
+    liveness_interval: Duration,
+    first_sent: Moment,
+    /// The server process that will reply, or an earlier one whose grants have expired.
+    run_id: Option<RunId>,
+    was_queued: bool,
+}
+
+impl AcquireCall {
+    /// Records a request as in flight. Returns `None` if the owner has finished, has a result to handle, or already
+    /// has a request in flight, whose reply serves just as well.
+    pub(crate) fn begin(context: &Context, owner: OwnerId, purpose: Purpose) -> Option<Self> {
+        let mut table = context.table();
+        let pending = table.pending(owner.count).filter(|pending| pending.is_idle())?;
+        let first_sent = pending.begin_request(clock::now());
+        pending.is_recheck = purpose == Purpose::Recheck;
+        let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
+        let (spec, was_queued) = (pending.spec.clone(), pending.queued);
+        let liveness_interval = RecheckPolicy::of(context, &table, &spec.keys).liveness_interval();
+        let run_id = context.backend.status(&spec.keys).run_id;
+        Some(Self { owner, spec, mode, liveness_interval, first_sent, run_id, was_queued })
+    }
+
+    pub(crate) fn send<'a>(&'a self, context: &'a Context) -> Call<'a, Reply<AcquireReply>> {
+        let spec = &*self.spec;
+        let request = Acquire {
+            keys: &spec.keys,
+            share: spec.share,
+            owner: self.owner,
+            lease: spec.lease,
+            claim: lease::claim_time_at(spec.lease, context.backend.status(&spec.keys).round_trip),
+            mode: self.mode,
+            check_max: self.liveness_interval,
+            max_waiters: spec.max_waiters,
+            who: &spec.who,
+        };
+        context.backend.acquire(request, context.settings.command_timeout)
+    }
+
+    /// Applies the result of the request and wakes the owner's task.
+    pub(crate) fn finish(&self, context: &Context, result: Result<Reply<AcquireReply>, BackendError>) {
+        let (keys, owner) = (&self.spec.keys, self.owner.count);
+        let mut table = context.table();
+        let is_pending = table.pending(owner).is_some();
+        let queue_lost = self.was_queued && result.as_ref().is_ok_and(|reply| shows_lost_queue(&reply.body));
+        let mut is_stale = false;
+        if let Some(lock) = table.waiters.get_mut(keys) {
+            is_stale = lock.missed_push_since(self.first_sent);
+            if !is_stale && let Some((run_id, anchor)) = self.run_id.zip(self.anchor(&result)) {
+                lock.anchors.insert(run_id, anchor);
+            }
+            lock.queue_uncertain |= (queue_lost && !is_pending) || (self.was_queued && result.is_err());
+        }
+        let Some(pending) = table.pending(owner) else {
+            let is_finished = table.get(owner).is_none();
+            drop(table);
+            if is_finished && matches!(result, Ok(Reply { body: AcquireReply::Held { .. }, .. })) {
+                // The owner left during the request. It has queued a release already, but another is cheap.
+                context.queue_release(ReleaseJob::for_owner(keys, self.owner, true));
+            }
+            return;
+        };
+        pending.end_request(result.as_ref().err());
+        match &result {
+            Ok(reply) => self.apply_reply(context, &mut table, reply, is_stale),
+            Err(error) => self.apply_error(context, &mut table, error),
+        }
+        let is_queued = matches!(result, Ok(Reply { body: AcquireReply::Queued { .. }, .. }));
+        let was_uncertain = is_queued
+            && table.waiters.get_mut(keys).is_some_and(|lock| std::mem::take(&mut lock.queue_uncertain));
+        let waker = table.pending(owner).and_then(|pending| pending.waker.take());
+        drop(table);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+        if let Ok(reply) = result {
+            grant::handle_reply_grants(context, keys, &reply, self.first_sent);
+        }
+        // This comes after the grants, whose waiters need not rejoin the queue.
+        if (queue_lost || was_uncertain)
+            && context.table().waiters.get_mut(keys).is_some_and(|lock| lock.start_requeue(owner))
+        {
+            context.wake_recheck.notify_one();
+        }
+    }
+
+    fn apply_reply(&self, context: &Context, table: &mut Table, reply: &Reply<AcquireReply>, is_stale: bool) {
+        let (keys, owner, sent) = (&self.spec.keys, self.owner.count, self.first_sent);
+        let Some(pending) = table.pending(owner) else { return };
+        let busy = |contention: &Contention, place| Busy::new(contention.clone(), reply.at, place);
+        trace!(lock = keys.name(), owner = %self.owner, body = ?reply.body, "acquire reply");
+        let stage = match &reply.body {
+            &AcquireReply::Held { token, remaining, unclaimed } => Some(Stage::Won(if unclaimed {
+                Win::Granted(GrantedLease { token, remaining, source: GrantSource::Reply { sent } })
+            } else {
+                Win::Acquired { sent, token, remaining }
+            })),
+            AcquireReply::Queued { ticket, place, seen: contention, .. } => {
+                pending.queued = matches!(pending.stage, Stage::Waiting);
+                pending.busy = pending.wants_busy.then(|| Box::new(busy(contention, Some(place + 1))));
+                table.set_ticket(owner, *ticket);
+                let delay = if is_stale {
+                    MIN_INTERVAL
+                } else {
+                    let remaining = timers::time_until_free(keys, contention.remaining);
+                    RecheckPolicy::of(context, table, keys).delay(remaining, *place == 0, &context.rng)
+                };
+                self.schedule_recheck(context, table, delay);
+                foreign_data_error(contention).map(Stage::Foreign)
+            }
+            AcquireReply::Busy(contention) => {
+                pending.wrote_nothing();
+                pending.busy = Some(Box::new(busy(contention, None)));
+                foreign_data_error(contention).map(Stage::Foreign)
+            }
+            AcquireReply::Full(contention) => {
+                pending.wrote_nothing();
+                pending.busy = Some(Box::new(Busy { queue_full: true, ..busy(contention, None) }));
+                Some(Stage::QueueFull)
+            }
+            AcquireReply::Void => Some(Stage::Tombstoned),
+        };
+        if let Some(stage) = stage {
+            table.set_stage(owner, stage);
+        }
+    }
+
+    fn apply_error(&self, context: &Context, table: &mut Table, error: &BackendError) {
+        let Some(pending) = table.pending(self.owner.count) else { return };
+        // A waiter keeps its ticket through an outage, and while the server is out of memory.
+        let keeps_waiting = pending.ticket.is_some() && (error.is_temporary() || error.is_full());
+        if keeps_waiting || !matches!(pending.stage, Stage::Waiting) {
+            debug!(lock = self.spec.keys.name(), owner = %self.owner, fault = %error, "a recheck failed");
+            self.schedule_recheck(context, table, context.settings.backoff.cap.max(MIN_INTERVAL));
+        } else {
+            table.set_stage(self.owner.count, Stage::Failed(error.clone()));
+        }
+    }
+
+    fn schedule_recheck(&self, context: &Context, table: &mut Table, delay: Duration) {
+        if table.waiters.recheck_after_reply(&self.spec.keys, self.owner.count, clock::now() + delay) {
+            context.wake_recheck.notify_one();
+        }
+    }
+
+    /// Returns a clock anchor for later grants, if the reply names the holder.
+    fn anchor(&self, result: &Result<Reply<AcquireReply>, BackendError>) -> Option<Anchor> {
+        let Reply { at, body, .. } = result.as_ref().ok()?;
+        let (AcquireReply::Queued { seen: contention, .. } | AcquireReply::Busy(contention)) = body else {
+            return None;
+        };
+        // Unreadable metadata yields token 0, which would sort before every holder.
+        let Some(Holder::Ours { token: token @ 1.., .. }) = contention.holder else { return None };
+        Some(Anchor { sent: self.first_sent, server_time: at.0, token })
+    }
+}
+
+/// Whether the reply to a queued owner shows that the server has lost the queue, or that the owner's grant was
+/// missed. Either may affect the client's other waiters too. A normal hand-over is still unclaimed.
+fn shows_lost_queue(reply: &AcquireReply) -> bool {
+    matches!(reply, AcquireReply::Queued { missing: true, .. } | AcquireReply::Held { unclaimed: false, .. })
+}
+
+/// Returns an error message if the key holds foreign data that is not worth waiting for: a value that is not a
+/// lock, or another library's lock that never expires.
+pub(crate) fn foreign_data_error(contention: &Contention) -> Option<&'static str> {
+    match (&contention.holder, contention.remaining) {
+        (Some(Holder::Foreign { kind, .. }), _) if kind != "hash" => Some(
+            "the key holds a value that is not a leasehold or Redisson lock; use another name or delete the key",
+        ),
+        (Some(Holder::Foreign { .. }), Remaining::NoExpiry) => Some(
+            "the key holds another library's record, which never expires; use another name or delete the key",
+        ),
+        _ => None,
+    }
+}

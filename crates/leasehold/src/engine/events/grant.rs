@@ -1,0 +1,77 @@
+//! Handles grants, which arrive in push messages and in replies.
+
+use tracing::{debug, trace};
+
+use super::timers;
+use crate::backend::api::{Grant, Reply};
+use crate::base::clock::{self, Moment};
+use crate::base::key::{Keys, Kind};
+use crate::engine::context::Context;
+use crate::engine::state::{ReleaseJob, Stage, Table, Win};
+use crate::lease::{GrantSource, GrantedLease};
+
+/// Handles the grants to this client's other owners in the reply to a request that was first sent at `sent`.
+pub(crate) fn handle_reply_grants<T>(context: &Context, keys: &Keys, reply: &Reply<T>, sent: Moment) {
+    for grant in &reply.grants {
+        handle(context, grant, GrantSource::Reply { sent });
+    }
+    if reply.more {
+        // The script hit its grant limit. Continue with a release for an unused owner ID.
+        context.queue_release(ReleaseJob::for_owner(keys, context.fresh_owner(), false));
+    }
+}
+
+pub(super) fn handle_pushed(context: &Context, grant: &Grant) {
+    handle(context, grant, GrantSource::Push { arrived: clock::now(), stamp: grant.stamp });
+}
+
+/// Wakes the waiter that a grant is for, or releases the grant if its owner has finished.
+fn handle(context: &Context, grant: &Grant, source: GrantSource) {
+    if grant.owner.client != context.client_id {
+        return;
+    }
+    let owner = grant.owner.count;
+    let mut table = context.table();
+    if let Some(pending) = table.pending(owner) {
+        let keys = pending.spec.keys.clone();
+        let is_new = pending.is_waiter
+            && keys.name() == grant.lock
+            && keys.kind() == grant.kind
+            && matches!(pending.stage, Stage::Waiting)
+            && pending.granted_token != Some(grant.token);
+        if !is_new {
+            trace!(lock = grant.lock, owner = %grant.owner, "ignoring a duplicate or unexpected grant");
+            return;
+        }
+        debug!(lock = grant.lock, owner = %grant.owner, token = grant.token, "granted");
+        (pending.granted_token, pending.queued) = (Some(grant.token), false);
+        let waker = pending.waker.take();
+        let lease = GrantedLease { token: grant.token, remaining: grant.remaining, source };
+        table.set_stage(owner, Stage::Won(Win::Granted(lease)));
+        // If the grant is never claimed, the lock's other waiters must notice when it expires.
+        timers::recheck_within(context, &mut table, &keys, grant.remaining);
+        drop(table);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    } else if let Some(keys) = orphaned_lock(&table, grant, source) {
+        // Replies keep reporting the grant until it is released, and this state makes the client ignore them.
+        table.begin_release(owner);
+        drop(table);
+        debug!(lock = grant.lock, owner = %grant.owner, "releasing a grant for a waiter that has left");
+        context.queue_release(ReleaseJob::for_owner(&keys, grant.owner, false));
+    }
+}
+
+/// Returns the lock of a grant that must be released because its owner has finished. If that release is lost, the
+/// grant expires after its claim time.
+fn orphaned_lock(table: &Table, grant: &Grant, source: GrantSource) -> Option<Keys> {
+    // The server stores nothing for a waiter that passes a latch or a barrier.
+    if table.get(grant.owner.count).is_some() || matches!(grant.kind, Kind::Latch | Kind::Barrier) {
+        return None;
+    }
+    let keys = Keys::new("", &grant.lock).ok()?.of_kind(grant.kind);
+    let is_outdated = matches!((source, table.waiters.get(&keys)),
+        (GrantSource::Reply { sent }, Some(lock)) if lock.released_since(sent));
+    (!is_outdated).then_some(keys)
+}

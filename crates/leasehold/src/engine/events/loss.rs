@@ -1,0 +1,72 @@
+//! Detects and reports the loss of a hold.
+
+use tracing::warn;
+
+use crate::backend::api::Found;
+use crate::base::clock;
+use crate::base::metrics;
+use crate::base::outcome::{HoldState, LostReason};
+use crate::engine::context::Context;
+use crate::engine::state::{Record, ReleaseJob};
+use crate::types::error::Error;
+
+/// Marks a hold as lost, notifies its observers and queues its release. Does nothing if the hold has ended.
+///
+/// The release is needed because a late renewal could keep the lock taken for another lease. This function needs no
+/// runtime, since any thread may notice that a deadline has passed.
+pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
+    // Registered before the loss is visible, so that an acquisition that reacts to it waits for the release.
+    let pending = context.releases.register(&record.keys);
+    if !record.mark_lost(reason) {
+        return;
+    }
+    context.table().begin_release(record.owner.count);
+    record.publish_end();
+    let mut job = ReleaseJob::for_hold(record);
+    let reported_by_server = matches!(reason, LostReason::Gone | LostReason::Taken);
+    if reported_by_server && context.backend.capabilities().lost_holds_need_release {
+        // A minority of servers may still have the hold. The holder may not have noticed the loss yet, so they
+        // should keep other clients out until its deadline.
+        job.not_before = Some(record.deadline());
+    } else {
+        job.pending = Some(pending);
+    }
+    context.queue_release(job);
+    // This comes last, because a tracing subscriber may panic.
+    metrics::lost(&record.class, reason);
+    let held_for = clock::now().since(record.acquired_at);
+    warn!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
+}
+
+/// Returns the current state of a hold. A hold past its deadline is marked lost here, even if no timer has fired.
+pub(crate) fn hold_state(context: &Context, record: &Record) -> HoldState {
+    let now = clock::now();
+    if record.is_live()
+        && let Some(reason) = record.expired(now)
+    {
+        lose(context, record, reason);
+    }
+    record.state(now)
+}
+
+/// Returns an error if the hold has ended.
+pub(crate) fn ensure_held(context: &Context, record: &Record) -> Result<(), Error> {
+    match hold_state(context, record) {
+        HoldState::Safe | HoldState::AtRisk { .. } => Ok(()),
+        HoldState::Lost(_) | HoldState::Released => Err(ended_error(record)),
+    }
+}
+
+/// Returns the error for an operation on a hold that has ended.
+pub(crate) fn ended_error(record: &Record) -> Error {
+    let released = || Error::invalid("the hold was already released or handed off");
+    record.lost_reason().map_or_else(released, Error::lost).with_lock(record.keys.name())
+}
+
+/// Returns the reason for a loss, given what the server found in place of the owner.
+pub(crate) fn reason_for(found: Found) -> LostReason {
+    match found {
+        Found::Absent => LostReason::Gone,
+        Found::Other | Found::Foreign => LostReason::Taken,
+    }
+}

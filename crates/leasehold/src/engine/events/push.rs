@@ -1,0 +1,92 @@
+//! Handles push messages, in the backend task that reads them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::{debug, warn};
+
+use super::{grant, loss, timers};
+use crate::backend::api::{Push, PushHandler};
+use crate::base::key::Keys;
+use crate::base::outcome::LostReason;
+use crate::base::{clock, panic};
+use crate::engine::context::Context;
+use crate::engine::state::MAX_BATCH;
+
+/// The delay between batches when all holds are renewed at once, which protects a server that has just been flushed
+/// or restarted. 10,000 holds take 80 ms.
+const BATCH_SPACING: Duration = Duration::from_millis(2);
+
+/// Sets the push handler. It holds a weak reference, so that the backend's tasks do not keep the client alive.
+pub(crate) fn register(context: &Arc<Context>, pushes: &PushHandler) {
+    let context = Arc::downgrade(context);
+    pushes.go_to(move |push| {
+        if let Some(context) = context.upgrade() {
+            panic::contain("push", || handle(&context, push));
+        }
+    });
+}
+
+fn handle(context: &Context, push: Push) {
+    match push {
+        Push::Grants(grants) => grants.iter().for_each(|grant| grant::handle_pushed(context, grant)),
+        Push::Evicted { lock, owner, token } => {
+            let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
+            // The token may be higher than the stored one if the reply that raised it has not arrived yet.
+            if let Some(record) = record
+                && record.owner == owner
+                && record.keys.name() == lock
+                && record.sequence() <= token
+            {
+                loss::lose(context, &record, LostReason::Taken);
+            }
+        }
+        Push::CounterBroken { lock, owner } => {
+            warn!(lock, %owner, "the lock's fencing counter is invalid");
+            // The recheck fails with an error that the waiter can return.
+            timers::recheck_now(context, |keys| keys.name() == lock);
+        }
+        Push::Resting { lock, remaining } => {
+            if let Ok(keys) = Keys::new("", &lock) {
+                timers::recheck_within(context, &mut context.table(), &keys, remaining);
+            }
+        }
+        Push::Changed(locks) if locks.is_empty() => invalidate_all(context, |_| true),
+        Push::Changed(locks) => invalidate(context, &locks),
+        Push::Missed => {
+            debug!("push messages may have been missed; rechecking all awaited locks");
+            context.table().waiters.cancel_requeues();
+            timers::recheck_now(context, |_| true);
+            invalidate_all(context, |keys| context.backend.status(keys).tracks_changes);
+        }
+    }
+}
+
+/// Renews the holds of these locks at once, because another client changed their keys.
+fn invalidate(context: &Context, locks: &[String]) {
+    debug!(?locks, "the key of a held lock changed; verifying ownership");
+    let now = clock::now();
+    let mut table = context.table();
+    let owners: Vec<u64> = locks.iter().flat_map(|lock| table.tracked.owners_of(lock)).collect();
+    for owner in owners {
+        table.update_hold(owner, |hold| hold.schedule.invalidate(now));
+    }
+    drop(table);
+    context.wake_renewal.notify_one();
+}
+
+/// Renews all tracked holds that match `filter`, one batch after another, because any of them may have changed.
+fn invalidate_all(context: &Context, filter: impl Fn(&Keys) -> bool) {
+    let now = clock::now();
+    let mut table = context.table();
+    let is_affected = |owner: &u64| table.hold(*owner).is_some_and(|hold| filter(&hold.record.keys));
+    let owners: Vec<u64> = table.tracked.owners().filter(is_affected).collect();
+    debug!(holds = owners.len(), "verifying ownership of all tracked holds");
+    for (index, batch) in (0..).zip(owners.chunks(MAX_BATCH)) {
+        for &owner in batch {
+            table.update_hold(owner, |hold| hold.schedule.invalidate(now + BATCH_SPACING * index));
+        }
+    }
+    drop(table);
+    context.wake_renewal.notify_one();
+}

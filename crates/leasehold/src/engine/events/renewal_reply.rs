@@ -1,0 +1,84 @@
+//! Applies the results of renewals and background claims.
+
+use tracing::{debug, trace, warn};
+
+use super::loss;
+use crate::backend::api::{BackendError, Ownership};
+use crate::base::clock::{self, Moment};
+use crate::base::metrics;
+use crate::base::outcome::LostReason;
+use crate::engine::context::Context;
+use crate::engine::state::{Hold, TRACKING_DELAY};
+use crate::lease;
+
+/// Applies one result per owner, for a request that was sent at `sent`.
+pub(crate) fn handle(
+    context: &Context,
+    owners: &[u64],
+    results: impl IntoIterator<Item = Result<Ownership, BackendError>>,
+    sent: Moment,
+) {
+    let now = clock::now();
+    let (mut changed, mut lost) = (Vec::new(), Vec::new());
+    let mut table = context.table();
+    for (&owner, result) in owners.iter().zip(results) {
+        table.update_hold(owner, |hold| match apply(context, hold, result, sent, now) {
+            Ok(false) => {}
+            Ok(true) => changed.push(hold.record.clone()),
+            Err(reason) => lost.push((hold.record.clone(), reason)),
+        });
+    }
+    drop(table);
+    for record in changed {
+        record.publish(now);
+    }
+    for (record, reason) in lost {
+        loss::lose(context, &record, reason);
+    }
+}
+
+/// Applies one result. Returns whether the hold's state has changed, or the reason why it is lost.
+fn apply(
+    context: &Context,
+    Hold { record, schedule, unclaimed, tracked }: &mut Hold,
+    result: Result<Ownership, BackendError>,
+    sent: Moment,
+    now: Moment,
+) -> Result<bool, LostReason> {
+    if now >= schedule.deadline() {
+        // Even a successful reply does not revive an expired hold.
+        return Err(record.expiry_reason());
+    }
+    let (lock, owner) = (record.keys.name(), record.owner);
+    match result {
+        Ok(Ownership::Yes { token, remaining }) => {
+            metrics::renewal("renewed");
+            let deadline = lease::deadline(sent, remaining, context.margin(now));
+            schedule.succeeded(sent, deadline);
+            if unclaimed.take().is_some() && *tracked && context.backend.status(&record.keys).tracks_changes {
+                // A claim does not start tracking, so a renewal must follow.
+                schedule.renew_by(sent + TRACKING_DELAY);
+            }
+            trace!(lock, %owner, token, ?remaining, "renewed");
+            Ok(record.renewed(token, deadline))
+        }
+        Ok(Ownership::No(found)) => {
+            metrics::renewal("lost");
+            Err(loss::reason_for(found))
+        }
+        // A late reply to an earlier request has renewed the hold, or this request was already counted as overdue.
+        Err(_) if !schedule.has_request_in_flight() => Ok(false),
+        Err(error) => {
+            metrics::renewal("failed");
+            schedule.failed(now, context.retry_delay(schedule.failures()));
+            let changed = record.renewal_failed(schedule.kind());
+            let remaining = schedule.deadline().since(now);
+            if schedule.failures() == 1 {
+                warn!(lock, %owner, ?remaining, fault = %error, "a renewal failed; the hold is at risk");
+            } else {
+                debug!(lock, %owner, ?remaining, fault = %error, "a renewal failed again");
+            }
+            Ok(changed)
+        }
+    }
+}

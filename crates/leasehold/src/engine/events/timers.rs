@@ -1,0 +1,107 @@
+//! Decides when an awaited lock is rechecked.
+
+use std::time::Duration;
+
+use tracing::warn;
+
+use crate::backend::api::{Delivery, Remaining};
+use crate::base::backoff::Rng;
+use crate::base::clock;
+use crate::base::key::Keys;
+use crate::engine::context::Context;
+use crate::engine::state::Table;
+
+/// The longest time between two rechecks of a lock.
+pub(crate) const MAX_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The shortest time, which prevents a busy loop when the holder's lease is very short.
+pub(crate) const MIN_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The time between two rechecks while a slow push connection is being opened.
+const SUBSCRIBING_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Spreads the rechecks of clients that saw the same lease.
+pub(crate) const JITTER: Duration = Duration::from_millis(150);
+
+/// Replaces the jitter for the first waiter in the queue. It covers the server's rounding to milliseconds, since a
+/// recheck that comes too early costs another [`MIN_INTERVAL`].
+pub(crate) const FIRST_WAITER_DELAY: Duration = Duration::from_millis(2);
+
+/// Limits the rechecks after a reconnect to 500 per second.
+const RECHECK_SPACING: Duration = Duration::from_millis(2);
+
+/// How often a lock must be rechecked, which depends on how its grants are delivered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RecheckPolicy {
+    /// Grants are pushed, so rechecks only detect dead holders and lost messages.
+    Push,
+    /// Rechecks must find a grant within this time, the shortest claim time of the lock's waiters.
+    Polling(Duration),
+    /// Like `Polling`, but more frequent, since it lasts only until the push connection is open.
+    Subscribing(Duration),
+}
+
+impl RecheckPolicy {
+    pub(crate) fn of(context: &Context, table: &Table, keys: &Keys) -> Self {
+        let Some(lock) = table.waiters.get(keys) else { return Self::Push };
+        match (context.backend.status(keys).delivery, lock.shortest_claim_time()) {
+            (Delivery::Subscribing, Some(claim_time)) => Self::Subscribing(claim_time),
+            (Delivery::Polling, Some(claim_time)) => Self::Polling(claim_time),
+            _ => Self::Push,
+        }
+    }
+
+    /// Returns the time within which the server may expect the next recheck.
+    pub(crate) fn liveness_interval(self) -> Duration {
+        match self {
+            Self::Push => MAX_INTERVAL,
+            Self::Polling(claim_time) | Self::Subscribing(claim_time) => claim_time,
+        }
+    }
+
+    /// Returns the delay until the next recheck of a lock that becomes free in `remaining`.
+    pub(crate) fn delay(self, remaining: Duration, first_in_queue: bool, rng: &Rng) -> Duration {
+        let longest = match self {
+            Self::Push => MAX_INTERVAL,
+            // At least three polls per claim time, because a request or its reply may be lost.
+            Self::Polling(claim_time) => claim_time / 4 + rng.below(claim_time / 12),
+            Self::Subscribing(claim_time) => SUBSCRIBING_INTERVAL.min(claim_time / 4),
+        };
+        let extra = if first_in_queue { FIRST_WAITER_DELAY } else { rng.below(JITTER) };
+        (remaining + extra).min(longest).max(MIN_INTERVAL)
+    }
+}
+
+/// Returns the time until the current holder's lease ends.
+pub(super) fn time_until_free(keys: &Keys, remaining: Remaining) -> Duration {
+    match remaining {
+        Remaining::For(remaining) => remaining,
+        Remaining::Undecided => Duration::ZERO,
+        Remaining::NoExpiry => {
+            warn!(lock = keys.name(), "the lock has no expiry; waiting for its holder to release it");
+            MAX_INTERVAL
+        }
+    }
+}
+
+/// Makes sure that a lock that may become free in `remaining` is rechecked then, if it has waiters.
+pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, remaining: Duration) {
+    let delay = RecheckPolicy::of(context, table, keys).delay(remaining, false, &context.rng);
+    if table.waiters.recheck_by(keys, clock::now() + delay) {
+        context.wake_recheck.notify_one();
+    }
+}
+
+/// Rechecks the awaited locks that match `filter`, one after another, because a message may have been missed.
+pub(crate) fn recheck_now(context: &Context, filter: impl Fn(&Keys) -> bool) {
+    let now = clock::now();
+    let mut table = context.table();
+    let locks: Vec<Keys> = table.waiters.locks().filter(|keys| filter(keys)).cloned().collect();
+    for (index, keys) in (0..).zip(&locks) {
+        table.waiters.missed_push(keys, now);
+        let due = now + RECHECK_SPACING * index + context.rng.below(RECHECK_SPACING);
+        if table.waiters.recheck_by(keys, due) {
+            context.wake_recheck.notify_one();
+        }
+    }
+}

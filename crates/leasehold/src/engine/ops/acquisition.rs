@@ -1,0 +1,279 @@
+//! One call that acquires a lock, and its cleanup if the call fails or is cancelled.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::{debug, warn};
+
+use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::base::clock::{self, Moment};
+use crate::base::key::Kind;
+use crate::base::metrics;
+use crate::base::owner::OwnerId;
+use crate::engine::context::Context;
+use crate::engine::events::acquire_reply::{AcquireCall, Purpose};
+use crate::engine::state::{
+    Hold, OwnerState, PendingAcquire, Record, ReleaseJob, ServerResidue, Spec, Stage, TRACKING_DELAY,
+};
+use crate::lease::{self, Schedule};
+use crate::types::busy::Busy;
+use crate::types::error::{Error, Phase};
+
+/// The result of turning a lease from the server into a hold.
+pub(crate) enum Accepted {
+    Held(Arc<Record>),
+    /// Less than half of the lease remains on the server, so it must be released.
+    TooLate,
+    /// Enough remains, but the request was first sent too long ago to rely on that. A new request can confirm it.
+    Stale,
+    /// The claim was rejected, or its outcome is unknown.
+    NotClaimed,
+}
+
+/// How far an acquisition has gone towards waiting. It only moves forward.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// Its requests do not join the queue.
+    Trying,
+    /// It is registered as a waiter, so a grant can find it.
+    Waiting,
+    /// It found the lock taken, so the metrics also count it as a waiter.
+    Blocked,
+}
+
+/// Keeps a pending owner in the table. If this is dropped before the owner holds the lock, it removes the owner and
+/// queues a release for whatever the owner may have left on the server.
+pub(crate) struct Acquisition<'a> {
+    pub(crate) context: &'a Context,
+    pub(crate) spec: &'a Arc<Spec>,
+    pub(crate) owner: OwnerId,
+    /// The phase to report in errors.
+    pub(crate) phase: Phase,
+    role: Role,
+    started: Moment,
+    registered: bool,
+    /// An earlier owner of this acquisition may have changed the server.
+    changed_server: bool,
+}
+
+impl<'a> Acquisition<'a> {
+    pub(crate) fn new(context: &'a Context, spec: &'a Arc<Spec>) -> Result<Self, Error> {
+        let mut acquisition = Self {
+            context,
+            spec,
+            owner: context.fresh_owner(),
+            phase: Phase::Acquire,
+            role: Role::Trying,
+            started: clock::now(),
+            registered: false,
+            changed_server: false,
+        };
+        acquisition.register(PendingAcquire::new(spec.clone()))?;
+        Ok(acquisition)
+    }
+
+    fn register(&mut self, pending: PendingAcquire) -> Result<(), Error> {
+        let mut table = self.context.table();
+        if table.closing {
+            return Err(self.closed_error());
+        }
+        table.insert_pending(self.owner.count, pending);
+        self.registered = true;
+        if self.role != Role::Trying {
+            table.make_waiter(self.owner.count);
+        }
+        Ok(())
+    }
+
+    /// Removes the pending owner from the table, and queues its release if it needs one.
+    fn unregister(&mut self) -> Option<Box<PendingAcquire>> {
+        if !std::mem::take(&mut self.registered) {
+            return None;
+        }
+        let OwnerState::Pending(pending) = self.context.table().remove(self.owner.count)? else {
+            return None;
+        };
+        if pending.residue != ServerResidue::None {
+            self.changed_server = true;
+            let tombstone = pending.needs_tombstone();
+            self.context.queue_release(ReleaseJob::for_owner(&self.spec.keys, self.owner, tombstone));
+        }
+        Some(pending)
+    }
+
+    /// Releases the current owner, and continues as a new owner with the same ticket.
+    ///
+    /// If the old owner may hold the lock, the caller must back off before its next request. Otherwise that request
+    /// could overtake the release and find the lock taken.
+    pub(crate) fn restart(&mut self) -> Result<(), Error> {
+        let previous = self.unregister();
+        self.owner = self.context.fresh_owner();
+        self.register(
+            previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.into_successor()),
+        )
+    }
+
+    /// Registers the owner as a waiter. This must precede any request that may join the queue.
+    pub(crate) fn become_waiter(&mut self) {
+        if self.role == Role::Trying {
+            self.role = Role::Waiting;
+            self.context.table().make_waiter(self.owner.count);
+        }
+    }
+
+    /// Records that the lock was not available at once.
+    pub(crate) fn mark_blocked(&mut self) {
+        self.become_waiter();
+        if std::mem::replace(&mut self.role, Role::Blocked) != Role::Blocked {
+            metrics::waiter_came(&self.spec.class);
+            if self.context.table().holders.should_warn(&self.spec.keys, clock::now()) {
+                warn!(
+                    lock = self.spec.keys.name(),
+                    "this task is waiting for a lock that it acquired and has not released; unless another task \
+                     owns that guard, this can deadlock. To re-enter, use `Held::scope`, `Guard::reenter` or \
+                     `Lock::acquire_as`"
+                );
+            }
+        }
+    }
+
+    /// Sends one acquire request. Its result is reflected in [`stage`](Self::stage).
+    pub(crate) async fn send(&self, purpose: Purpose) {
+        let ready = self.context.ready(&self.spec.keys).await;
+        if let Some(call) = AcquireCall::begin(self.context, self.owner, purpose) {
+            let result = match ready {
+                Ok(()) => call.send(self.context).await,
+                Err(error) => Err(error),
+            };
+            call.finish(self.context, result);
+        }
+    }
+
+    /// Accesses the owner's entry in the table. Fails if closing the client has removed it.
+    pub(crate) fn with_pending<T>(&self, access: impl FnOnce(&mut PendingAcquire) -> T) -> Result<T, Error> {
+        let result = self.context.table().pending(self.owner.count).map(access);
+        result.ok_or_else(|| self.closed_error())
+    }
+
+    pub(crate) fn stage(&self) -> Stage {
+        self.with_pending(|pending| pending.stage.clone()).unwrap_or(Stage::Closed)
+    }
+
+    /// Returns to [`Stage::Waiting`] after the caller has handled another stage.
+    pub(crate) fn resume_waiting(&self) {
+        self.context.table().set_stage(self.owner.count, Stage::Waiting);
+    }
+
+    /// Returns the latest information about the holder.
+    pub(crate) fn busy(&self) -> Option<Busy> {
+        self.with_pending(|pending| pending.busy.as_deref().cloned()).ok()?
+    }
+
+    /// Returns the error of the latest request, if it failed.
+    pub(crate) fn last_error(&self) -> Option<BackendError> {
+        self.with_pending(|pending| pending.error.clone()).ok()?
+    }
+
+    /// Starts the hold for a lease that was requested at `sent`, unless less than half of the lease is left.
+    pub(crate) fn accept(
+        &mut self,
+        sent: Moment,
+        token: u64,
+        remaining: Duration,
+    ) -> Result<Accepted, Error> {
+        let (context, spec, now) = (self.context, self.spec, clock::now());
+        let margin = context.margin(now);
+        let deadline = lease::deadline(sent, remaining, margin);
+        if deadline.since(now) < spec.lease / 2 {
+            debug!(lock = spec.keys.name(), owner = %self.owner, token, ?remaining, "less than half of the lease is left");
+            let best_case = lease::deadline(now, remaining, margin).since(now);
+            return Ok(if best_case < spec.lease / 2 { Accepted::TooLate } else { Accepted::Stale });
+        }
+        let will_be_tracked = spec.keys.kind() == Kind::Lock
+            && context.backend.status(&spec.keys).tracks_changes
+            && context.table().tracked.has_room();
+        let delay = if will_be_tracked { TRACKING_DELAY.min(spec.lease / 3) } else { spec.lease / 3 };
+        self.start_hold(token, sent + delay, deadline, false).map(Accepted::Held)
+    }
+
+    /// Makes the owner a holder. If it is `unclaimed`, the renewal task sends a claim as its first renewal.
+    pub(crate) fn start_hold(
+        &mut self,
+        token: u64,
+        first_renewal: Moment,
+        deadline: Moment,
+        unclaimed: bool,
+    ) -> Result<Arc<Record>, Error> {
+        let (context, spec, now) = (self.context, self.spec, clock::now());
+        let mut record = Record::new(spec, self.owner, token, now, deadline)
+            .map_err(|_| self.error(BackendError::garbled("acquire")))?;
+        // Logged before the hold is in the table. If a subscriber panicked later, the hold would have no guard and
+        // be renewed indefinitely.
+        debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");
+        let mut table = context.table();
+        if table.closing {
+            return Err(self.closed_error());
+        }
+        record.needs_tombstone =
+            table.pending(self.owner.count).is_some_and(|pending| pending.needs_tombstone());
+        let record = Arc::new(record);
+        let wake_renewal = table.insert_hold(Hold {
+            record: record.clone(),
+            schedule: Schedule::new(spec.kind, spec.lease, first_renewal, deadline),
+            unclaimed: unclaimed.then(|| spec.clone()),
+            tracked: false,
+        });
+        drop(table);
+        (self.registered, self.changed_server) = (false, true);
+        if wake_renewal {
+            context.wake_renewal.notify_one();
+        }
+        // The guard may be dropped outside this runtime, just before the runtime shuts down.
+        context.hooks.install();
+        Ok(record)
+    }
+
+    /// Converts a backend error, taking into account that earlier requests may have run.
+    pub(crate) fn error(&self, mut error: BackendError) -> Error {
+        let outcome_unknown = self.with_pending(|pending| pending.needs_tombstone()).unwrap_or(false);
+        error.may_have_run |= outcome_unknown || self.changed_server;
+        self.annotate(error.into())
+    }
+
+    pub(crate) fn timeout_error(&self, message: String) -> Error {
+        self.error(BackendError { kind: BackendErrorKind::TimedOut, text: message, may_have_run: true })
+    }
+
+    pub(crate) fn too_late_error(&self) -> Error {
+        let message =
+            "the server's reply arrived after more than half of the lease had passed; use a longer lease";
+        self.timeout_error(message.to_owned())
+    }
+
+    pub(crate) fn closed_error(&self) -> Error {
+        // Closing removes the owner from the table, so it is no longer known whether a request was sent.
+        let error = if self.registered || self.changed_server {
+            let message = Error::closed().to_string();
+            Error::from(BackendError { kind: BackendErrorKind::Closed, text: message, may_have_run: true })
+        } else {
+            Error::closed()
+        };
+        error.with_lock(self.spec.keys.name())
+    }
+
+    /// Adds the lock, phase, server address and elapsed time to an error.
+    pub(crate) fn annotate(&self, error: Error) -> Error {
+        let queued = self.with_pending(|pending| pending.queued).unwrap_or(false);
+        let phase = if queued && self.phase == Phase::Acquire { Phase::Wait } else { self.phase };
+        self.context.annotate(error, &self.spec.keys, phase, self.started)
+    }
+}
+
+impl Drop for Acquisition<'_> {
+    fn drop(&mut self) {
+        self.unregister();
+        if self.role == Role::Blocked {
+            metrics::waiter_left(&self.spec.class);
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Changes a hold's share, or the capacity of a semaphore or latch.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use tracing::debug;
+
+use super::retry::again;
+use crate::backend::api::{Change, ChangeOp, ChangeReply, Share};
+use crate::base::clock;
+use crate::base::key::Keys;
+use crate::base::outcome::LostReason;
+use crate::base::owner::OwnerId;
+use crate::engine::context::Context;
+use crate::engine::events::{grant, loss, timers};
+use crate::engine::state::Record;
+use crate::types::error::{Error, Phase};
+
+/// Changes a hold's share without waiting. Returns `false` if other holders leave too little capacity. If the future
+/// is dropped, the hold has either share.
+// RENAME: change_share
+pub(crate) async fn reshare(context: &Context, record: &Record, share: Share) -> Result<bool, Error> {
+    loss::ensure_held(context, record)?;
+    // The owner counter doubles as a source of increasing change numbers.
+    let number = context.fresh_owner().count;
+    record.request_share(share.count, number);
+    match change(context, &record.keys, record.owner, ChangeOp::Share(share, number)).await? {
+        ChangeReply::Yes(_) => {
+            record.confirm_share(share.count, number);
+            Ok(true)
+        }
+        ChangeReply::Busy => Ok(false),
+        ChangeReply::Gone => {
+            loss::lose(context, record, LostReason::Gone);
+            Err(loss::ended_error(record))
+        }
+    }
+}
+
+/// Sends a change. The server applies it once, even if it is resent or a copy arrives late.
+pub(crate) async fn change(
+    context: &Context,
+    keys: &Keys,
+    owner: OwnerId,
+    op: ChangeOp,
+) -> Result<ChangeReply, Error> {
+    let backend = context.backend.require_extended()?;
+    let unanswered = UnansweredRequests { context, keys, count: AtomicU32::new(0) };
+    let (sent, reply) = again(context, keys, Phase::Change, || {
+        let sent = clock::now();
+        unanswered.count.fetch_add(1, Ordering::Relaxed);
+        let reply = backend.change(Change { keys, owner, what: op }, context.settings.command_timeout);
+        Box::pin(async move { Ok((sent, reply.await?)) })
+    })
+    .await?;
+    unanswered.count.fetch_sub(1, Ordering::Relaxed);
+    debug!(lock = keys.name(), what = ?op, body = ?reply.body, "changed");
+    grant::handle_reply_grants(context, keys, &reply, sent);
+    Ok(reply.body)
+}
+
+/// Triggers a recheck when dropped if a reply was never read. A change reports grants to this client's waiters only
+/// in its reply.
+struct UnansweredRequests<'a> {
+    context: &'a Context,
+    keys: &'a Keys,
+    count: AtomicU32,
+}
+
+impl Drop for UnansweredRequests<'_> {
+    fn drop(&mut self) {
+        if *self.count.get_mut() > 0 {
+            timers::recheck_now(self.context, |keys| keys == self.keys);
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Turns a grant into a hold. The hold starts at once if its deadline is certain, and otherwise after a claim.
+
+use tracing::debug;
+
+use super::acquisition::{Accepted, Acquisition};
+use crate::backend::api::{Backend, Ownership};
+use crate::base::clock::{self, Moment};
+use crate::base::key::Kind;
+use crate::engine::state::{Spec, Win};
+use crate::lease::{self, EarlyStart, GrantedLease};
+use crate::types::error::{Error, Phase};
+
+/// Starts the hold for an owner that the server has made the holder.
+pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> Result<Accepted, Error> {
+    match win {
+        Win::Acquired { sent, token, remaining } => acquisition.accept(sent, token, remaining),
+        Win::Granted(grant) => match early_start(acquisition, &grant) {
+            Some(EarlyStart { deadline, claim_at }) => {
+                acquisition.start_hold(grant.token, claim_at, deadline, true).map(Accepted::Held)
+            }
+            None => claim(acquisition, grant.expires()).await,
+        },
+    }
+}
+
+/// Whether a hold may start before it is claimed. A shared hold may not, because replies do not name a previous
+/// holder to use as an anchor. A fixed hold may not, because its end must be known when it starts.
+pub(crate) fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
+    let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.kind == lease::Kind::Renewed;
+    is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
+}
+
+fn early_start(
+    &Acquisition { context, spec, .. }: &Acquisition<'_>,
+    grant: &GrantedLease,
+) -> Option<EarlyStart> {
+    if !may_start_early(spec, &*context.backend) {
+        return None;
+    }
+    let now = clock::now();
+    let (claim_time, margin) = (lease::claim_time(spec.lease), context.margin(now));
+    let start =
+        context.table().waiters.get_mut(&spec.keys)?.anchors.early_start(grant, claim_time, now, margin)?;
+    // The claim's reply must have time to arrive, or the work would start only to be stopped.
+    let round_trip = context.backend.status(&spec.keys).round_trip;
+    (start.deadline.since(start.claim_at.max(now)) > round_trip * 3).then_some(start)
+}
+
+/// Claims a grant, and retries temporary failures until the grant `expires`.
+async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Accepted, Error> {
+    let Acquisition { context, spec, owner, .. } = *acquisition;
+    acquisition.phase = Phase::Claim;
+    let (sent, mut retry) = (clock::now(), 0);
+    loop {
+        let result = context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await;
+        let error = match result.map(|reply| reply.body) {
+            Ok(Ownership::Yes { token, remaining }) => return acquisition.accept(sent, token, remaining),
+            Ok(Ownership::No(found)) => {
+                debug!(lock = spec.keys.name(), %owner, ?found, "the grant ended before it was claimed");
+                return Ok(Accepted::NotClaimed);
+            }
+            Err(error) => error,
+        };
+        debug!(lock = spec.keys.name(), %owner, fault = %error, retry, "a claim failed");
+        if !error.is_temporary() {
+            return Err(acquisition.error(error));
+        }
+        let delay = context.retry_delay(retry);
+        if clock::now() + delay >= expires {
+            // The next acquire request shows whether the claim took effect.
+            return Ok(Accepted::NotClaimed);
+        }
+        tokio::time::sleep(delay).await;
+        retry += 1;
+    }
+}

@@ -1,0 +1,108 @@
+//! Requests that a holder sends about its own hold: confirm it, extend it, or get a higher token.
+
+use std::time::Duration;
+
+use leasehold_fencing::Token;
+
+use super::retry::retry;
+use crate::backend::api::{BackendError, Ownership, RaiseToken, Renew};
+use crate::base::outcome::LostReason;
+use crate::base::{clock, metrics};
+use crate::engine::context::Context;
+use crate::engine::events::loss;
+use crate::engine::state::{Record, TRACKING_DELAY};
+use crate::lease;
+use crate::types::error::{Error, Phase};
+
+/// The result of one request. The inner error means that the hold is lost.
+type HoldResult<T> = Result<Result<T, LostReason>, BackendError>;
+
+/// Verifies the hold with the server and returns its remaining time. With `extend_to`, also extends the lease to at
+/// least that time from now. If the future is dropped, the request may still take effect.
+pub(crate) async fn confirm(
+    context: &Context,
+    record: &Record,
+    extend_to: Option<Duration>,
+) -> Result<Duration, Error> {
+    while_held(context, record, || renew(context, record, extend_to)).await
+}
+
+/// Gets a token greater than `above`, which a store has seen because the lock's counter lost its state. If the
+/// future is dropped, the server may still issue the token, and the next renewal reports it.
+pub(crate) async fn reissue(context: &Context, record: &Record, above: u64) -> Result<Token, Error> {
+    let token = while_held(context, record, || raise_token(context, record, above)).await?;
+    metrics::reissued(&record.class);
+    Ok(token)
+}
+
+/// Sends a request and retries temporary failures, but never for a hold that has ended.
+async fn while_held<T, F: Future<Output = HoldResult<T>>>(
+    context: &Context,
+    record: &Record,
+    request: impl Fn() -> F,
+) -> Result<T, Error> {
+    let started = clock::now();
+    let attempt = |_| async {
+        if let Err(error) = loss::ensure_held(context, record) {
+            return Ok(Err(error));
+        }
+        Ok(request().await?.map_err(|reason| {
+            loss::lose(context, record, reason);
+            loss::ended_error(record)
+        }))
+    };
+    let result = retry(context, &record.keys, attempt).await;
+    result.map_err(|error| context.annotate(error.into(), &record.keys, Phase::Renew, started))?
+}
+
+async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) -> HoldResult<Duration> {
+    let (owner, sent) = (record.owner, clock::now());
+    let request = context.table().hold(owner.count).map(|hold| {
+        let lease = extend_to.unwrap_or_else(|| hold.schedule.lease_to_request(sent));
+        [Renew { keys: record.keys.clone(), owner, lease, watch: hold.tracked }]
+    });
+    // If the hold has ended meanwhile, the caller reports the original reason instead of this one.
+    let Some(request) = request else { return Ok(Err(record.expiry_reason())) };
+    let mut results = context.backend.renew(&request, context.settings.command_timeout.into()).await?;
+    let (token, remaining) = match results.pop().ok_or_else(|| BackendError::garbled("renew"))?? {
+        Ownership::Yes { token, remaining } => (token, remaining),
+        Ownership::No(found) => return Ok(Err(loss::reason_for(found))),
+    };
+    let now = clock::now();
+    let deadline = lease::deadline(sent, remaining, context.margin(now));
+    let changed = context.table().update_hold(owner.count, |hold| {
+        // A reply that arrives after the old deadline does not revive the hold.
+        (now < hold.schedule.deadline()).then(|| {
+            hold.schedule.extended(sent, extend_to.unwrap_or(hold.schedule.lease()), deadline);
+            record.renewed(token, deadline)
+        })
+    });
+    let Some(changed) = changed.flatten() else { return Ok(Err(record.expiry_reason())) };
+    if changed {
+        record.publish(now);
+    }
+    context.wake_renewal.notify_one();
+    Ok(Ok(record.remaining(now)))
+}
+
+async fn raise_token(context: &Context, record: &Record, above: u64) -> HoldResult<Token> {
+    let request = RaiseToken { keys: &record.keys, owner: record.owner, past: above };
+    match context.backend.raise_token(request, context.settings.command_timeout).await?.body {
+        Ownership::Yes { token, .. } => record.update_token(token),
+        Ownership::No(found) => return Ok(Err(loss::reason_for(found))),
+    }
+    let now = clock::now();
+    context.table().update_hold(record.owner.count, |hold| {
+        // The write has ended the server's tracking of the key, and only a renewal restarts it.
+        if hold.tracked {
+            hold.schedule.renew_by(now + TRACKING_DELAY);
+        }
+    });
+    context.wake_renewal.notify_one();
+    // A store would accept the new token, so it must not reach a holder that has expired or handed off.
+    Ok(if record.is_live() && now < record.deadline() {
+        Ok(record.token())
+    } else {
+        Err(record.expiry_reason())
+    })
+}

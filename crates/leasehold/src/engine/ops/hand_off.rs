@@ -1,0 +1,89 @@
+//! Transfers a hold to another process: one client hands it off, and another adopts it.
+
+use std::sync::Arc;
+
+use tracing::debug;
+
+use super::acquisition::{Accepted, Acquisition};
+use super::release::TOMBSTONE_TTL;
+use super::retry::may_retry;
+use crate::backend::api::{Adopt, Ownership};
+use crate::base::clock;
+use crate::base::key::Kind;
+use crate::engine::context::Context;
+use crate::engine::events::loss;
+use crate::engine::state::{PendingAcquire, Record, Spec};
+use crate::types::error::{Error, Phase};
+use crate::types::hand_off::HandOff;
+
+/// Ends the hold in this client, but leaves it on the server for another client to adopt. Sends no request.
+pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Error> {
+    loss::ensure_held(context, record)?;
+    let refuse = |message: &str| Err(Error::invalid(message).with_lock(record.keys.name()));
+    if record.keys.kind() != Kind::Lock || context.backend.extended().is_none() {
+        return refuse("only an exclusive lock on a single server can be handed off");
+    }
+    let mut table = context.table();
+    let remaining = record.deadline().since(clock::now());
+    if table.hold(record.owner.count).is_some_and(|hold| remaining < hold.schedule.lease() / 3) {
+        return refuse(
+            "less than a third of the lease is left; call `confirm` to renew it before the hand-off",
+        );
+    }
+    if !record.mark_handed_off() {
+        drop(table);
+        // The hold may have been lost since the first check.
+        loss::ensure_held(context, record)?;
+        return refuse("the hold has other guards from re-entry; drop them before the hand-off");
+    }
+    table.hand_off(record.owner.count);
+    drop(table);
+    record.publish_end();
+    debug!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?remaining, "handed off");
+    Ok(HandOff::new(record.keys.clone(), record.token(), record.owner, remaining))
+}
+
+/// Takes over a hold that was handed off, with a full lease. Failure and cancellation are cleaned up as for any
+/// other acquisition.
+pub(crate) async fn adopt(
+    context: &Context,
+    spec: &Arc<Spec>,
+    hand_off: &HandOff,
+) -> Result<Arc<Record>, Error> {
+    let backend = context.backend.require_extended()?;
+    let mut acquisition = Acquisition::new(context, spec)?;
+    acquisition.phase = Phase::Claim;
+    let mut retry = 0;
+    loop {
+        let sent = acquisition.with_pending(|pending| pending.begin_request(clock::now()))?;
+        let request = Adopt {
+            keys: &spec.keys,
+            giver: hand_off.owner(),
+            given: hand_off.token().sequence(),
+            owner: acquisition.owner,
+            lease: spec.lease,
+            tombstone: TOMBSTONE_TTL,
+            who: &spec.who,
+        };
+        let result = backend.adopt(request, context.settings.command_timeout).await;
+        acquisition.with_pending(|pending| pending.end_request(result.as_ref().err()))?;
+        match result.map(|reply| reply.body) {
+            Ok(Ownership::Yes { token, remaining }) => match acquisition.accept(sent, token, remaining)? {
+                Accepted::Held(record) => return Ok(record),
+                // A new request gives a later deadline.
+                _ if may_retry(retry) => {}
+                _ => return Err(acquisition.too_late_error()),
+            },
+            Ok(Ownership::No(found)) => {
+                acquisition.with_pending(PendingAcquire::wrote_nothing)?;
+                return Err(acquisition.annotate(Error::lost(loss::reason_for(found))));
+            }
+            Err(error) if error.is_temporary() && may_retry(retry) => {
+                debug!(lock = spec.keys.name(), owner = %acquisition.owner, fault = %error, retry, "an adoption failed");
+                context.back_off(retry).await;
+            }
+            Err(error) => return Err(acquisition.error(error)),
+        }
+        retry += 1;
+    }
+}

@@ -1,0 +1,12 @@
+//! Operations that run in the caller's task.
+
+pub(super) mod acquisition;
+pub(super) mod change;
+pub(super) mod claim;
+pub(super) mod confirm;
+pub(super) mod hand_off;
+pub(super) mod multi;
+pub(super) mod release;
+pub(super) mod retry;
+pub(super) mod try_acquire;
+pub(super) mod wait;

@@ -1,0 +1,121 @@
+//! Acquires several locks with one script: all of them or none.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::debug;
+
+use super::acquisition::{Accepted, Acquisition};
+use super::release::release_in_background;
+use super::retry::may_retry;
+use crate::backend::api::{AcquireAll, AcquireAllReply};
+use crate::base::clock::{self, Moment};
+use crate::engine::context::Context;
+use crate::engine::events::acquire_reply::foreign_data_error;
+use crate::engine::state::{Record, Spec};
+use crate::types::busy::Busy;
+use crate::types::error::Error;
+
+pub(crate) enum TryAllOutcome {
+    Held(Vec<Arc<Record>>),
+    /// Describes the first lock that is taken.
+    Busy(Box<Busy>),
+}
+
+/// Acquires all locks if all are free. They all get the lease of the first.
+///
+/// Each lock has its own [`Acquisition`], which cleans up after a failure or cancellation.
+// RENAME: try_acquire_all
+pub(crate) async fn attempt_all(context: &Context, specs: &[Arc<Spec>]) -> Result<TryAllOutcome, Error> {
+    let Some(first) = specs.first() else { return Ok(TryAllOutcome::Held(Vec::new())) };
+    let backend = context.backend.require_extended()?;
+    let mut all = Vec::new();
+    for spec in specs {
+        context.earlier_releases(&spec.keys).await;
+        all.push(Acquisition::new(context, spec)?);
+    }
+    let mut retry = 0;
+    loop {
+        match context.ready(&first.keys).await {
+            Ok(()) => {}
+            Err(error) if error.is_temporary() && may_retry(retry) => {
+                retry += 1;
+                continue;
+            }
+            Err(error) => return Err(all[0].error(error)),
+        }
+        let (mut locks, mut sent) = (Vec::new(), Vec::new());
+        for acquisition in &all {
+            locks.push((&acquisition.spec.keys, acquisition.owner));
+            sent.push(acquisition.with_pending(|pending| pending.begin_request(clock::now()))?);
+        }
+        let request = AcquireAll { locks, lease: first.lease, who: &first.who };
+        let result = backend.acquire_all(request, context.settings.command_timeout).await;
+        let result = result.map(|reply| (reply.at, reply.body));
+        for acquisition in &all {
+            acquisition.with_pending(|pending| {
+                pending.end_request(result.as_ref().err());
+                if matches!(result, Ok((_, AcquireAllReply::Busy(..) | AcquireAllReply::Refused(..)))) {
+                    pending.wrote_nothing();
+                }
+            })?;
+        }
+        match result {
+            Ok((_, AcquireAllReply::Held(leases))) => match accept_all(context, &mut all, sent, leases)? {
+                Ok(records) => return Ok(TryAllOutcome::Held(records)),
+                Err(_) if may_retry(retry) => all.iter_mut().try_for_each(Acquisition::restart)?,
+                Err(too_late) => return Err(too_late),
+            },
+            Ok((server_time, AcquireAllReply::Busy(index, contention))) => {
+                return match foreign_data_error(&contention) {
+                    Some(message) => Err(all.get(index).unwrap_or(&all[0]).annotate(Error::foreign(message))),
+                    None => Ok(TryAllOutcome::Busy(Box::new(Busy::new(contention, server_time, None)))),
+                };
+            }
+            Ok((_, AcquireAllReply::Refused(index, error))) => {
+                return Err(all.get(index).unwrap_or(&all[0]).error(error));
+            }
+            Ok((_, AcquireAllReply::Void)) => {
+                all.iter_mut().try_for_each(Acquisition::restart)?;
+                continue;
+            }
+            Err(error) if error.is_temporary() && may_retry(retry) => {
+                debug!(locks = specs.len(), fault = %error, retry, "an acquire request for several locks failed");
+            }
+            Err(error) => return Err(all[0].error(error)),
+        }
+        context.back_off(retry).await;
+        retry += 1;
+    }
+}
+
+/// Starts all holds or none. The inner error means that the reply came too late, which is worth a retry.
+fn accept_all(
+    context: &Context,
+    acquisitions: &mut [Acquisition<'_>],
+    sent: Vec<Moment>,
+    leases: Vec<(u64, Duration)>,
+) -> Result<Result<Vec<Arc<Record>>, Error>, Error> {
+    let mut started = UnguardedHolds { context, records: Vec::new() };
+    for ((acquisition, sent), (token, remaining)) in acquisitions.iter_mut().zip(sent).zip(leases) {
+        match acquisition.accept(sent, token, remaining)? {
+            Accepted::Held(record) => started.records.push(record),
+            _ => return Ok(Err(acquisition.too_late_error())),
+        }
+    }
+    Ok(Ok(std::mem::take(&mut started.records)))
+}
+
+/// Releases holds that have no guard yet after an error or a panic. They would otherwise be renewed indefinitely.
+struct UnguardedHolds<'a> {
+    context: &'a Context,
+    records: Vec<Arc<Record>>,
+}
+
+impl Drop for UnguardedHolds<'_> {
+    fn drop(&mut self) {
+        for record in &self.records {
+            release_in_background(self.context, record);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Releases a hold, in the caller's task or in the background.
+
+use std::time::Duration;
+
+use tracing::{debug, trace, warn};
+
+use super::retry::retry;
+use crate::backend::api::{BackendError, Release, ReleaseReply, Target};
+use crate::base::key::Keys;
+use crate::base::metrics::{self, Class};
+use crate::base::outcome::{HoldState, LostReason, Outcome};
+use crate::base::owner::OwnerId;
+use crate::base::{clock, panic};
+use crate::engine::context::Context;
+use crate::engine::events::{grant, loss, timers};
+use crate::engine::state::{Record, ReleaseJob};
+use crate::types::error::{Error, Phase};
+
+/// How long the server ignores late requests from a finished owner. This is longer than any request can stay in
+/// flight, including reconnects.
+pub(super) const TOMBSTONE_TTL: Duration = Duration::from_secs(60);
+
+/// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
+/// over.
+pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcome, Error> {
+    let started = clock::now();
+    if let HoldState::Lost(reason) = loss::hold_state(context, record) {
+        return Ok(Outcome::Lost(reason));
+    }
+    let Some(mut guard) = ReleaseGuard::begin(context, record) else {
+        return Ok(record.lost_reason().map_or(Outcome::Unknown, Outcome::Lost));
+    };
+    guard.progress = Progress::Sent;
+    let job = &ReleaseJob::for_hold(record);
+    let request = |attempt| async move { Ok(outcome(&send_release(context, job).await?, attempt > 0)) };
+    let outcome = match retry(context, &record.keys, request).await {
+        Ok(outcome) => outcome,
+        Err(error) if error.is_temporary() => return Ok(Outcome::Unknown),
+        Err(error) => return Err(context.annotate(error.into(), &record.keys, Phase::Release, started)),
+    };
+    guard.progress = Progress::Answered;
+    drop(guard);
+    if let Outcome::Lost(reason) = outcome {
+        report_late_loss(&record.class, &record.keys, record.owner, reason);
+    }
+    let held_for = clock::now().since(record.acquired_at);
+    debug!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?held_for, ?outcome, "released");
+    Ok(outcome)
+}
+
+/// Queues the release of a hold whose last guard was dropped. Never blocks or panics, and needs no runtime.
+pub(crate) fn release_in_background(context: &Context, record: &Record) {
+    // Report a loss that has not been noticed yet. That logs an event, and the subscriber may panic.
+    panic::contain("drop", || loss::hold_state(context, record));
+    drop(ReleaseGuard::begin(context, record));
+}
+
+/// Sends one release request, and applies what its reply means for this client's waiters.
+pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<ReleaseReply, BackendError> {
+    let ReleaseJob { ref keys, owner, min_hold, .. } = *job;
+    let tombstone = job.tombstone.then_some(TOMBSTONE_TTL);
+    let request = Release { keys, target: Target::Own(owner), tombstone, min_hold };
+    let sent = clock::now();
+    let reply = context.backend.release(request, context.settings.command_timeout).await?;
+    if let Some(lock) = context.table().waiters.get_mut(keys) {
+        lock.released_at = clock::now();
+    }
+    match &reply.body {
+        ReleaseReply::Released { broken: Some(broken), .. } => {
+            warn!(lock = keys.name(), %owner, broken, "the lock was released, but its waiters could not be notified");
+        }
+        // `min_hold` delays the hand-over. If the next waiter belongs to this client, it gets no other notice.
+        ReleaseReply::Released { rest: delay, .. } if !delay.is_zero() => {
+            timers::recheck_within(context, &mut context.table(), keys, *delay);
+        }
+        ReleaseReply::Released { .. } => {}
+        ReleaseReply::NotHeld { queued: true, .. } => trace!(lock = keys.name(), %owner, "left the queue"),
+        body @ ReleaseReply::NotHeld { .. } => {
+            trace!(lock = keys.name(), %owner, ?body, "nothing to release")
+        }
+    }
+    grant::handle_reply_grants(context, keys, &reply, sent);
+    Ok(reply.body)
+}
+
+/// Interprets the reply to a release. A retry proves less: the first request may have released the lock, and
+/// another owner may have acquired and released it since.
+pub(crate) fn outcome(reply: &ReleaseReply, is_retry: bool) -> Outcome {
+    match reply {
+        ReleaseReply::Released { .. } => Outcome::Released,
+        ReleaseReply::NotHeld { before: true, .. } if is_retry => Outcome::Released,
+        ReleaseReply::NotHeld { .. } if is_retry => Outcome::Unknown,
+        ReleaseReply::NotHeld { found, .. } => Outcome::Lost(loss::reason_for(*found)),
+    }
+}
+
+/// Reports a loss that was first noticed by the release.
+pub(crate) fn report_late_loss(class: &Class, keys: &Keys, owner: OwnerId, reason: LostReason) {
+    metrics::lost(class, reason);
+    warn!(lock = keys.name(), %owner, %reason, "lock lost before its release");
+}
+
+/// A release in progress. Dropping it before the server has answered passes the release to the cleanup task.
+struct ReleaseGuard<'a> {
+    context: &'a Context,
+    record: &'a Record,
+    progress: Progress,
+}
+
+#[derive(PartialEq, Eq)]
+enum Progress {
+    NotSent,
+    Sent,
+    Answered,
+}
+
+impl<'a> ReleaseGuard<'a> {
+    /// Ends the hold locally. Returns `None` if it had already ended.
+    fn begin(context: &'a Context, record: &'a Record) -> Option<Self> {
+        if !record.mark_released() {
+            return None;
+        }
+        context.cleanup.release_started();
+        context.table().begin_release(record.owner.count);
+        record.publish_end();
+        Some(Self { context, record, progress: Progress::NotSent })
+    }
+}
+
+impl Drop for ReleaseGuard<'_> {
+    fn drop(&mut self) {
+        let Self { context, record, .. } = *self;
+        if self.progress == Progress::Answered {
+            context.table().end_release(record.owner.count);
+        } else {
+            // Once a release has been sent, a missing hold no longer proves a loss.
+            let report_loss =
+                (self.progress == Progress::NotSent).then(|| (record.class.clone(), record.deadline()));
+            context.queue_release(ReleaseJob { report_loss, ..ReleaseJob::for_hold(record) });
+        }
+        context.cleanup.release_finished();
+    }
+}

@@ -1,0 +1,54 @@
+//! Retries requests that are safe to run more than once.
+
+use tracing::debug;
+
+use crate::backend::api::{BackendError, Call};
+use crate::base::clock;
+use crate::base::key::Keys;
+use crate::engine::context::Context;
+use crate::types::error::{Error, Phase};
+
+/// How often a request is attempted before its error is returned to the caller.
+const MAX_ATTEMPTS: u32 = 3;
+
+/// Whether another attempt may follow attempt number `attempt`, counted from zero.
+pub(super) fn may_retry(attempt: u32) -> bool {
+    attempt + 1 < MAX_ATTEMPTS
+}
+
+/// Calls `request` with the attempt number until it succeeds, fails permanently or runs out of attempts. The
+/// error's `may_have_run` covers all attempts.
+pub(super) async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
+    context: &Context,
+    keys: &Keys,
+    request: impl Fn(u32) -> F,
+) -> Result<T, BackendError> {
+    let (mut attempt, mut may_have_run) = (0, false);
+    loop {
+        let error = match request(attempt).await {
+            Ok(reply) => return Ok(reply),
+            Err(error) => error,
+        };
+        debug!(lock = keys.name(), fault = %error, attempt, "a request failed");
+        may_have_run |= error.may_have_run;
+        if !(error.is_temporary() && may_retry(attempt)) {
+            return Err(BackendError { may_have_run, ..error });
+        }
+        context.back_off(attempt).await;
+        attempt += 1;
+    }
+}
+
+/// Sends a request after this client's pending releases of the lock, and retries temporary failures.
+// RENAME: send_with_retries
+pub(crate) async fn again<'a, T>(
+    context: &Context,
+    keys: &Keys,
+    phase: Phase,
+    request: impl Fn() -> Call<'a, T>,
+) -> Result<T, Error> {
+    let started = clock::now();
+    context.earlier_releases(keys).await;
+    let result = retry(context, keys, |_| request()).await;
+    result.map_err(|error| context.annotate(error.into(), keys, phase, started))
+}

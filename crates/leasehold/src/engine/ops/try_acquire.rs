@@ -1,0 +1,59 @@
+//! Acquires a lock without waiting for it.
+
+use std::sync::Arc;
+
+use tracing::debug;
+
+use super::acquisition::{Accepted, Acquisition};
+use super::claim::accept_win;
+use super::retry::may_retry;
+use crate::backend::api::BackendError;
+use crate::engine::context::Context;
+use crate::engine::events::acquire_reply::Purpose;
+use crate::engine::state::{Record, Spec, Stage};
+use crate::types::busy::Busy;
+use crate::types::error::Error;
+
+pub(crate) enum TryOutcome {
+    Held(Arc<Record>),
+    Busy(Busy),
+}
+
+/// Acquires the lock if it is free, and otherwise reports its holder.
+// RENAME: try_acquire
+pub(crate) async fn attempt(context: &Context, spec: &Arc<Spec>) -> Result<TryOutcome, Error> {
+    let mut acquisition = Acquisition::new(context, spec)?;
+    context.earlier_releases(&spec.keys).await;
+    let mut retry = 0;
+    loop {
+        acquisition.send(Purpose::Try).await;
+        match acquisition.stage() {
+            Stage::Waiting => {
+                let malformed = || acquisition.error(BackendError::garbled("acquire"));
+                return acquisition.busy().map(TryOutcome::Busy).ok_or_else(malformed);
+            }
+            Stage::Won(win) => match accept_win(&mut acquisition, win).await? {
+                Accepted::Held(record) => return Ok(TryOutcome::Held(record)),
+                Accepted::Stale if may_retry(retry) => {}
+                Accepted::TooLate if may_retry(retry) => {
+                    acquisition.restart()?;
+                    context.back_off(retry).await;
+                }
+                _ => return Err(acquisition.too_late_error()),
+            },
+            Stage::Failed(error) if error.is_temporary() && may_retry(retry) => {
+                debug!(lock = spec.keys.name(), owner = %acquisition.owner, fault = %error, retry, "an acquire request failed");
+                context.back_off(retry).await;
+            }
+            Stage::Failed(error) => return Err(acquisition.error(error)),
+            Stage::Foreign(message) => return Err(acquisition.annotate(Error::foreign(message))),
+            Stage::Closed => return Err(acquisition.closed_error()),
+            Stage::Tombstoned | Stage::QueueFull => {
+                acquisition.restart()?;
+                context.back_off(retry).await;
+            }
+        }
+        acquisition.resume_waiting();
+        retry += 1;
+    }
+}

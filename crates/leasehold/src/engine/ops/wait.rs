@@ -1,0 +1,291 @@
+//! Waits in a lock's queue.
+//!
+//! A client may have 100,000 sleeping waiters, so the steps before and after the sleep are boxed to keep their
+//! futures small.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use tracing::{debug, warn};
+
+use super::acquisition::{Accepted, Acquisition};
+use super::claim::accept_win;
+use super::release::send_release;
+use super::retry::may_retry;
+use crate::backend::api::BackendError;
+use crate::engine::context::Context;
+use crate::engine::events::acquire_reply::Purpose;
+use crate::engine::state::{Record, ReleaseJob, ServerResidue, Spec, Stage, Win};
+use crate::types::busy::{Busy, ClientHolder, Holder};
+use crate::types::error::{Error, ErrorKind, Phase};
+
+pub(crate) enum WaitOutcome {
+    Held(Arc<Record>),
+    /// The time limit was reached, or the queue is full.
+    Busy(Busy),
+}
+
+/// A callback that reports who holds the lock while the caller waits.
+pub(crate) type OnWait = dyn Fn(&Busy) + Send + Sync;
+
+/// Waits for the lock in queue order. Without a time limit, an unreachable server is retried indefinitely.
+pub(crate) async fn wait(
+    context: &Context,
+    spec: &Arc<Spec>,
+    within: Option<Duration>,
+    on_wait: Option<&OnWait>,
+) -> Result<WaitOutcome, Error> {
+    let mut acquisition = Acquisition::new(context, spec)?;
+    if let (None, None) = (within, on_wait) {
+        acquisition.with_pending(|pending| pending.wants_busy = false)?;
+    }
+    let mut progress = on_wait.map(|callback| Box::new(Progress { callback, reported: None }));
+    let progress = progress.as_deref_mut();
+    let Some(within) = within else {
+        return wait_for_hold(&mut acquisition, progress).await.map(WaitOutcome::Held);
+    };
+    match Box::pin(tokio::time::timeout(within, wait_for_hold(&mut acquisition, progress))).await {
+        // A caller with a time limit already handles `Busy`, so a full queue is not an error for it.
+        Ok(Err(error)) if error.kind() == ErrorKind::QueueFull => {
+            acquisition.busy().map(WaitOutcome::Busy).ok_or(error)
+        }
+        Ok(result) => result.map(WaitOutcome::Held),
+        Err(_) => match (acquisition.last_error(), acquisition.busy()) {
+            (Some(error), _) => Err(acquisition.error(error)),
+            (None, Some(busy)) if acquisition.phase != Phase::Claim => Ok(WaitOutcome::Busy(busy)),
+            (None, _) => Err(no_reply_error(&acquisition, within)),
+        },
+    }
+}
+
+async fn wait_for_hold(
+    acquisition: &mut Acquisition<'_>,
+    mut progress: Option<&mut Progress<'_>>,
+) -> Result<Arc<Record>, Error> {
+    acquisition.context.earlier_releases(&acquisition.spec.keys).await;
+    let mut retry = 0;
+    loop {
+        let win = wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await?;
+        match Box::pin(accept_win(acquisition, win)).await? {
+            Accepted::Held(record) => return Ok(record),
+            Accepted::Stale | Accepted::NotClaimed => acquisition.resume_waiting(),
+            Accepted::TooLate => {
+                acquisition.restart()?;
+                Box::pin(acquisition.context.back_off(retry)).await;
+                retry += 1;
+            }
+        }
+    }
+}
+
+/// Waits for the caller's turn and gives it up at once. Returns `false` if the time limit is reached first.
+// RENAME: wait_until_free
+pub(crate) async fn until_free(
+    context: &Context,
+    spec: &Arc<Spec>,
+    within: Option<Duration>,
+) -> Result<bool, Error> {
+    let mut acquisition = Acquisition::new(context, spec)?;
+    acquisition.become_waiter();
+    if within == Some(Duration::ZERO) {
+        return Box::pin(is_free_now(&mut acquisition)).await;
+    }
+    let turn = async {
+        context.earlier_releases(&spec.keys).await;
+        wait_for_turn(&mut acquisition, None, &mut 0).await?;
+        give_up_turn(&acquisition).await.map(|()| true)
+    };
+    let Some(within) = within else { return turn.await };
+    if let Ok(result) = tokio::time::timeout(within, turn).await {
+        return result;
+    }
+    // The message that a latch or barrier has opened may have been lost, and a party that was counted must pass.
+    if spec.share.count == 0 && acquisition.last_error().is_none() && check_turn(&acquisition).await? {
+        return Ok(true);
+    }
+    match acquisition.last_error() {
+        Some(error) => Err(acquisition.error(error)),
+        None if acquisition.with_pending(|pending| pending.queued || pending.busy.is_some())? => Ok(false),
+        None => Err(no_reply_error(&acquisition, within)),
+    }
+}
+
+/// Implements a time limit of zero with one request. At a barrier, it counts as an arrival until its reply is read.
+async fn is_free_now(acquisition: &mut Acquisition<'_>) -> Result<bool, Error> {
+    acquisition.context.earlier_releases(&acquisition.spec.keys).await;
+    let mut retry = 0;
+    while !check_turn(acquisition).await? {
+        match acquisition.stage() {
+            Stage::Waiting => return Ok(false),
+            Stage::Failed(error) if !may_retry(retry) => return Err(acquisition.error(error)),
+            stage => recover(acquisition, stage, &mut retry).await?,
+        }
+    }
+    Ok(true)
+}
+
+/// Sends one request. If it is the caller's turn, gives the turn up and returns `true`.
+async fn check_turn(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
+    acquisition.send(Purpose::Wait).await;
+    let has_turn = matches!(acquisition.stage(), Stage::Won(_));
+    if has_turn {
+        give_up_turn(acquisition).await?;
+    }
+    Ok(has_turn)
+}
+
+/// Releases the lock in the caller's task, because the caller may try to acquire it next. If that fails, dropping
+/// the acquisition queues another release.
+async fn give_up_turn(acquisition: &Acquisition<'_>) -> Result<(), Error> {
+    // The server stores nothing for a waiter that passes a latch or a barrier.
+    if acquisition.spec.share.count > 0 {
+        let tombstone = acquisition.with_pending(|pending| pending.needs_tombstone())?;
+        let job = ReleaseJob::for_owner(&acquisition.spec.keys, acquisition.owner, tombstone);
+        if Box::pin(async move { send_release(acquisition.context, &job).await }).await.is_err() {
+            return Ok(());
+        }
+    }
+    acquisition.with_pending(|pending| pending.residue = ServerResidue::None)
+}
+
+/// Joins the queue and sleeps until the server makes the owner the holder.
+async fn wait_for_turn(
+    acquisition: &mut Acquisition<'_>,
+    mut progress: Option<&mut Progress<'_>>,
+    retry: &mut u32,
+) -> Result<Win, Error> {
+    loop {
+        Box::pin(join_queue(acquisition)).await?;
+        if !matches!(acquisition.stage(), Stage::Won(_)) {
+            acquisition.mark_blocked();
+        }
+        match next_stage(acquisition, progress.as_deref_mut()).await {
+            Stage::Won(win) => return Ok(win),
+            stage => Box::pin(recover(acquisition, stage, retry)).await?,
+        }
+    }
+}
+
+/// Acquires the lock or joins its queue, at the old ticket if there is one.
+///
+/// The subscription must be confirmed before the owner joins the queue, or its grant could be missed. Until then the
+/// owner only tries the lock, so acquiring a free lock needs no subscription.
+async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
+    let Acquisition { context, spec, .. } = *acquisition;
+    let subscribe = || context.backend.subscribe(&spec.keys, context.settings.command_timeout);
+    let needs_new_owner = context.backend.capabilities().failed_attempts_end_owner;
+    let mut retry = 0;
+    acquisition.phase = Phase::Acquire;
+    while subscribe().is_some() {
+        if needs_new_owner && acquisition.with_pending(|pending| pending.needs_tombstone())? {
+            // The previous attempt is still being undone, and its tombstones would hide the real error.
+            acquisition.restart()?;
+        }
+        acquisition.send(Purpose::Try).await;
+        if !matches!(acquisition.stage(), Stage::Waiting) {
+            return Ok(());
+        }
+        acquisition.mark_blocked();
+        if needs_new_owner {
+            // Servers outside the majority may have tombstoned this owner, so its hold would have no redundancy.
+            acquisition.restart()?;
+        }
+        acquisition.phase = Phase::Subscribe;
+        if let Some(subscription) = subscribe()
+            && let Err(error) = subscription.await
+        {
+            back_off_or_fail(acquisition, error, &mut retry).await?;
+        }
+        acquisition.phase = Phase::Acquire;
+    }
+    acquisition.become_waiter();
+    acquisition.send(Purpose::Wait).await;
+    Ok(())
+}
+
+/// Sleeps until the owner's stage needs action, and returns that stage.
+fn next_stage(
+    acquisition: &Acquisition<'_>,
+    mut progress: Option<&mut Progress<'_>>,
+) -> impl Future<Output = Stage> {
+    poll_fn(move |task| {
+        let mut table = acquisition.context.table();
+        let Some(pending) = table.pending(acquisition.owner.count) else { return Poll::Ready(Stage::Closed) };
+        match pending.stage {
+            Stage::Waiting => {}
+            // The reply to the request in flight may make the claim unnecessary.
+            Stage::Won(Win::Granted(_)) if pending.in_flight > 0 => {}
+            _ => return Poll::Ready(pending.stage.clone()),
+        }
+        pending.waker = Some(task.waker().clone());
+        if let Some(progress) = &mut progress
+            && let Some(busy) = pending.busy.clone()
+        {
+            // The callback may call into the client.
+            drop(table);
+            progress.report(&busy);
+        }
+        Poll::Pending
+    })
+}
+
+/// Prepares the acquisition for another request, or returns the error that ends the wait.
+async fn recover(acquisition: &mut Acquisition<'_>, stage: Stage, retry: &mut u32) -> Result<(), Error> {
+    match stage {
+        Stage::Failed(error) => {
+            back_off_or_fail(acquisition, error, retry).await?;
+            acquisition.resume_waiting();
+            Ok(())
+        }
+        Stage::Foreign(message) => Err(acquisition.annotate(Error::foreign(message))),
+        Stage::QueueFull => {
+            let message = acquisition.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
+            Err(acquisition.annotate(Error::queue_full(message)))
+        }
+        Stage::Closed => Err(acquisition.closed_error()),
+        Stage::Tombstoned | Stage::Waiting | Stage::Won(_) => acquisition.restart(),
+    }
+}
+
+/// Sleeps before a retry. Fails if the error is permanent or the client is closed meanwhile.
+async fn back_off_or_fail(
+    acquisition: &Acquisition<'_>,
+    error: BackendError,
+    retry: &mut u32,
+) -> Result<(), Error> {
+    let (lock, owner) = (acquisition.spec.keys.name(), acquisition.owner);
+    if !error.is_temporary() {
+        return Err(acquisition.error(error));
+    } else if *retry == 0 {
+        warn!(lock, %owner, fault = %error, "the server is unavailable; retrying");
+    } else {
+        debug!(lock, %owner, fault = %error, retry, "the server is still unavailable");
+    }
+    acquisition.context.back_off(*retry).await;
+    *retry += 1;
+    acquisition.with_pending(|_| ())
+}
+
+fn no_reply_error(acquisition: &Acquisition<'_>, within: Duration) -> Error {
+    let (address, seconds) = (acquisition.context.backend.address(), within.as_secs_f64());
+    acquisition.timeout_error(format!("{address} did not reply within {seconds:.1} s"))
+}
+
+/// Calls the `on_wait` callback when the holder or the waiter's place changes.
+struct Progress<'a> {
+    callback: &'a OnWait,
+    /// Whether the lock had a holder, the holder's token, and the waiter's place.
+    reported: Option<(bool, Option<u64>, Option<u64>)>,
+}
+
+impl Progress<'_> {
+    fn report(&mut self, busy: &Busy) {
+        let token = busy.holder().and_then(Holder::client).map(ClientHolder::token);
+        let current = (busy.holder().is_some(), token, busy.place());
+        if self.reported.replace(current) != Some(current) {
+            (self.callback)(busy);
+        }
+    }
+}

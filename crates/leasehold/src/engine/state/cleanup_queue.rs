@@ -1,0 +1,95 @@
+//! The queue of releases for the cleanup task.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::sync::{Notify, mpsc};
+
+use super::pending_releases::PendingRelease;
+use super::record::Record;
+use crate::base::clock::Moment;
+use crate::base::key::Keys;
+use crate::base::metrics::Class;
+use crate::base::outcome::LostReason;
+use crate::base::owner::OwnerId;
+
+/// The release of a hold or of a queue entry.
+pub(crate) struct ReleaseJob {
+    pub(crate) keys: Keys,
+    pub(crate) owner: OwnerId,
+    pub(crate) tombstone: bool,
+    pub(crate) min_hold: Duration,
+    /// The class and deadline of a hold whose guard was dropped. If the release finds the hold missing before that
+    /// deadline, the cleanup task reports the loss.
+    pub(crate) report_loss: Option<(Class, Moment)>,
+    pub(crate) not_before: Option<Moment>,
+    /// Kept until the release is answered or has failed twice.
+    pub(crate) pending: Option<PendingRelease>,
+}
+
+impl ReleaseJob {
+    /// Releases an owner that did no work under the lock, so `min_hold` does not apply.
+    pub(crate) fn for_owner(keys: &Keys, owner: OwnerId, tombstone: bool) -> Self {
+        let (keys, min_hold) = (keys.clone(), Duration::ZERO);
+        Self { keys, owner, tombstone, min_hold, report_loss: None, not_before: None, pending: None }
+    }
+
+    /// Releases a hold that has ended.
+    pub(crate) fn for_hold(record: &Record) -> Self {
+        // `min_hold` does not apply to an expired lease, although the server still has it for a moment.
+        let expired = matches!(record.lost_reason(), Some(LostReason::Expired | LostReason::Unreachable));
+        let min_hold = if expired { Duration::ZERO } else { record.min_hold };
+        Self { min_hold, ..Self::for_owner(&record.keys, record.owner, record.needs_tombstone) }
+    }
+}
+
+/// Sends jobs to the cleanup task, and counts unfinished releases so that closing can wait for them.
+pub(crate) struct CleanupQueue {
+    jobs: mpsc::UnboundedSender<ReleaseJob>,
+    /// Includes the releases that callers send themselves.
+    unfinished: AtomicUsize,
+    idle: Notify,
+}
+
+impl CleanupQueue {
+    pub(crate) fn new(jobs: mpsc::UnboundedSender<ReleaseJob>) -> Self {
+        Self { jobs, unfinished: AtomicUsize::new(0), idle: Notify::new() }
+    }
+
+    /// Queues a job, without blocking or needing a runtime. If the cleanup task has ended, the job is dropped and
+    /// the lease expires.
+    pub(crate) fn push(&self, job: ReleaseJob) {
+        self.release_started();
+        if self.jobs.send(job).is_err() {
+            self.release_finished();
+        }
+    }
+
+    pub(crate) fn release_started(&self) {
+        self.unfinished.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(crate) fn release_finished(&self) {
+        // The count is already zero after `abandon`.
+        if self.unfinished.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)) == Ok(1) {
+            self.idle.notify_waiters();
+        }
+    }
+
+    /// Stops waiting for the unfinished releases.
+    pub(crate) fn abandon(&self) {
+        self.unfinished.store(0, Ordering::SeqCst);
+        self.idle.notify_waiters();
+    }
+
+    /// Waits until all releases have finished.
+    pub(crate) async fn idle(&self) {
+        loop {
+            let idle = self.idle.notified();
+            if self.unfinished.load(Ordering::SeqCst) == 0 {
+                return;
+            }
+            idle.await;
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! Measures how late the client's timers fire, so that deadlines can allow for it.
+
+use std::time::Duration;
+
+use crate::base::clock::Moment;
+
+const WINDOW: Duration = Duration::from_secs(30);
+
+/// The greatest timer delay in the current and the previous window.
+#[derive(Debug, Default)]
+pub(crate) struct Lateness {
+    window_start: Moment,
+    current: Duration,
+    previous: Duration,
+}
+
+impl Lateness {
+    pub(crate) fn record(&mut self, due: Moment, now: Moment) {
+        self.advance(now);
+        self.current = self.current.max(now.since(due));
+    }
+
+    pub(crate) fn max(&mut self, now: Moment) -> Duration {
+        self.advance(now);
+        self.current.max(self.previous)
+    }
+
+    fn advance(&mut self, now: Moment) {
+        let age = now.since(self.window_start);
+        if age >= WINDOW {
+            let previous = if age < WINDOW * 2 { self.current } else { Duration::ZERO };
+            *self = Self { window_start: now, current: Duration::ZERO, previous };
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! The data that the engine keeps for a client. Nothing here sends a request.
+
+mod cleanup_queue;
+mod holders;
+mod lateness;
+mod pending;
+mod pending_releases;
+mod record;
+mod renewal_queue;
+mod spec;
+mod table;
+#[cfg(test)]
+mod tests;
+mod tracked;
+mod waiters;
+
+pub(super) use cleanup_queue::{CleanupQueue, ReleaseJob};
+pub(super) use lateness::Lateness;
+pub(super) use pending::{PendingAcquire, ServerResidue, Stage, Win};
+pub(super) use pending_releases::PendingReleases;
+pub(crate) use record::Record;
+pub(super) use renewal_queue::MAX_BATCH;
+pub(crate) use spec::Spec;
+pub(super) use table::{Due, Hold, OwnerState, Table};
+pub(super) use tracked::TRACKING_DELAY;

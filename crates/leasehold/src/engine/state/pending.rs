@@ -1,0 +1,149 @@
+//! The state of an owner that does not hold its lock yet.
+
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::Duration;
+
+use super::spec::Spec;
+use crate::backend::api::{BackendError, Ticket};
+use crate::base::clock::Moment;
+use crate::lease::GrantedLease;
+use crate::types::busy::Busy;
+
+/// An owner that is acquiring a lock.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
+pub(crate) struct PendingAcquire {
+    pub(crate) spec: Arc<Spec>,
+    /// The owner is in the queue or about to join it. Only then can a grant be meant for it.
+    pub(crate) is_waiter: bool,
+    pub(crate) stage: Stage,
+    pub(crate) ticket: Option<Ticket>,
+    /// The number of acquire or adopt requests that have no result yet.
+    pub(crate) in_flight: u32,
+    /// The latest request was sent by the recheck task.
+    pub(crate) is_recheck: bool,
+    pub(crate) residue: ServerResidue,
+    /// When the current request was first sent. Kept across retries while its outcome is unknown.
+    first_sent: Option<Moment>,
+    /// The server reported the owner as queued, and no grant has arrived since.
+    pub(crate) queued: bool,
+    /// The token of the latest grant, used to ignore duplicate messages.
+    pub(crate) granted_token: Option<u64>,
+    pub(crate) waker: Option<Waker>,
+    /// The latest information about the holder.
+    pub(crate) busy: Option<Box<Busy>>,
+    /// Whether to store `busy` while queued. Most waiters never read it, and there may be many of them.
+    pub(crate) wants_busy: bool,
+    /// The error of the latest request, if it failed.
+    pub(crate) error: Option<BackendError>,
+}
+
+/// What an owner's requests may have left on the server, which determines its cleanup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ServerResidue {
+    /// Nothing, so no release is needed.
+    None,
+    /// The first request is in flight.
+    FirstRequest,
+    /// Every request was sent once, and has been answered or is in flight. A release cleans up.
+    Known,
+    /// A request was resent or has an unknown outcome. It may still arrive, so the release needs a tombstone.
+    Unknown,
+}
+
+/// The progress of a pending acquisition. Every stage except `Waiting` needs action from the caller's task.
+#[derive(Debug, Clone)]
+pub(crate) enum Stage {
+    Waiting,
+    Won(Win),
+    /// A request failed, and the recheck task will not retry it.
+    Failed(BackendError),
+    /// The server has a tombstone for this owner, so it can never acquire the lock.
+    Tombstoned,
+    /// The key holds foreign data that is not worth waiting for. Contains the error message.
+    Foreign(&'static str),
+    /// The queue has reached `max_waiters`, so the owner did not join it.
+    QueueFull,
+    Closed,
+}
+
+/// How the server made an owner the holder.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Win {
+    /// A request that was first sent at `sent` returned a full lease.
+    Acquired { sent: Moment, token: u64, remaining: Duration },
+    /// A hand-over gave the owner a short lease, which must be claimed.
+    Granted(GrantedLease),
+}
+
+impl PendingAcquire {
+    pub(crate) fn new(spec: Arc<Spec>) -> Self {
+        Self {
+            spec,
+            is_waiter: false,
+            stage: Stage::Waiting,
+            ticket: None,
+            in_flight: 0,
+            is_recheck: false,
+            residue: ServerResidue::None,
+            first_sent: None,
+            queued: false,
+            granted_token: None,
+            waker: None,
+            busy: None,
+            wants_busy: true,
+            error: None,
+        }
+    }
+
+    /// Returns the state of a new owner that replaces this one. It keeps the ticket, and the latest holder and
+    /// error in case the caller times out before the next reply.
+    pub(crate) fn into_successor(self) -> Self {
+        let Self { spec, ticket, busy, wants_busy, error, .. } = self;
+        Self { ticket, busy, wants_busy, error, ..Self::new(spec) }
+    }
+
+    /// Whether an acquire request may be sent: none is in flight, and there is no result to handle.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.in_flight == 0 && matches!(self.stage, Stage::Waiting)
+    }
+
+    /// Records that a request is being sent, and returns the time of its first transmission.
+    pub(crate) fn begin_request(&mut self, now: Moment) -> Moment {
+        self.residue = match self.residue {
+            // This is a resend, and either copy may acquire the lock.
+            _ if self.first_sent.is_some() => ServerResidue::Unknown,
+            ServerResidue::None => ServerResidue::FirstRequest,
+            residue => residue.max(ServerResidue::Known),
+        };
+        self.in_flight += 1;
+        *self.first_sent.get_or_insert(now)
+    }
+
+    /// Records that a request was answered or failed.
+    pub(crate) fn end_request(&mut self, error: Option<&BackendError>) {
+        self.in_flight -= 1;
+        if error.is_some_and(|error| error.may_have_run) {
+            self.residue = ServerResidue::Unknown;
+        } else if self.in_flight == 0 {
+            self.first_sent = None;
+        }
+        if self.residue == ServerResidue::FirstRequest {
+            // An error at this point means that the owner's only request did not run.
+            self.residue = if error.is_some() { ServerResidue::None } else { ServerResidue::Known };
+        }
+        self.error = error.cloned();
+    }
+
+    /// Records that the latest request wrote nothing. Unless an earlier one may have, no release is needed.
+    pub(crate) fn wrote_nothing(&mut self) {
+        if self.in_flight == 0 && self.ticket.is_none() && self.residue == ServerResidue::Known {
+            self.residue = ServerResidue::None;
+        }
+    }
+
+    /// Whether a request may still reach the server after this owner's release.
+    pub(crate) fn needs_tombstone(&self) -> bool {
+        self.in_flight > 0 || self.residue == ServerResidue::Unknown
+    }
+}

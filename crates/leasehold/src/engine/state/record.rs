@@ -1,0 +1,321 @@
+//! The state of one hold, shared by its guards and the background tasks.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use leasehold_fencing::{MalformedToken, Token};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::holders::HolderKey;
+use super::spec::Spec;
+use crate::base::clock::{self, Moment};
+use crate::base::key::Keys;
+use crate::base::metrics::{self, Class};
+use crate::base::outcome::{HoldState, LostReason};
+use crate::base::owner::OwnerId;
+use crate::lease::Kind;
+
+/// One hold. A client may have 100,000 of them, so the size matters.
+///
+/// Invariants: a hold ends once, and stays ended. Its deadline and token only increase.
+#[derive(Debug)]
+pub(crate) struct Record {
+    pub(crate) keys: Keys,
+    pub(crate) owner: OwnerId,
+    /// An acquire request of this owner may still arrive, so the release must leave a tombstone.
+    pub(crate) needs_tombstone: bool,
+    pub(crate) class: Class,
+    pub(crate) acquired_at: Moment,
+    pub(crate) min_hold: Duration,
+    /// When `max_hold` ends the hold, even if it is still being renewed.
+    pub(super) limit: Moment,
+    pub(super) holder: HolderKey,
+    status: Mutex<Status>,
+    /// Created on first use, since most holds are never observed.
+    observers: OnceLock<Box<Observers>>,
+}
+
+#[derive(Debug)]
+struct Status {
+    phase: Phase,
+    /// The sequence number of the fencing token.
+    sequence: u64,
+    deadline: Moment,
+    renewal_failed: bool,
+    guards: u32,
+    share: u64,
+    /// The number of the latest share change that was requested or confirmed.
+    share_change: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Safe,
+    AtRisk,
+    Released,
+    Lost(LostReason),
+}
+
+impl Phase {
+    fn is_live(self) -> bool {
+        matches!(self, Self::Safe | Self::AtRisk)
+    }
+}
+
+/// An observer creates this and then reads the status, while a writer changes the status and then looks for this.
+/// The status mutex orders the two, so no change is missed.
+#[derive(Debug)]
+struct Observers {
+    lost: Notify,
+    states: watch::Sender<HoldState>,
+    cancellation: CancellationToken,
+}
+
+impl Record {
+    /// Creates a hold that belongs to the current task and has one guard.
+    pub(crate) fn new(
+        spec: &Spec,
+        owner: OwnerId,
+        sequence: u64,
+        now: Moment,
+        deadline: Moment,
+    ) -> Result<Self, MalformedToken> {
+        if sequence > Token::MAX_SEQUENCE {
+            return Err(MalformedToken::SequenceTooLarge(sequence));
+        }
+        Ok(Self {
+            keys: spec.keys.clone(),
+            owner,
+            needs_tombstone: false,
+            class: spec.class.clone(),
+            acquired_at: now,
+            min_hold: spec.min_hold,
+            limit: spec.max_hold.map_or(Moment::NEVER, |max_hold| now + max_hold),
+            holder: HolderKey::current(&spec.keys),
+            status: Mutex::new(Status {
+                phase: Phase::Safe,
+                sequence,
+                deadline,
+                renewal_failed: false,
+                guards: 1,
+                share: spec.share.count,
+                share_change: 0,
+            }),
+            observers: OnceLock::new(),
+        })
+    }
+
+    pub(crate) fn token(&self) -> Token {
+        Token::known(self.keys.shared_name(), self.sequence(), self.owner.holder())
+    }
+
+    pub(crate) fn sequence(&self) -> u64 {
+        self.status.lock().sequence
+    }
+
+    /// Stores a token that the server reported, unless it is older than the current one or out of range.
+    pub(crate) fn update_token(&self, sequence: u64) {
+        let mut status = self.status.lock();
+        if sequence <= Token::MAX_SEQUENCE {
+            status.sequence = status.sequence.max(sequence);
+        }
+    }
+
+    pub(crate) fn deadline(&self) -> Moment {
+        self.status.lock().deadline
+    }
+
+    /// Returns how long the hold lasts if it is not renewed.
+    pub(crate) fn remaining(&self, now: Moment) -> Duration {
+        self.deadline().min(self.limit).since(now)
+    }
+
+    pub(crate) fn share(&self) -> u64 {
+        self.status.lock().share
+    }
+
+    /// Records that share change number `change` is being sent. Until it is confirmed, only the smaller of the two
+    /// shares is certain, and replies to earlier changes are ignored.
+    pub(crate) fn request_share(&self, share: u64, change: u64) {
+        let mut status = self.status.lock();
+        (status.share, status.share_change) = (status.share.min(share), status.share_change.max(change));
+    }
+
+    /// Records that a share change succeeded. The server applies changes in order, but their replies may be read
+    /// out of order.
+    pub(crate) fn confirm_share(&self, share: u64, change: u64) {
+        let mut status = self.status.lock();
+        if change >= status.share_change {
+            (status.share, status.share_change) = (share, change);
+        }
+    }
+
+    /// Returns the stored state, without checking the deadline.
+    pub(crate) fn state(&self, now: Moment) -> HoldState {
+        let status = self.status.lock();
+        match status.phase {
+            Phase::Safe => HoldState::Safe,
+            Phase::AtRisk => HoldState::AtRisk { remaining: status.deadline.since(now) },
+            Phase::Released => HoldState::Released,
+            Phase::Lost(reason) => HoldState::Lost(reason),
+        }
+    }
+
+    pub(crate) fn is_live(&self) -> bool {
+        self.status.lock().phase.is_live()
+    }
+
+    pub(crate) fn lost_reason(&self) -> Option<LostReason> {
+        if let Phase::Lost(reason) = self.status.lock().phase { Some(reason) } else { None }
+    }
+
+    /// Returns the reason to report if the deadline has passed.
+    pub(crate) fn expiry_reason(&self) -> LostReason {
+        if self.status.lock().renewal_failed { LostReason::Unreachable } else { LostReason::Expired }
+    }
+
+    /// Returns the reason to report if the hold has reached `max_hold` or its deadline.
+    pub(crate) fn expired(&self, now: Moment) -> Option<LostReason> {
+        if now >= self.limit {
+            return Some(LostReason::MaxHold);
+        }
+        (now >= self.deadline()).then(|| self.expiry_reason())
+    }
+
+    /// Records a successful renewal. If this returns `true`, the state has changed, and the caller must
+    /// [`publish`](Self::publish) it after unlocking the table.
+    #[must_use]
+    pub(crate) fn renewed(&self, sequence: u64, deadline: Moment) -> bool {
+        self.update_token(sequence);
+        self.transition(|status| {
+            status.deadline = status.deadline.max(deadline);
+            status.renewal_failed = false;
+            Some(Phase::Safe)
+        })
+    }
+
+    /// Records a failed renewal, and returns whether the state has changed, like [`renewed`](Self::renewed).
+    #[must_use]
+    pub(crate) fn renewal_failed(&self, kind: Kind) -> bool {
+        self.transition(|status| {
+            // A fixed lease ends at the same time either way, so its loss is not blamed on the failure.
+            status.renewal_failed = kind == Kind::Renewed;
+            Some(Phase::AtRisk)
+        })
+    }
+
+    /// Ends the hold as lost. Returns `false` if it had already ended.
+    pub(crate) fn mark_lost(&self, reason: LostReason) -> bool {
+        self.transition(|_| Some(Phase::Lost(reason)))
+    }
+
+    /// Ends the hold as released. Returns `false` if it had already ended.
+    pub(crate) fn mark_released(&self) -> bool {
+        self.transition(|_| Some(Phase::Released))
+    }
+
+    /// Ends the hold and removes its only guard. Returns `false`, and changes nothing, if the hold has other guards
+    /// or had already ended.
+    pub(crate) fn mark_handed_off(&self) -> bool {
+        self.transition(|status| {
+            (status.guards == 1).then(|| {
+                status.guards = 0;
+                Phase::Released
+            })
+        })
+    }
+
+    /// Moves a live hold to the phase that `update` returns. Returns whether the phase has changed.
+    fn transition(&self, update: impl FnOnce(&mut Status) -> Option<Phase>) -> bool {
+        let mut status = self.status.lock();
+        let old = status.phase;
+        let new = if old.is_live() { update(&mut status).unwrap_or(old) } else { old };
+        status.phase = new;
+        drop(status);
+        match (old == Phase::AtRisk, new == Phase::AtRisk) {
+            (false, true) => metrics::risk_began(&self.class),
+            (true, false) => metrics::risk_ended(&self.class),
+            _ => {}
+        }
+        new != old
+    }
+
+    /// Adds a guard. Returns `false` if the last guard is already gone.
+    // RENAME: add_guard
+    pub(crate) fn join(&self) -> bool {
+        let mut status = self.status.lock();
+        status.guards += u32::from(status.guards > 0);
+        status.guards > 0
+    }
+
+    /// Removes a guard, and returns whether it was the last one. A hold that was handed off has none.
+    // RENAME: remove_guard
+    pub(crate) fn part(&self) -> bool {
+        let mut status = self.status.lock();
+        let was_last = status.guards == 1;
+        status.guards = status.guards.saturating_sub(1);
+        was_last
+    }
+
+    fn observers(&self) -> &Observers {
+        self.observers.get_or_init(|| {
+            let states = watch::Sender::new(self.state(clock::now()));
+            Box::new(Observers { lost: Notify::new(), states, cancellation: CancellationToken::new() })
+        })
+    }
+
+    /// Waits until the hold is lost. Never completes if it is released first.
+    pub(crate) async fn lost(&self) -> LostReason {
+        loop {
+            // Created before the check, so that a loss in between is not missed.
+            let lost = self.observers().lost.notified();
+            if let Some(reason) = self.lost_reason() {
+                return reason;
+            }
+            lost.await;
+        }
+    }
+
+    pub(crate) fn states(&self, now: Moment) -> watch::Receiver<HoldState> {
+        let observers = self.observers();
+        // The state may have changed while the channel was being created.
+        self.publish(now);
+        observers.states.subscribe()
+    }
+
+    pub(crate) fn cancellation_token(&self) -> CancellationToken {
+        let token = &self.observers().cancellation;
+        if self.lost_reason().is_some() {
+            token.cancel();
+        }
+        token.clone()
+    }
+
+    /// Sends the current state to the observers, if it has changed. Observers may call into the client, so the
+    /// table must not be locked.
+    pub(crate) fn publish(&self, now: Moment) {
+        let Some(observers) = self.observers.get() else { return };
+        observers.states.send_if_modified(|published| {
+            // Read under the channel's lock, so that the last publisher sends the latest state.
+            let state = self.state(now);
+            let changed = std::mem::discriminant(published) != std::mem::discriminant(&state);
+            if changed {
+                *published = state;
+            }
+            changed
+        });
+    }
+
+    /// Notifies the observers that the hold has ended. Called once, by the code that ended it.
+    pub(crate) fn publish_end(&self) {
+        self.publish(Moment::default());
+        if let Some(observers) = self.observers.get()
+            && self.lost_reason().is_some()
+        {
+            observers.lost.notify_waiters();
+            observers.cancellation.cancel();
+        }
+    }
+}

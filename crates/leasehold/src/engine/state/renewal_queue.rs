@@ -1,0 +1,68 @@
+//! The wake-up times of all holds, grouped into buckets so that holds due together are renewed together.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::base::clock::Moment;
+
+/// The most holds in one renewal request. Each blocks the server for about 10 µs. Smaller batches would block it
+/// more briefly but more often, and each request costs the client about 50 µs.
+pub(crate) const MAX_BATCH: usize = 256;
+
+/// The width of a bucket, about 8 ms.
+const BUCKET_MICROS: u64 = 8_192;
+
+#[derive(Default)]
+pub(super) struct RenewalQueue {
+    /// Indexed by [`bucket_end`]. No bucket is empty.
+    buckets: BTreeMap<Moment, Bucket>,
+}
+
+struct Bucket {
+    /// A lower bound for the wake-up times in this bucket.
+    earliest: Moment,
+    owners: BTreeSet<u64>,
+}
+
+/// Returns the last moment of the bucket that contains `time`.
+pub(super) fn bucket_end(time: Moment) -> Moment {
+    Moment::from_micros(time.as_micros() | (BUCKET_MICROS - 1))
+}
+
+impl RenewalQueue {
+    pub(super) fn insert(&mut self, due: Moment, owner: u64) {
+        let bucket = Bucket { earliest: due, owners: BTreeSet::new() };
+        let bucket = self.buckets.entry(bucket_end(due)).or_insert(bucket);
+        bucket.earliest = bucket.earliest.min(due);
+        bucket.owners.insert(owner);
+    }
+
+    pub(super) fn remove(&mut self, due: Moment, owner: u64) {
+        if let Entry::Occupied(mut bucket) = self.buckets.entry(bucket_end(due)) {
+            bucket.get_mut().owners.remove(&owner);
+            if bucket.get().owners.is_empty() {
+                bucket.remove();
+            }
+        }
+    }
+
+    pub(super) fn reschedule(&mut self, old: Moment, new: Moment, owner: u64) {
+        if bucket_end(old) != bucket_end(new) {
+            self.remove(old, owner);
+        }
+        self.insert(new, owner);
+    }
+
+    pub(super) fn next_due(&self) -> Option<Moment> {
+        self.buckets.values().next().map(|bucket| bucket.earliest)
+    }
+
+    /// Removes every bucket that has a wake-up by `time`, and returns its owners.
+    pub(super) fn take_due(&mut self, time: Moment) -> Vec<u64> {
+        let mut owners = Vec::new();
+        while let Some(bucket) = self.buckets.first_entry().filter(|bucket| bucket.get().earliest <= time) {
+            owners.extend(bucket.remove().owners);
+        }
+        owners
+    }
+}

@@ -1,0 +1,302 @@
+//! The table of a client's owners, and the indexes that are kept in step with it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::task::Waker;
+
+use super::holders::Holders;
+use super::pending::{PendingAcquire, ServerResidue, Stage};
+use super::record::Record;
+use super::renewal_queue::{RenewalQueue, bucket_end};
+use super::spec::Spec;
+use super::tracked::Tracked;
+use super::waiters::{Waiters, position};
+use crate::backend::api::{Renew, Ticket};
+use crate::base::clock::Moment;
+use crate::base::key::{Keys, Kind};
+use crate::base::metrics;
+use crate::base::outcome::LostReason;
+use crate::lease::{self, Schedule, Step};
+
+pub(crate) enum OwnerState {
+    Pending(Box<PendingAcquire>),
+    Held(Box<Hold>),
+    /// Another process may adopt the hold. Messages about it are ignored until its deadline, when it is released.
+    HandedOff(Arc<Record>),
+    /// A release is in progress, so messages about the owner are ignored.
+    Releasing,
+}
+
+/// A live hold and its renewal state.
+pub(crate) struct Hold {
+    pub(crate) record: Arc<Record>,
+    pub(crate) schedule: Schedule,
+    /// Set if the hold started from a grant that is still unclaimed. Its next request is then the claim.
+    pub(crate) unclaimed: Option<Arc<Spec>>,
+    /// Whether the hold is in [`Table::tracked`].
+    pub(crate) tracked: bool,
+}
+
+impl Hold {
+    fn wake_at(&self) -> Moment {
+        self.schedule.wake_at().min(self.record.limit)
+    }
+}
+
+/// The work that the renewal task must do now.
+#[derive(Default)]
+pub(crate) struct Due {
+    pub(crate) renewals: Vec<Renew>,
+    pub(crate) claims: Vec<(Arc<Record>, Arc<Spec>)>,
+    pub(crate) expired: Vec<(Arc<Record>, LostReason)>,
+    pub(crate) expired_hand_offs: Vec<Arc<Record>>,
+}
+
+/// All owners of one client, indexed by the counter in their owner ID.
+#[derive(Default)]
+pub(crate) struct Table {
+    owners: BTreeMap<u64, OwnerState>,
+    pub(crate) waiters: Waiters,
+    renewals: RenewalQueue,
+    pub(crate) tracked: Tracked,
+    pub(crate) holders: Holders,
+    /// When the renewal task wakes unless it is notified.
+    renewal_wakeup: Moment,
+    pub(crate) closing: bool,
+}
+
+impl Table {
+    pub(crate) fn get(&self, owner: u64) -> Option<&OwnerState> {
+        self.owners.get(&owner)
+    }
+
+    pub(crate) fn pending(&mut self, owner: u64) -> Option<&mut PendingAcquire> {
+        if let OwnerState::Pending(pending) = self.owners.get_mut(&owner)? { Some(pending) } else { None }
+    }
+
+    pub(crate) fn hold(&self, owner: u64) -> Option<&Hold> {
+        if let OwnerState::Held(hold) = self.get(owner)? { Some(hold) } else { None }
+    }
+
+    pub(crate) fn pending_owners(&self) -> Vec<u64> {
+        let pending = self.owners.iter().filter(|(_, state)| matches!(state, OwnerState::Pending(_)));
+        pending.map(|(owner, _)| *owner).collect()
+    }
+
+    pub(crate) fn held_records(&self) -> Vec<Arc<Record>> {
+        self.owners.keys().filter_map(|owner| Some(self.hold(*owner)?.record.clone())).collect()
+    }
+
+    /// Removes an owner from the table and from all indexes.
+    pub(crate) fn remove(&mut self, owner: u64) -> Option<OwnerState> {
+        let state = self.owners.remove(&owner)?;
+        match &state {
+            OwnerState::Pending(pending) if pending.is_waiter => {
+                let claim_time = lease::claim_time(pending.spec.lease);
+                self.waiters.remove(&pending.spec.keys, position(pending.ticket, owner), claim_time);
+            }
+            OwnerState::Held(hold) => {
+                self.renewals.remove(hold.wake_at(), owner);
+                if hold.tracked {
+                    self.tracked.remove(hold.record.keys.name(), owner);
+                }
+                self.holders.remove(hold.record.holder);
+                metrics::hold_ended(&hold.record.class, hold.record.acquired_at);
+            }
+            OwnerState::HandedOff(record) => self.renewals.remove(record.deadline(), owner),
+            OwnerState::Pending(_) | OwnerState::Releasing => {}
+        }
+        Some(state)
+    }
+
+    // Pending owners.
+
+    pub(crate) fn insert_pending(&mut self, owner: u64, pending: PendingAcquire) {
+        self.owners.insert(owner, OwnerState::Pending(Box::new(pending)));
+    }
+
+    /// Registers a pending owner as a waiter for its lock.
+    pub(crate) fn make_waiter(&mut self, owner: u64) {
+        let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) else { return };
+        let claim_time = lease::claim_time(pending.spec.lease);
+        self.waiters.insert(&pending.spec.keys, position(pending.ticket, owner), claim_time);
+        self.update_pending(owner, |pending| pending.is_waiter = true);
+    }
+
+    pub(crate) fn set_stage(&mut self, owner: u64, stage: Stage) {
+        self.update_pending(owner, |pending| pending.stage = stage);
+    }
+
+    pub(crate) fn set_ticket(&mut self, owner: u64, ticket: Ticket) {
+        self.update_pending(owner, |pending| pending.ticket = Some(ticket));
+    }
+
+    /// Changes a pending owner's stage or ticket, and updates its position among the lock's waiters.
+    fn update_pending(&mut self, owner: u64, update: impl FnOnce(&mut PendingAcquire)) {
+        let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) else { return };
+        let old_position = position(pending.ticket, owner);
+        update(pending);
+        if pending.is_waiter
+            && let Some(lock) = self.waiters.get_mut(&pending.spec.keys)
+        {
+            lock.waiting.remove(&old_position);
+            if matches!(pending.stage, Stage::Waiting) {
+                lock.waiting.insert(position(pending.ticket, owner));
+            }
+        }
+    }
+
+    /// Returns the first idle waiter with a ticket, of a lock whose recheck is due. The lock's timer is reset to
+    /// `fallback`.
+    pub(crate) fn next_recheck(&mut self, now: Moment, fallback: Moment) -> Option<u64> {
+        loop {
+            let keys = self.waiters.pop_due(now, fallback)?;
+            let is_ready = |owner: &u64| match self.get(*owner) {
+                Some(OwnerState::Pending(pending)) => pending.is_idle() && pending.ticket.is_some(),
+                _ => false,
+            };
+            if let Some(owner) = self.waiters.get(&keys)?.waiting().find(is_ready) {
+                return Some(owner);
+            }
+        }
+    }
+
+    /// Returns the next idle waiter that must rejoin this lock's queue.
+    pub(crate) fn next_requeue(&mut self, keys: &Keys) -> Option<u64> {
+        loop {
+            let owner = self.waiters.get_mut(keys)?.requeue.pop()?;
+            if self.pending(owner).is_some_and(|pending| pending.is_idle()) {
+                return Some(owner);
+            }
+        }
+    }
+
+    /// Marks the outcome of all rechecks in flight as unknown, after the recheck task has panicked. Returns the
+    /// wakers of their waiters.
+    pub(crate) fn abandon_rechecks(&mut self) -> Vec<Waker> {
+        let mut wakers = Vec::new();
+        for state in self.owners.values_mut() {
+            let OwnerState::Pending(pending) = state else { continue };
+            if pending.in_flight > 0 && pending.is_recheck {
+                (pending.in_flight, pending.residue) = (0, ServerResidue::Unknown);
+                if let Some(lock) = self.waiters.get_mut(&pending.spec.keys) {
+                    lock.queue_uncertain = true;
+                }
+                wakers.extend(pending.waker.take());
+            }
+        }
+        wakers
+    }
+
+    // Holds.
+
+    /// Makes an owner a holder. Returns `true` if its first renewal is due before the renewal task wakes.
+    pub(crate) fn insert_hold(&mut self, hold: Hold) -> bool {
+        let (owner, due) = (hold.record.owner.count, hold.wake_at());
+        self.remove(owner);
+        self.holders.insert(hold.record.holder);
+        metrics::hold_began(&hold.record.class);
+        self.renewals.insert(due, owner);
+        self.owners.insert(owner, OwnerState::Held(Box::new(hold)));
+        let is_earlier = due < self.renewal_wakeup;
+        self.renewal_wakeup = self.renewal_wakeup.min(due);
+        is_earlier
+    }
+
+    /// Changes a hold's renewal state and reschedules it. Returns `None` if the hold has ended.
+    pub(crate) fn update_hold<T>(&mut self, owner: u64, update: impl FnOnce(&mut Hold) -> T) -> Option<T> {
+        let OwnerState::Held(hold) = self.owners.get_mut(&owner)? else { return None };
+        let old_due = hold.wake_at();
+        let result = update(hold);
+        self.renewals.reschedule(old_due, hold.wake_at(), owner);
+        Some(result)
+    }
+
+    /// Stops renewing a hold, and schedules its release for its deadline.
+    pub(crate) fn hand_off(&mut self, owner: u64) {
+        if let Some(OwnerState::Held(hold)) = self.remove(owner) {
+            self.renewals.insert(hold.record.deadline(), owner);
+            self.owners.insert(owner, OwnerState::HandedOff(hold.record));
+        }
+    }
+
+    /// Marks an owner as being released, until [`end_release`](Self::end_release).
+    pub(crate) fn begin_release(&mut self, owner: u64) {
+        self.remove(owner);
+        self.owners.insert(owner, OwnerState::Releasing);
+    }
+
+    pub(crate) fn end_release(&mut self, owner: u64) {
+        if matches!(self.get(owner), Some(OwnerState::Releasing)) {
+            self.owners.remove(&owner);
+        }
+    }
+
+    /// Returns and remembers the time until which the renewal task sleeps.
+    ///
+    /// A planned wake-up is kept even if its hold has ended. Otherwise each of a series of short holds would have
+    /// to notify the task.
+    pub(crate) fn next_renewal(&mut self, now: Moment) -> Moment {
+        let next = self.renewals.next_due().unwrap_or(Moment::NEVER);
+        self.renewal_wakeup = if self.renewal_wakeup > now { next.min(self.renewal_wakeup) } else { next };
+        self.renewal_wakeup
+    }
+
+    /// Collects the work that is due, including renewals due by `horizon`, and marks its requests as in flight.
+    /// Holds that are not due are not visited.
+    pub(crate) fn take_due(&mut self, now: Moment, horizon: Moment) -> Due {
+        let (horizon, mut due) = (bucket_end(horizon), Due::default());
+        for owner in self.renewals.take_due(horizon) {
+            match self.owners.get_mut(&owner) {
+                Some(OwnerState::Held(hold)) => {
+                    advance(hold, now, horizon, &mut self.tracked, &mut due);
+                    self.renewals.insert(hold.wake_at(), owner);
+                }
+                Some(OwnerState::HandedOff(record)) if now >= record.deadline() => {
+                    due.expired_hand_offs.push(record.clone());
+                    self.begin_release(owner);
+                }
+                Some(OwnerState::HandedOff(record)) => self.renewals.insert(record.deadline(), owner),
+                _ => {}
+            }
+        }
+        due
+    }
+
+    /// Gives up on all renewals in flight, after the renewal task has panicked. The panic may have interrupted an
+    /// update, so the renewal queue is rebuilt.
+    pub(crate) fn abandon_renewals(&mut self, now: Moment) {
+        self.renewals = RenewalQueue::default();
+        for (owner, state) in &mut self.owners {
+            match state {
+                OwnerState::Held(hold) => {
+                    hold.schedule.abandon_request(now);
+                    self.renewals.insert(hold.wake_at(), *owner);
+                }
+                OwnerState::HandedOff(record) => self.renewals.insert(record.deadline(), *owner),
+                OwnerState::Pending(_) | OwnerState::Releasing => {}
+            }
+        }
+    }
+}
+
+/// Advances the schedule of a hold whose bucket is due, and adds any resulting work to `due`.
+fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked, due: &mut Due) {
+    let Hold { record, schedule, .. } = hold;
+    match schedule.step(now) {
+        _ if now >= record.limit => due.expired.push((record.clone(), LostReason::MaxHold)),
+        Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
+        Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
+        Step::Renew | Step::Wait(_) => {
+            let (keys, owner, lease) = (&record.keys, record.owner, schedule.begin_request(now));
+            // Shared holds are not tracked, because other holders write the same key.
+            if !hold.tracked && keys.kind() == Kind::Lock {
+                hold.tracked = tracked.insert(keys.name(), owner.count);
+            }
+            match &hold.unclaimed {
+                Some(spec) => due.claims.push((record.clone(), spec.clone())),
+                None => due.renewals.push(Renew { keys: keys.clone(), owner, lease, watch: hold.tracked }),
+            }
+        }
+    }
+}

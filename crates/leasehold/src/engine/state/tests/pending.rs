@@ -1,0 +1,72 @@
+//! What a pending owner may have left on the server.
+
+use super::*;
+use crate::backend::api::{BackendError, BackendErrorKind, Ticket};
+
+fn failure(may_have_run: bool) -> BackendError {
+    BackendError { kind: BackendErrorKind::Unavailable, text: String::new(), may_have_run }
+}
+
+#[test]
+fn request_in_flight_needs_a_tombstone() {
+    let mut pending = pending("a");
+    pending.begin_request(at(0));
+    assert!(pending.needs_tombstone());
+    pending.end_request(None);
+    assert!(!pending.needs_tombstone(), "a plain release is enough after the reply");
+}
+
+#[test]
+fn resent_request_needs_a_tombstone() {
+    for transmissions in [1, 2] {
+        let mut pending = pending("a");
+        for time in 0..transmissions {
+            assert_eq!(pending.begin_request(at(time)), at(0));
+        }
+        (0..transmissions).for_each(|_| pending.end_request(None));
+        assert_eq!(pending.needs_tombstone(), transmissions == 2);
+    }
+}
+
+/// Otherwise every attempt during a long outage would queue a release.
+#[test]
+fn unsent_request_adds_no_residue() {
+    let (mut pending, unsent) = (pending("a"), failure(false));
+    pending.begin_request(at(0));
+    pending.end_request(Some(&unsent));
+    assert_eq!(pending.residue, ServerResidue::None);
+    for error in [None, Some(&unsent)] {
+        pending.begin_request(at(0));
+        pending.end_request(error);
+        assert_eq!(pending.residue, ServerResidue::Known, "the answered request may have acquired the lock");
+    }
+}
+
+#[test]
+fn rejected_try_leaves_no_residue() {
+    let residue = |ticket, error: Option<BackendError>| {
+        let mut pending = pending("a");
+        pending.ticket = ticket;
+        pending.begin_request(at(0));
+        pending.end_request(error.as_ref());
+        pending.wrote_nothing();
+        pending.residue
+    };
+    assert_eq!(residue(None, None), ServerResidue::None);
+    assert_eq!(residue(Some(Ticket(5)), None), ServerResidue::Known, "the owner may be in the queue");
+    assert_eq!(residue(None, Some(failure(true))), ServerResidue::Unknown);
+}
+
+#[test]
+fn only_rechecks_in_flight_are_abandoned() {
+    let mut table = Table::default();
+    table.insert_pending(1, pending("a"));
+    table.make_waiter(1);
+    table.pending(1).unwrap().is_recheck = true;
+    table.abandon_rechecks();
+    assert_eq!(table.pending(1).unwrap().residue, ServerResidue::None);
+    table.pending(1).unwrap().begin_request(at(0));
+    table.abandon_rechecks();
+    let pending = table.pending(1).unwrap();
+    assert_eq!((pending.in_flight, pending.residue), (0, ServerResidue::Unknown));
+}

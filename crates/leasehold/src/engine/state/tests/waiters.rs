@@ -1,0 +1,118 @@
+//! The order of a lock's waiters, and its recheck timer.
+
+use super::*;
+use crate::backend::api::Ticket;
+
+/// Returns a table with one waiter per entry. Owners are numbered from 1.
+fn table_with(waiters: &[(&str, Option<u64>)]) -> Table {
+    let mut table = Table::default();
+    for (owner, (name, ticket)) in (1..).zip(waiters) {
+        let mut pending = pending(name);
+        pending.ticket = ticket.map(Ticket);
+        table.insert_pending(owner, pending);
+        table.make_waiter(owner);
+    }
+    table
+}
+
+fn waiting(table: &Table) -> Vec<u64> {
+    table.waiters.get(&keys("a")).unwrap().waiting().collect()
+}
+
+#[test]
+fn lock_is_awaited_only_while_it_has_waiters() {
+    let mut table = table_with(&[("a", None)]);
+    table.insert_pending(2, pending("a"));
+    table.remove(2);
+    assert!(table.waiters.locks().eq([&keys("a")]));
+    table.remove(1);
+    assert_eq!(table.waiters.locks().count(), 0);
+}
+
+#[test]
+fn only_waiters_without_a_result_are_rechecked() {
+    let mut table = Table::default();
+    (1..=3).for_each(|owner| table.insert_pending(owner, pending("a")));
+    table.set_stage(2, Stage::Tombstoned);
+    table.make_waiter(1);
+    table.make_waiter(2);
+    assert_eq!(waiting(&table), [1]);
+    table.remove(1);
+    table.remove(2);
+    assert_eq!(table.waiters.locks().count(), 0);
+}
+
+#[test]
+fn waiters_are_ordered_by_ticket_and_then_by_age() {
+    let mut table = table_with(&[("a", None), ("a", Some(5)), ("a", None)]);
+    assert_eq!(waiting(&table), [2, 1, 3]);
+    table.set_ticket(3, Ticket(4));
+    assert_eq!(waiting(&table), [3, 2, 1]);
+    table.set_stage(3, Stage::Tombstoned);
+    assert_eq!(waiting(&table), [2, 1]);
+    table.set_stage(3, Stage::Waiting);
+    assert_eq!(waiting(&table), [3, 2, 1]);
+    table.remove(2);
+    table.remove(3);
+    assert_eq!(waiting(&table), [1]);
+    table.remove(1);
+    assert_eq!(table.waiters.locks().count(), 0);
+}
+
+#[test]
+fn only_the_first_waiter_postpones_the_timer() {
+    let (mut table, a, b) =
+        (table_with(&[("a", Some(1)), ("a", Some(2)), ("b", None)]), keys("a"), keys("b"));
+    let waiters = &mut table.waiters;
+    assert_eq!(waiters.next_wakeup(), Moment::NEVER);
+    assert!(waiters.recheck_at(&a, at(10)));
+    assert!(!waiters.recheck_by(&a, at(10)), "the timer is already set");
+    assert_eq!(waiters.next_wakeup(), at(10));
+    assert!(!waiters.recheck_at(&b, at(10)), "the task wakes then anyway");
+    waiters.recheck_at(&b, at(50));
+    waiters.recheck_after_reply(&a, 2, at(20));
+    assert_eq!(waiters.next_wakeup(), at(10));
+    waiters.recheck_after_reply(&a, 1, at(20));
+    assert_eq!(waiters.next_wakeup(), at(20));
+    assert_eq!(waiters.pop_due(at(19), at(99)), None);
+    assert_eq!(waiters.pop_due(at(20), at(99)), Some(a));
+    assert_eq!(waiters.next_wakeup(), at(50));
+    table.remove(3);
+    assert_eq!(table.waiters.next_wakeup(), at(99), "the popped timer was reset");
+}
+
+#[test]
+fn cancelled_requeue_makes_the_queue_uncertain() {
+    let (mut table, a) =
+        (table_with(&[("a", Some(1)), ("a", Some(2)), ("a", Some(3)), ("b", None)]), keys("a"));
+    let lock = table.waiters.get_mut(&a).unwrap();
+    assert!(lock.start_requeue(2));
+    assert!(!lock.start_requeue(2), "one requeue at a time");
+    assert_eq!(table.next_requeue(&a), Some(1));
+    table.waiters.cancel_requeues();
+    assert_eq!(table.next_requeue(&a), None);
+    assert_eq!([a, keys("b")].map(|keys| table.waiters.get(&keys).unwrap().queue_uncertain), [true, false]);
+}
+
+#[test]
+fn request_predates_a_later_release_or_missed_push() {
+    let (mut table, a) = (table_with(&[("a", None)]), keys("a"));
+    table.waiters.missed_push(&a, at(20));
+    let lock = table.waiters.get_mut(&a).unwrap();
+    lock.released_at = at(10);
+    for (sent, released, missed) in
+        [(10, true, true), (11, false, true), (20, false, true), (21, false, false)]
+    {
+        assert_eq!((lock.released_since(at(sent)), lock.missed_push_since(at(sent))), (released, missed));
+    }
+}
+
+#[test]
+fn missed_push_requeues_all_parties_of_a_barrier() {
+    for (kind, all_requeue) in [(Kind::Lock, false), (Kind::Barrier, true)] {
+        let (mut table, keys) = (Table::default(), keys("a").of_kind(kind));
+        table.waiters.insert(&keys, (1, 1), Duration::from_secs(5));
+        table.waiters.missed_push(&keys, at(1));
+        assert_eq!(table.waiters.get(&keys).unwrap().queue_uncertain, all_requeue);
+    }
+}

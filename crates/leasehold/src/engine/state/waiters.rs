@@ -1,0 +1,174 @@
+//! The locks that this client is waiting for, each with its waiters and one recheck timer.
+
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use crate::backend::api::Ticket;
+use crate::base::clock::Moment;
+use crate::base::key::{Keys, Kind};
+use crate::lease::Anchors;
+
+/// A waiter's ticket and owner number, in queue order.
+pub(super) type Position = (u64, u64);
+
+/// Waiters without a ticket sort last, oldest first.
+pub(super) fn position(ticket: Option<Ticket>, owner: u64) -> Position {
+    (ticket.map_or(u64::MAX, |ticket| ticket.0), owner)
+}
+
+/// This client's waiters for one lock. Exists while there is at least one.
+#[derive(Default)]
+pub(crate) struct AwaitedLock {
+    /// The claim time and owner number of every waiter.
+    claim_times: BTreeSet<(Duration, u64)>,
+    /// The waiters whose stage is `Waiting`.
+    pub(super) waiting: BTreeSet<Position>,
+    /// Waiters that must rejoin the queue because the server has lost it. The oldest is last.
+    pub(super) requeue: Vec<u64>,
+    /// A reply that may have shown a lost queue was itself lost, or a requeue was interrupted. The next reply
+    /// starts a full requeue.
+    pub(crate) queue_uncertain: bool,
+    recheck_at: Option<Moment>,
+    /// When this client's latest release of the lock was answered.
+    pub(crate) released_at: Moment,
+    missed_push_at: Moment,
+    pub(crate) anchors: Anchors,
+}
+
+impl AwaitedLock {
+    /// Returns the owners whose stage is `Waiting`, in queue order.
+    pub(crate) fn waiting(&self) -> impl DoubleEndedIterator<Item = u64> {
+        self.waiting.iter().map(|(_, owner)| *owner)
+    }
+
+    pub(crate) fn shortest_claim_time(&self) -> Option<Duration> {
+        self.claim_times.first().map(|(claim_time, _)| *claim_time)
+    }
+
+    /// Whether the reply to a request sent at `sent` may name an owner that this client has released since.
+    pub(crate) fn released_since(&self, sent: Moment) -> bool {
+        self.released_at >= sent
+    }
+
+    /// Whether a push may have been missed after `sent`. The reply to that request must not postpone the recheck.
+    pub(crate) fn missed_push_since(&self, sent: Moment) -> bool {
+        self.missed_push_at >= sent
+    }
+
+    /// Schedules all waiters but `except` to rejoin the queue at their tickets, and returns whether there are any.
+    /// Does nothing during a requeue, in which every reply reports the lost queue again.
+    pub(crate) fn start_requeue(&mut self, except: u64) -> bool {
+        if !self.requeue.is_empty() {
+            return false;
+        }
+        self.requeue = self.waiting().rev().filter(|owner| *owner != except).collect();
+        !self.requeue.is_empty()
+    }
+}
+
+/// Invariant: a lock has a timer from its first reply on, and every reply to its first waiter resets the timer.
+///
+/// The methods that set a timer return `true` if it is due before the recheck task wakes, which must then be
+/// notified.
+#[derive(Default)]
+pub(crate) struct Waiters {
+    locks: HashMap<Keys, AwaitedLock>,
+    timers: BTreeSet<(Moment, Keys)>,
+    /// When the recheck task wakes unless it is notified.
+    next_wakeup: Moment,
+}
+
+impl Waiters {
+    pub(crate) fn get(&self, keys: &Keys) -> Option<&AwaitedLock> {
+        self.locks.get(keys)
+    }
+
+    pub(crate) fn get_mut(&mut self, keys: &Keys) -> Option<&mut AwaitedLock> {
+        self.locks.get_mut(keys)
+    }
+
+    pub(crate) fn locks(&self) -> impl Iterator<Item = &Keys> {
+        self.locks.keys()
+    }
+
+    pub(super) fn insert(&mut self, keys: &Keys, position: Position, claim_time: Duration) {
+        let lock = self.locks.entry(keys.clone()).or_default();
+        lock.claim_times.insert((claim_time, position.1));
+        lock.waiting.insert(position);
+    }
+
+    pub(super) fn remove(&mut self, keys: &Keys, position: Position, claim_time: Duration) {
+        let Some(lock) = self.locks.get_mut(keys) else { return };
+        lock.claim_times.remove(&(claim_time, position.1));
+        lock.waiting.remove(&position);
+        if lock.claim_times.is_empty()
+            && let Some(due) = self.locks.remove(keys).and_then(|lock| lock.recheck_at)
+        {
+            self.timers.remove(&(due, keys.clone()));
+        }
+    }
+
+    /// Sets the lock's timer, if the lock has waiters.
+    pub(super) fn recheck_at(&mut self, keys: &Keys, due: Moment) -> bool {
+        let Some(lock) = self.locks.get_mut(keys) else { return false };
+        if let Some(old) = lock.recheck_at.replace(due) {
+            self.timers.remove(&(old, keys.clone()));
+        }
+        self.timers.insert((due, keys.clone()));
+        due < self.next_wakeup
+    }
+
+    /// Sets the lock's timer, but never postpones it: the server expects a recheck by the client's liveness
+    /// deadline.
+    pub(crate) fn recheck_by(&mut self, keys: &Keys, due: Moment) -> bool {
+        let is_earlier = self.get(keys).is_some_and(|lock| lock.recheck_at.is_none_or(|old| due < old));
+        is_earlier && self.recheck_at(keys, due)
+    }
+
+    /// Sets the lock's timer after a reply to `owner`. Only a reply to the first waiter postpones it, because only
+    /// its rechecks detect a lost queue. Otherwise a stream of new waiters could postpone them indefinitely.
+    pub(crate) fn recheck_after_reply(&mut self, keys: &Keys, owner: u64, due: Moment) -> bool {
+        let first = self.get(keys).and_then(|lock| lock.waiting().next());
+        if first.is_none_or(|first| first == owner) {
+            self.recheck_at(keys, due)
+        } else {
+            self.recheck_by(keys, due)
+        }
+    }
+
+    /// Returns and remembers the time until which the recheck task sleeps.
+    pub(crate) fn next_wakeup(&mut self) -> Moment {
+        self.next_wakeup = self.timers.first().map_or(Moment::NEVER, |(due, _)| *due);
+        self.next_wakeup
+    }
+
+    /// Returns a lock whose timer is due, and resets the timer to `fallback` so that the lock always has one.
+    pub(super) fn pop_due(&mut self, now: Moment, fallback: Moment) -> Option<Keys> {
+        let (_, keys) = self.timers.first().filter(|(due, _)| *due <= now)?.clone();
+        self.recheck_at(&keys, fallback);
+        Some(keys)
+    }
+
+    /// Returns the locks with a requeue in progress.
+    pub(crate) fn requeueing(&self) -> Vec<Keys> {
+        self.locks.iter().filter(|(_, lock)| !lock.requeue.is_empty()).map(|(keys, _)| keys.clone()).collect()
+    }
+
+    /// Cancels all requeues in progress, so that each can restart from the beginning.
+    pub(crate) fn cancel_requeues(&mut self) {
+        for lock in self.locks.values_mut() {
+            lock.queue_uncertain |= !lock.requeue.is_empty();
+            lock.requeue.clear();
+        }
+    }
+
+    /// Records that push messages for this lock may have been missed.
+    pub(crate) fn missed_push(&mut self, keys: &Keys, now: Moment) {
+        let Some(lock) = self.locks.get_mut(keys) else { return };
+        lock.missed_push_at = now;
+        // Only the first waiter is rechecked, but at a barrier any waiter that the server lost blocks all others.
+        lock.queue_uncertain |= keys.kind() == Kind::Barrier;
+        // The client may now be connected to another server.
+        lock.anchors = Anchors::default();
+    }
+}

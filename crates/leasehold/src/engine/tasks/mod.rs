@@ -1,0 +1,5 @@
+//! The three tasks that each client runs on the background thread. The driver restarts a task that panics.
+
+pub(super) mod cleanup;
+pub(super) mod recheck;
+pub(super) mod renewal;

@@ -1,0 +1,58 @@
+//! The recheck task, which repeats a waiter's acquire request when its lock's timer is due.
+
+use std::task::Waker;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio_util::sync::CancellationToken;
+
+use crate::base::clock;
+use crate::base::key::Keys;
+use crate::engine::context::Context;
+use crate::engine::events::acquire_reply::{AcquireCall, Purpose};
+
+/// The most rechecks in flight. This is enough for 100,000 awaited locks on a server that is 200 ms away.
+const MAX_IN_FLIGHT: usize = 1_024;
+
+/// When a due lock is visited again if no reply resets its timer first, as when none of its waiters is idle.
+const FALLBACK_DELAY: Duration = Duration::from_secs(1);
+
+pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
+    let wakers = context.table().abandon_rechecks();
+    wakers.into_iter().for_each(Waker::wake);
+    let mut in_flight = FuturesUnordered::new();
+    let mut requeueing = context.table().waiters.requeueing();
+    loop {
+        let wakeup = context.table().waiters.next_wakeup();
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => return,
+            Some(()) = in_flight.next() => {}
+            () = context.wake_recheck.notified() => requeueing = context.table().waiters.requeueing(),
+            () = clock::sleep_until(wakeup), if in_flight.len() < MAX_IN_FLIGHT => {}
+        }
+        while in_flight.len() < MAX_IN_FLIGHT
+            && let Some(owner) = next_owner(context, &mut requeueing)
+        {
+            if let Some(call) = AcquireCall::begin(context, context.owner_id(owner), Purpose::Recheck) {
+                in_flight.push(async move { call.finish(context, call.send(context).await) });
+            }
+        }
+    }
+}
+
+/// Returns the next waiter whose recheck is due, or else one that must rejoin the queue of a `requeueing` lock.
+fn next_owner(context: &Context, requeueing: &mut Vec<Keys>) -> Option<u64> {
+    let now = clock::now();
+    let mut table = context.table();
+    if let Some(owner) = table.next_recheck(now, now + FALLBACK_DELAY) {
+        return Some(owner);
+    }
+    loop {
+        if let Some(owner) = table.next_requeue(requeueing.last()?) {
+            return Some(owner);
+        }
+        requeueing.pop();
+    }
+}

@@ -1,0 +1,156 @@
+//! The renewal task, which renews holds in batches, claims grants that are already in use, and expires holds.
+
+use std::iter::repeat;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio_util::sync::CancellationToken;
+
+use crate::backend::api::{BackendError, BackendErrorKind, Call, Renew, Timeout};
+use crate::base::clock::{self, Moment};
+use crate::base::key::{Keys, Kind};
+use crate::base::metrics;
+use crate::engine::context::Context;
+use crate::engine::events::{loss, renewal_reply};
+use crate::engine::state::{Due, MAX_BATCH, Record, ReleaseJob, Spec};
+
+/// Renewals that are due within this time are sent early, together with those that are due now.
+const HORIZON: Duration = Duration::from_millis(10);
+
+/// The shortest time after which a reply is overdue.
+const MIN_TIMEOUT: Duration = Duration::from_millis(50);
+
+/// The longest time after which the reply to a claim is overdue.
+const MAX_CLAIM_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The longest time for which an overdue reply is still awaited.
+const MAX_GRACE: Duration = Duration::from_secs(60);
+
+pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
+    context.table().abandon_renewals(clock::now());
+    let mut in_flight = FuturesUnordered::new();
+    loop {
+        let wakeup = context.table().next_renewal(clock::now());
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => return,
+            Some(rejected) = in_flight.next() => {
+                for request in rejected {
+                    in_flight.push(renew(context, vec![request]).left_future());
+                }
+            }
+            () = context.wake_renewal.notified() => {}
+            () = clock::sleep_until(wakeup) => {
+                metrics::renewal_timer(wakeup);
+                context.lateness.lock().record(wakeup, clock::now());
+            }
+        }
+        let now = clock::now();
+        let Due { renewals, claims, expired, expired_hand_offs } =
+            context.table().take_due(now, now + HORIZON);
+        for record in expired_hand_offs {
+            // This frees the lock if the hold was not adopted, and otherwise has no effect.
+            context.queue_release(ReleaseJob::for_owner(&record.keys, record.owner, record.needs_tombstone));
+        }
+        for (record, reason) in expired {
+            loss::lose(context, &record, reason);
+        }
+        let mix_hash_tags =
+            renewals.first().is_some_and(|one| context.backend.status(&one.keys).can_mix_hash_tags);
+        for batch in batches(renewals, context.settings.command_timeout, mix_hash_tags) {
+            in_flight.push(renew(context, batch).left_future());
+        }
+        for (record, spec) in claims {
+            in_flight.push(claim(context, record, spec).map(|()| Vec::new()).right_future());
+        }
+    }
+}
+
+/// Returns when a renewal's reply is overdue: after a tenth of the lease, which leaves time for several retries.
+pub(crate) fn reply_timeout(request: &Renew, command_timeout: Duration) -> Duration {
+    (request.lease / 10).max(MIN_TIMEOUT).min(command_timeout)
+}
+
+/// Groups renewals that have the same timeout and script and, unless `mix_hash_tags`, the same hash tag. The batches
+/// with the shortest timeout come first, and none is empty.
+pub(crate) fn batches(
+    mut renewals: Vec<Renew>,
+    command_timeout: Duration,
+    mix_hash_tags: bool,
+) -> Vec<Vec<Renew>> {
+    let group =
+        |request: &Renew| (reply_timeout(request, command_timeout), request.keys.kind() == Kind::Lock);
+    let compare = |a: &Renew, b: &Renew| {
+        let order = group(a).cmp(&group(b));
+        if mix_hash_tags { order } else { order.then_with(|| a.keys.hash_tag().cmp(b.keys.hash_tag())) }
+    };
+    renewals.sort_by(compare);
+    let groups = renewals.chunk_by(|a, b| compare(a, b).is_eq());
+    groups.flat_map(|group| group.chunks(MAX_BATCH)).map(<[Renew]>::to_vec).collect()
+}
+
+/// Renews a batch. If the server rejects it permanently, returns its requests to be resent one by one, because a
+/// missing permission for one key fails the whole batch.
+async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
+    let owners: Vec<u64> = batch.iter().map(|request| request.owner.count).collect();
+    let (sent, within) = (clock::now(), reply_timeout(&batch[0], context.settings.command_timeout));
+    let call = |timeout| context.backend.renew(&batch, timeout);
+    let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {
+        None => return Vec::new(),
+        Some(Ok(results)) if results.len() == batch.len() => results,
+        Some(Ok(_)) => vec![Err(BackendError::garbled("renew")); batch.len()],
+        Some(Err(error))
+            if batch.len() > 1 && !error.is_temporary() && error.kind != BackendErrorKind::Closed =>
+        {
+            return batch;
+        }
+        Some(Err(error)) => vec![Err(error); batch.len()],
+    };
+    renewal_reply::handle(context, &owners, results, sent);
+    Vec::new()
+}
+
+/// Claims the grant of a hold that started early.
+async fn claim(context: &Context, record: Arc<Record>, spec: Arc<Spec>) {
+    let (owners, sent) = ([record.owner.count], clock::now());
+    // A tenth of the claim time would be too short for an ordinary round trip.
+    let within = (record.deadline().since(sent) / 2).clamp(MIN_TIMEOUT, MAX_CLAIM_TIMEOUT);
+    let within = within.min(context.settings.command_timeout);
+    let call = |timeout| context.backend.claim(spec.claim(record.owner), timeout);
+    if let Some(result) = await_reply(context, &spec.keys, &owners, sent, within, call).await {
+        renewal_reply::handle(context, &owners, [result.map(|reply| reply.body)], sent);
+    }
+}
+
+/// Makes a call, and waits for its reply for as long as one of the holds lasts.
+///
+/// When the reply is overdue, the holds are at risk and are retried, because the connection may be dead. A late
+/// reply still counts. That is safe, since a deadline is computed from the time the request was sent. Returns
+/// `None` for a late failure, which has been handled already.
+async fn await_reply<'a, T>(
+    context: &Context,
+    keys: &Keys,
+    owners: &[u64],
+    sent: Moment,
+    within: Duration,
+    call: impl FnOnce(Timeout) -> Call<'a, T>,
+) -> Option<Result<T, BackendError>> {
+    let remaining = {
+        let table = context.table();
+        let deadlines = owners.iter().filter_map(|owner| Some(table.hold(*owner)?.schedule.deadline()));
+        deadlines.max().unwrap_or(sent).since(sent)
+    };
+    let mut reply = call(Timeout { within, grace: remaining.min(MAX_GRACE) });
+    // On a slow link every reply takes a round trip. Half of the remaining time is kept for a retry.
+    let overdue = (within + context.backend.status(keys).round_trip * 2).min(remaining / 2).max(within);
+    if let Ok(result) = tokio::time::timeout(overdue, &mut reply).await {
+        return Some(result);
+    }
+    let message = "the server did not reply in time".to_owned();
+    let error = BackendError { kind: BackendErrorKind::TimedOut, text: message, may_have_run: true };
+    renewal_reply::handle(context, owners, repeat(Err(error)), sent);
+    context.wake_renewal.notify_one();
+    reply.await.ok().map(Ok)
+}

@@ -1,0 +1,40 @@
+//! The kinds of lease, their limits, and the claim time that follows from a lease.
+
+use std::time::Duration;
+
+/// The shortest lease that leaves time for a renewal, a retry and the safety margins.
+pub(crate) const MIN_LEASE: Duration = Duration::from_millis(200);
+
+/// The longest lease. A fencing counter expires after the same time.
+pub(crate) const MAX_LEASE: Duration = Duration::from_secs(24 * 3600);
+
+/// Whether a lease is renewed while its guard exists, or ends after a fixed time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+// RENAME: LeaseKind
+pub(crate) enum Kind {
+    Renewed,
+    Fixed,
+}
+
+/// Returns how long an unclaimed grant lasts: a sixth of the lease, clamped to 1–5 s, and at most the lease.
+pub(crate) fn claim_time(lease: Duration) -> Duration {
+    (lease / 6).clamp(Duration::from_secs(1), Duration::from_secs(5)).min(lease)
+}
+
+/// Returns the claim time to request from a server that is `round_trip` away. The grant has to travel to the
+/// waiter and the claim back, so a distant server gets more than [`claim_time`].
+pub(crate) fn claim_time_at(lease: Duration, round_trip: Duration) -> Duration {
+    claim_time(lease).max(round_trip * 4).min(lease)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claim_times() {
+        for (lease, claim) in [(200, 200), (1_000, 1_000), (6_000, 1_000), (12_000, 2_000), (60_000, 5_000)] {
+            assert_eq!(claim_time(Duration::from_millis(lease)), Duration::from_millis(claim));
+        }
+    }
+}
