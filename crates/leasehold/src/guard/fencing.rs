@@ -46,7 +46,7 @@ impl Reissue for Held {
         let current = self.record.token();
         if refused.sequence() < past.sequence() && past.sequence() == current.sequence() {
             // Another task has already repaired this hold, and the store has seen the new token.
-            self.driver.context.check_open(&self.record)?;
+            engine::ensure_held(&self.driver.context, &self.record)?;
             return Ok(current);
         }
         engine::reissue(&self.driver.context, &self.record, past.sequence()).await

@@ -93,7 +93,7 @@ impl Held {
     /// Returns the current state of the hold.
     #[must_use]
     pub fn state(&self) -> HoldState {
-        self.driver.context.stand(&self.record)
+        engine::hold_state(&self.driver.context, &self.record)
     }
 
     /// Returns a watcher that reports each change of [`state`](Self::state).

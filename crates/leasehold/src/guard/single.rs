@@ -200,7 +200,7 @@ impl Deref for Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         if !self.released && self.held.record.part() {
-            self.held.driver.context.release_later(&self.held.record);
+            engine::release_in_background(&self.held.driver.context, &self.held.record);
         }
     }
 }

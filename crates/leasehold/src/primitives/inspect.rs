@@ -80,10 +80,7 @@ async fn release_by_force(context: &Arc<Context>, keys: &Keys, target: Target<'_
         })
     })
     .await?;
-    context.all_granted(&reply.grants, Some(sent));
-    if reply.more {
-        context.serve_on(keys);
-    }
+    crate::engine::handle_reply_grants(context, keys, &reply, sent);
     match reply.body {
         ReleaseReply::Released { .. } => {
             warn!(lock = keys.name(), ?target, "released by force");
