@@ -1,65 +1,90 @@
-//! Why a call brought no answer, and whether the server may have changed.
+//! The error type of backend calls.
 
-/// A call that did not end with a reply of its script.
+/// A failed backend call.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{text}")]
 pub(crate) struct BackendError {
     pub(crate) kind: BackendErrorKind,
-    /// For people: the server's words, or ours; never a secret.
+    /// A complete statement for the user: the cause, then what to do. Never contains a secret.
+    // RENAME: message
     pub(crate) text: String,
-    /// False only when it is certain that the script did not run.
+    /// `false` only if the request certainly had no effect.
     pub(crate) may_have_run: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BackendErrorKind {
-    /// No connection, or it broke.
+    /// There is no connection, or it was lost.
     Unavailable,
-    /// Connected, and no reply in time.
+    /// The server did not reply in time.
     TimedOut,
-    /// The server is there and refuses for now: LOADING, READONLY, MASTERDOWN, NOREPLICAS, MISCONF,
-    /// BUSY, CLUSTERDOWN, TRYAGAIN.
+    /// The server refuses requests for now, for example because it is loading or is a replica.
     Refusing,
-    /// OOM: nothing was written.
+    /// The server is out of memory. Nothing was written.
+    // RENAME: OutOfMemory
     Full,
-    /// NOPERM, NOAUTH, WRONGPASS. The text names the ACL rule that would allow it.
+    /// The login failed, or the user lacks a permission.
     Denied,
-    /// A key of the lock has another type. The text names the key.
+    /// One of the lock's keys has the wrong type.
     WrongType,
-    /// The name is in use by another kind, which the text names: nothing was written.
+    /// The name is in use by another kind of primitive. Nothing was written.
     OtherKind,
-    /// The name holds what is no lock of this library.
+    /// The name holds a value that this library did not write.
     Foreign,
-    /// The fence counter cannot be used. The text names it.
+    /// The fencing counter is unusable.
+    // RENAME: BadCounter
     Counter,
-    /// Not a server that this library can use as it was asked to: a cluster's node, a Sentinel, no such
-    /// database.
+    /// The server or the operation is not supported: a Cluster node, a Sentinel, a missing database.
+    // RENAME: Unsupported
     Unfit,
-    /// The mark of a store is beyond every clock, and no token was put past it.
+    /// A store's token is so far ahead of the clock that the counter was not raised above it.
+    // RENAME: TokenOutOfRange
     Absurd,
-    /// The client was closed.
+    /// The client is closed.
     Closed,
-    /// A reply this release does not understand.
+    /// The reply could not be decoded.
     Protocol,
 }
 
 impl BackendError {
-    /// The operation is not available on a quorum.
+    /// Creates an error for a request that certainly had no effect.
+    pub(crate) fn not_applied(kind: BackendErrorKind, message: impl Into<String>) -> Self {
+        Self { kind, text: message.into(), may_have_run: false }
+    }
+
+    /// Creates an error for a request whose outcome is unknown.
+    pub(crate) fn maybe_applied(kind: BackendErrorKind, message: impl Into<String>) -> Self {
+        Self { kind, text: message.into(), may_have_run: true }
+    }
+
+    pub(crate) fn closed() -> Self {
+        Self::not_applied(BackendErrorKind::Closed, "the client is closed")
+    }
+
+    pub(crate) fn timed_out(address: &str) -> Self {
+        let message = format!("{address} did not reply in time; check the server's load and the network");
+        Self::maybe_applied(BackendErrorKind::TimedOut, message)
+    }
+
+    /// Creates the error for an operation that a quorum cannot perform.
     pub(crate) fn unsupported() -> Self {
-        let text = "this operation is not supported on a quorum of servers".to_owned();
-        Self { kind: BackendErrorKind::Unfit, text, may_have_run: false }
+        let message = "a quorum does not support this operation; use a client for a single server";
+        Self::not_applied(BackendErrorKind::Unfit, message)
     }
 
-    /// A reply that does not have the form of its script's.
-    pub(crate) fn garbled(call: &str) -> Self {
-        Self {
-            kind: BackendErrorKind::Protocol,
-            text: format!("the reply to {call} was not understood"),
-            may_have_run: true,
-        }
+    /// Creates the error for a reply that cannot be decoded. `detail` names the call or the defect.
+    // RENAME: unexpected_reply
+    pub(crate) fn garbled(detail: &str) -> Self {
+        let message = format!("the server sent an unexpected reply ({detail})");
+        Self::maybe_applied(BackendErrorKind::Protocol, message)
     }
 
-    /// Whether the same request may succeed later without anybody's doing.
+    /// Marks the error as coming from a request that changes nothing, or that was never sent.
+    pub(crate) fn without_effect(self) -> Self {
+        Self { may_have_run: false, ..self }
+    }
+
+    /// Returns `true` if a retry may succeed without an operator's intervention.
     pub(crate) fn is_temporary(&self) -> bool {
         matches!(
             self.kind,
@@ -67,7 +92,7 @@ impl BackendError {
         )
     }
 
-    /// Whether the server has no memory for a write.
+    // RENAME: is_out_of_memory
     pub(crate) fn is_full(&self) -> bool {
         self.kind == BackendErrorKind::Full
     }

@@ -14,8 +14,8 @@ pub(crate) use reply::{
     ReleaseReply, Remaining, Reply, ServerTime, ShareHold, SharedSnapshot, Subscribers, VoteReply,
 };
 pub(crate) use request::{
-    Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, Mode, RaiseToken, Release, Renew, Share, Target,
-    Ticket, Vote,
+    Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, Mode, RaiseToken, Release, Renew, Share,
+    TOMBSTONE_TTL, Target, Ticket, Vote,
 };
 pub(crate) use status::{Capabilities, Delivery, ShardStatus};
 pub(crate) use traits::{Backend, Call, ExtendedOps, Timeout, Voter};

@@ -1,49 +1,53 @@
-//! What comes from the server by itself.
+//! Notifications that a backend delivers without a request.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::Grant;
+use super::reply::Grant;
 use crate::base::owner::OwnerId;
 
-/// What the server tells without being asked. A message can be lost. A grant is believed until it is
-/// claimed, if it is certain when it was written; all else is a reason to ask.
+/// A notification from the server. Any of them can be lost.
+///
+/// A grant with a [`stamp`](Grant::stamp) may be used before it is claimed. Every other notification only
+/// prompts the engine to check with the server.
 #[derive(Debug, Clone)]
 pub(crate) enum Push {
-    /// One, or all that a script gave this client.
+    /// The grants that one script made to this client.
     Grants(Vec<Grant>),
-    /// A hold of this client was ended by force.
+    /// A hold of this client was released by force.
     Evicted { lock: String, owner: OwnerId, token: u64 },
-    /// The lock is free but its fence counter cannot be used: this waiter's `take` meets the error.
+    /// The lock is free, but its fencing counter is unusable. The waiter's next request returns the error.
     CounterBroken { lock: String, owner: OwnerId },
-    /// The lock was released and rests: its next waiter, of this client, can have it in so long.
+    /// The lock was released before its minimum hold time ended. The next waiter, which belongs to this client,
+    /// can acquire it after `remaining`.
+    // RENAME: MinHoldPending
     Resting { lock: String, remaining: Duration },
-    /// Somebody else, or nobody, changed the records of these locks; of all, if it names none. Told once after a
-    /// renewal, and only of locks: what stands beside others is written by them.
+    /// Another client or the server changed the records of these locks, or of all locks if the list is empty.
+    /// Sent at most once per renewal, and only for exclusive locks: every shared holder writes to the record.
     Changed(Vec<String>),
-    /// Messages may have been lost: the channel was opened again, or its buffer ran over, or the
-    /// command connection is a new one.
+    /// Notifications may have been lost, because a connection was reopened or the push buffer overflowed.
     Missed,
 }
 
-/// Who is told of pushes. He is told in the task that reads them: a channel in between would be one more task to wake
-/// for each hand-over.
+/// The receiver of pushes. It runs in the task that reads them, which saves a wake-up per hand-over.
 #[derive(Clone, Default)]
-pub(crate) struct PushHandler(Arc<OnceLock<Box<Hear>>>);
+pub(crate) struct PushHandler(Arc<OnceLock<Box<Handler>>>);
 
-type Hear = dyn Fn(Push) + Send + Sync;
+type Handler = dyn Fn(Push) + Send + Sync;
 
 impl PushHandler {
-    /// Names him, once. What came sooner concerned nobody: no lock was asked for.
+    /// Sets the push handler. Later calls are ignored, and earlier pushes are dropped.
     ///
-    /// He neither blocks nor panics: other pushes wait behind this one.
-    pub(crate) fn go_to(&self, hear: impl Fn(Push) + Send + Sync + 'static) {
-        let _first = self.0.set(Box::new(hear));
+    /// The handler must not block or panic, because other pushes wait for it.
+    // RENAME: set
+    pub(crate) fn go_to(&self, handler: impl Fn(Push) + Send + Sync + 'static) {
+        let _ = self.0.set(Box::new(handler));
     }
 
+    // RENAME: notify
     pub(crate) fn tell(&self, push: Push) {
-        if let Some(hear) = self.0.get() {
-            hear(push);
+        if let Some(handler) = self.0.get() {
+            handler(push);
         }
     }
 }

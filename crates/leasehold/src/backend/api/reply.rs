@@ -1,75 +1,97 @@
-//! What a server answers.
+//! The replies of a backend.
 
 use std::time::Duration;
 
-use super::{BackendError, Ticket};
+use super::error::BackendError;
+use super::request::Ticket;
 use crate::base::key::Kind;
 use crate::base::owner::OwnerId;
 use crate::lease::Stamp;
 
-/// The server's clock, in microseconds since the epoch. Only compared with itself.
+/// The server's clock, in microseconds since the Unix epoch. Never compared with the client's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) struct ServerTime(pub(crate) u64);
 
-/// What every deciding reply carries.
+/// The reply to a request that can change a lock.
 #[derive(Debug, Clone)]
 pub(crate) struct Reply<T> {
-    /// Zero in the reply to a release that needed no clock.
+    /// When the request ran. Zero for a release that did not need to read the clock.
     pub(crate) at: ServerTime,
-    /// Grants to *other* owners of this client that the server mentions: their push may be lost, or this is it.
+    /// Grants to *other* owners of this client. They replace a push, or repeat one that may have been lost.
     pub(crate) grants: Vec<Grant>,
-    /// There was more to hand over than one script may: any pass goes on with it.
+    /// The script reached its grant limit. Any release continues with the remaining waiters.
+    // RENAME: more_to_grant
     pub(crate) more: bool,
     pub(crate) body: T,
 }
 
+impl<T> Reply<T> {
+    /// Creates a reply without grants.
+    pub(crate) fn new(at: ServerTime, body: T) -> Self {
+        Self { at, grants: Vec::new(), more: false, body }
+    }
+}
+
 #[derive(Debug, Clone)]
 pub(crate) enum AcquireReply {
-    /// Yours. `unclaimed`: by a hand-over, with the short claim lease only.
+    /// The owner holds the lock. If `unclaimed`, it was handed over and has only the short claim lease.
     Held { token: u64, remaining: Duration, unclaimed: bool },
-    /// Waiting, with so many in front (`place`). `missing`: a ticket came but the owner was not in the
-    /// queue any more.
-    Queued { ticket: Ticket, place: u64, missing: bool, subscribers: Subscribers, seen: Contention },
-    /// Somebody has it, and this try does not wait.
+    /// The owner is in the queue.
+    Queued {
+        ticket: Ticket,
+        /// The number of waiters ahead of it.
+        // RENAME: position
+        place: u64,
+        /// The request had a ticket, but the owner was no longer in the queue.
+        // RENAME: requeued
+        missing: bool,
+        subscribers: Subscribers,
+        // RENAME: contention
+        seen: Contention,
+    },
+    /// The lock is held, and the request does not wait.
     Busy(Contention),
-    /// Somebody has it, and as many wait as this owner allows: it is not in the queue.
+    /// The lock is held, and the queue has reached `max_waiters`. The owner did not join it.
+    // RENAME: QueueFull
     Full(Contention),
-    /// This owner was ended before: it can never hold again.
+    /// The owner has a tombstone, so it can never hold the lock.
+    // RENAME: OwnerEnded
     Void,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum AcquireAllReply {
-    /// The token of each, and what remains of it.
+    /// The token and the remaining lease of each lock.
     Held(Vec<(u64, Duration)>),
-    /// None of them: which is the first that is taken, and who has it.
+    /// Nothing was acquired, because the lock at this index is held.
     Busy(usize, Contention),
-    /// None of them: this one's name is in use by another kind.
+    /// Nothing was acquired, because the name at this index is in use by another kind of primitive.
     Refused(usize, BackendError),
+    /// One of the owners has a tombstone.
+    // RENAME: OwnerEnded
     Void,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum VoteReply {
-    /// `age`: for how long the server's process has had its data.
-    Yes {
-        token: u64,
-        remaining: Duration,
-        age: Duration,
-    },
+    /// The owner holds the lock on this server, whose process has had its data for `age`.
+    Yes { token: u64, remaining: Duration, age: Duration },
+    /// Another owner holds the lock on this server.
     Busy(Contention),
+    /// The owner has a tombstone on this server.
+    // RENAME: OwnerEnded
     Void,
 }
 
-/// How many subscribers the command connection's server sees on this client's channel.
+/// The number of subscribers to this client's channel, as seen by the server that ran the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subscribers {
     Count(u64),
-    /// The server does not let us ask.
+    /// The script could not count them.
     Unknown,
 }
 
-/// Who stands in the way, and for how long still.
+/// The holder that blocks an acquisition, and the time left on its lease.
 #[derive(Debug, Clone)]
 pub(crate) struct Contention {
     pub(crate) remaining: Remaining,
@@ -79,59 +101,68 @@ pub(crate) struct Contention {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Remaining {
     For(Duration),
-    /// The record has no expiry: only its owner, or force, ends it.
+    /// The record has no expiry, so only a release ends it.
     NoExpiry,
-    /// Free, but the walk over unreachable waiters was cut off: look again.
+    /// The lock is free, but the script reached its limit while skipping unreachable waiters. Try again.
     Undecided,
 }
 
-/// A record at the lock's name.
+/// The record stored under a lock's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Holder {
-    /// Written by this library, maybe by another release of it: facts that are absent or not
-    /// understood are `None`.
-    /// `resting`: it has released before its shortest hold was over, and nobody may follow until then.
+    /// A record of this library, possibly of another version. Missing or unreadable metadata is `None`.
+    // RENAME: Leasehold
     Ours {
         owner: String,
         token: u64,
         since: Option<ServerTime>,
         lease: Option<Duration>,
+        // RENAME: holder_info
         who: String,
+        /// The holder has released the lock, which stays blocked until the minimum hold time ends.
+        // RENAME: min_hold_pending
         resting: bool,
     },
-    /// Somebody else's: `kind` is the server's type name. `shown` is a short text of its value and
-    /// `print` a fingerprint of all of it; both are empty where only [`Backend::look`] reads them.
-    Foreign { kind: String, shown: String, print: String },
-    /// More than are read for this.
+    /// A value that another program wrote. Only an inspection fills in the preview and the fingerprint.
+    Foreign {
+        /// The Redis type name.
+        kind: String,
+        /// A short excerpt of the value.
+        // RENAME: preview
+        shown: String,
+        // RENAME: fingerprint
+        print: String,
+    },
+    /// Several shared holders, which the script did not list.
     Several,
 }
 
-/// A hold that was written for a waiter and is to be claimed.
+/// A hold that the server created for a waiter, which must claim it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Grant {
-    /// The bare key, prefix included.
+    /// The lock's key, including the prefix.
     pub(crate) lock: String,
     pub(crate) kind: Kind,
     pub(crate) owner: OwnerId,
     pub(crate) token: u64,
-    /// What the hold had left when it was written (a push) or read (a reply).
+    /// The lease that remained when the grant was written (in a push) or read (in a reply).
     pub(crate) remaining: Duration,
-    /// When it was written, if a push told of it and came from a process that is known.
+    /// When the grant was written. Set only for a push from a known server process.
     pub(crate) stamp: Option<Stamp>,
 }
 
-/// The answer to a claim, an adoption, a renewal or a raise.
+/// The result of a claim, an adoption, a renewal or a token raise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ownership {
-    /// Still yours: this token counts, this much was left when the script ran.
-    Yes {
-        token: u64,
-        remaining: Duration,
-    },
+    /// The owner holds the lock with this token, and `remaining` was left when the script ran.
+    // RENAME: Held
+    Yes { token: u64, remaining: Duration },
+    /// The owner does not hold the lock.
+    // RENAME: NotHeld
     No(Found),
 }
 
-/// What stands at the name instead of the owner who asked.
+/// What a script found in place of the owner's hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Found {
     Absent,
@@ -141,42 +172,63 @@ pub(crate) enum Found {
 
 #[derive(Debug, Clone)]
 pub(crate) enum ReleaseReply {
-    /// It was held by the target and is not any more. `broken` names a side key of the wrong type
-    /// (or a denied channel), for which waiters were not served. `rest`: how long nobody may have it.
-    Released { broken: Option<String>, rest: Duration },
-    /// The target did not hold it. `queued`: it was waiting. `before`: it was the last to release.
-    NotHeld { queued: bool, before: bool, found: Found },
+    /// The target held the lock and has released it.
+    Released {
+        /// A side key of the wrong type, or a denied channel, that prevented the hand-over.
+        // RENAME: broken_key
+        broken: Option<String>,
+        /// How long the lock stays blocked.
+        // RENAME: min_hold_remaining
+        rest: Duration,
+    },
+    /// The target did not hold the lock.
+    NotHeld {
+        /// The target was in the queue.
+        queued: bool,
+        /// The target was the last owner to release the lock.
+        // RENAME: already_released
+        before: bool,
+        found: Found,
+    },
+}
+
+impl ReleaseReply {
+    /// A release with nothing else to report.
+    pub(crate) const RELEASED: Self = Self::Released { broken: None, rest: Duration::ZERO };
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ChangeReply {
-    /// Done. What is left to count, for a latch.
+    /// The change was made. For a latch, the value is the remaining count.
+    // RENAME: Applied
     Yes(u64),
-    /// Others have too much of it, or the latch is closed already.
+    /// Other holders leave too little capacity, or the latch is already closed.
     Busy,
-    /// The owner does not hold it any more.
+    /// The owner no longer has a hold.
+    // RENAME: NotHeld
     Gone,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) struct LockSnapshot {
     pub(crate) at: ServerTime,
-    /// `None`: the lock is free.
+    /// `None` if the lock is free.
     pub(crate) holder: Option<Holder>,
     pub(crate) remaining: Remaining,
     pub(crate) waiters: u64,
 }
 
-/// Who has how much of what there is.
+/// The state of a read-write lock, semaphore, latch or barrier.
 #[derive(Debug, Clone)]
 pub(crate) struct SharedSnapshot {
     pub(crate) at: ServerTime,
-    /// How much is taken; what is left to count, for a latch.
+    /// The capacity in use. For a latch, the remaining count.
     pub(crate) used: u64,
-    /// The size that was set for everyone.
+    /// The capacity stored on the server, which overrides that of each client.
+    // RENAME: capacity
     pub(crate) set: Option<u64>,
     pub(crate) waiters: u64,
-    /// A thousand at the most.
+    /// At most 1,000 of the holds.
     pub(crate) holds: Vec<ShareHold>,
 }
 

@@ -1,4 +1,4 @@
-//! What a server is asked for.
+//! The requests to a backend.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,23 +6,28 @@ use std::time::Duration;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 
-/// A place in the queue that its waiter keeps: presented again, it is given back.
+/// How long a tombstone lasts. It must outlast any request that is delayed in the network.
+pub(crate) const TOMBSTONE_TTL: Duration = Duration::from_secs(60);
+
+/// A waiter's position in the queue. A waiter that was removed presents it to regain that position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Ticket(pub(crate) u64);
 
-/// How much of what there is. It fits if what others have and `count` are `of` together at the most.
+/// The part of a primitive's capacity that an owner requests. It is granted if `count` and the counts of the
+/// other holders add up to at most the capacity.
 ///
-/// A lock is all there is; so is a writer, and a reader the least that can be had. A permit is one of so many. Who
-/// waits for a latch wants nothing of nothing: it fits when nothing is left to count. Who waits at a barrier wants
-/// nothing either, and fits when as many wait as it is `of`.
+/// An exclusive lock and a writer take the whole capacity, and a reader takes one unit. Waiters for a latch or a
+/// barrier take nothing: a latch admits them when its count is zero, and a barrier when their number reaches
+/// the capacity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Share {
     pub(crate) count: u64,
+    // RENAME: capacity
     pub(crate) of: u64,
 }
 
 impl Share {
-    /// More readers than there will ever be, and exact as a number of Lua's.
+    /// The capacity of a read-write lock: effectively unlimited, and exactly representable in Lua.
     pub(crate) const ALL: u64 = 1 << 32;
 
     pub(crate) const LOCK: Self = Self { count: 1, of: 1 };
@@ -37,43 +42,51 @@ pub(crate) struct Acquire<'a> {
     pub(crate) share: Share,
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
-    /// How long a hold that was handed over lives until it is claimed.
+    /// How long a grant lasts unless it is claimed.
+    // RENAME: claim_lease
     pub(crate) claim: Duration,
     pub(crate) mode: Mode,
-    /// The longest time until this client promises to check again.
+    /// The longest time until this client checks the lock again.
+    // RENAME: max_recheck_delay
     pub(crate) check_max: Duration,
-    /// Enters the queue only if fewer wait there, unless it has a ticket; zero: however many do.
+    /// An owner without a ticket joins the queue only if it is shorter than this. Zero means no limit.
     pub(crate) max_waiters: u32,
-    /// Label, host and process, for others to see. Begins with a letter, at most 64 bytes.
+    /// The label, host and process that other clients see. Starts with a letter, and has at most 64 bytes.
+    // RENAME: holder_info
     pub(crate) who: &'a str,
 }
 
+/// What an acquisition does if the lock is held.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// Take it now or say who has it.
+    /// Reports the holder.
     Try,
-    /// Take it now or wait in the queue: at this ticket, or at the end.
+    /// Joins the queue at the ticket's position, or at the end.
     Wait(Option<Ticket>),
 }
 
-/// All with one lease, and in one order wherever some of them are taken.
 #[derive(Debug, Clone)]
 pub(crate) struct AcquireAll<'a> {
+    /// Every client must list the locks in the same order.
     pub(crate) locks: Vec<(&'a Keys, OwnerId)>,
     pub(crate) lease: Duration,
+    // RENAME: holder_info
     pub(crate) who: &'a str,
 }
 
-/// Owned, and the same for every server.
+/// A request for one server's vote. It owns its data, because late replies are awaited in the background.
 #[derive(Debug)]
 pub(crate) struct Vote {
     pub(crate) keys: Keys,
-    /// The key that says since when the server's process has its data.
+    /// The key that records since when the server's process has had its data.
+    // RENAME: start_key
     pub(crate) born: Arc<str>,
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
+    // RENAME: holder_info
     pub(crate) who: Arc<str>,
-    /// The smallest number that the token may have.
+    /// The smallest token that the server may issue.
+    // RENAME: min_token
     pub(crate) least: u64,
 }
 
@@ -82,8 +95,9 @@ pub(crate) struct Claim<'a> {
     pub(crate) keys: &'a Keys,
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
-    /// A fixed hold ends at grant + lease, however late it is claimed.
+    /// The lease counts from the grant instead of from the claim.
     pub(crate) fixed: bool,
+    // RENAME: holder_info
     pub(crate) who: &'a str,
 }
 
@@ -92,7 +106,8 @@ pub(crate) struct Renew {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
-    /// The server is to tell of the record's next change, if it can.
+    /// Requests a notification of the record's next change, if the backend supports that.
+    // RENAME: track
     pub(crate) watch: bool,
 }
 
@@ -100,14 +115,14 @@ pub(crate) struct Renew {
 pub(crate) struct Release<'a> {
     pub(crate) keys: &'a Keys,
     pub(crate) target: Target<'a>,
-    /// How long the server refuses a late `take` of this owner; `None`: none can come.
+    /// How long the server rejects late acquire requests of this owner. `None` if none can be in flight.
     pub(crate) tombstone: Option<Duration>,
-    /// So long after it was taken, and no sooner, somebody else may have the lock; zero: at once.
+    /// The lock stays blocked until this long after it was acquired.
     pub(crate) min_hold: Duration,
 }
 
 impl Release<'_> {
-    /// The release of a lock of one's own, that leaves nothing behind.
+    /// Returns `true` if an owner releases its own exclusive lock, with no tombstone and no minimum hold time.
     pub(crate) fn is_plain(&self) -> bool {
         self.keys.kind() == Kind::Lock
             && matches!(self.target, Target::Own(_))
@@ -116,18 +131,18 @@ impl Release<'_> {
     }
 }
 
-/// Whose hold or queue entry ends.
+/// What a release removes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target<'a> {
+    /// The hold or queue entry of one of this client's owners.
     Own(OwnerId),
-    /// By force: exactly the hold that was shown, whoever it belongs to.
-    Seen {
-        owner: &'a str,
-        token: u64,
-    },
-    /// By force: exactly the foreign record that was shown.
+    /// Any client's hold, if it still matches an earlier inspection.
+    // RENAME: Inspected
+    Seen { owner: &'a str, token: u64 },
+    /// A foreign value, if it still matches an earlier inspection.
     Foreign {
         kind: &'a str,
+        // RENAME: fingerprint
         print: &'a str,
     },
 }
@@ -135,14 +150,17 @@ pub(crate) enum Target<'a> {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Adopt<'a> {
     pub(crate) keys: &'a Keys,
-    /// Who handed it off, and with which token.
+    /// The owner that handed the hold off.
+    // RENAME: previous_owner
     pub(crate) giver: OwnerId,
+    // RENAME: previous_token
     pub(crate) given: u64,
-    /// Who takes it over.
+    /// The owner that takes the hold over.
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
-    /// How long the server refuses a late `take` of the giver.
+    /// How long the server rejects late acquire requests of the previous owner.
     pub(crate) tombstone: Duration,
+    // RENAME: holder_info
     pub(crate) who: &'a str,
 }
 
@@ -150,27 +168,31 @@ pub(crate) struct Adopt<'a> {
 pub(crate) struct RaiseToken<'a> {
     pub(crate) keys: &'a Keys,
     pub(crate) owner: OwnerId,
-    /// The next token must be above it.
+    /// The new token must be greater than this.
+    // RENAME: above
     pub(crate) past: u64,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Change<'a> {
     pub(crate) keys: &'a Keys,
-    /// The holder, for its share; else one that is good for this change alone: what it does is done once.
+    /// For [`ChangeOp::Share`], the holder. Otherwise an owner used only for this change, which makes it idempotent.
     pub(crate) owner: OwnerId,
+    // RENAME: op
     pub(crate) what: ChangeOp,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ChangeOp {
-    /// The hold has this share from now on, if others leave as much. The number rises from change to change: a copy
-    /// that comes behind a later one has no effect.
+    /// Sets a hold's share, if the other holders leave enough capacity. The second value is a sequence number, so
+    /// that a delayed request cannot undo a later one.
     Share(Share, u64),
-    /// There are so many permits, whatever clients were told; `None`: as each of them was told.
+    /// Stores a semaphore's capacity for all clients. With `None`, each client uses its own again.
+    // RENAME: Resize
     Size(Option<u64>),
-    /// An open latch is closed, with so much to count; for so long at the most.
+    /// Closes an open latch with this count and an optional expiry.
     Close(u64, Option<Duration>),
-    /// A latch is counted down.
+    /// Counts a latch down by this amount.
+    // RENAME: CountDown
     Down(u64),
 }

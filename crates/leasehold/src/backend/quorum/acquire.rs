@@ -1,206 +1,237 @@
-//! How many servers give a lock away: by one vote each, or behind the queue of one of them.
+//! Acquires a lock: by a single vote, or through the leader's queue.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::votes::Votes;
-use super::{Quorum, reply, reply_at};
-use crate::backend::api::{Acquire, AcquireReply, BackendError, Reply, Vote};
+use futures_util::future::{join, try_join};
+
+use super::cleanup::MemberCleanup;
+use super::error::no_majority;
+use super::fan_out::fan_out;
+use super::state::QuorumState;
+use super::votes::{Dissent, Votes};
+use super::{repair, voting};
+use crate::backend::api::{
+    Acquire, AcquireReply, BackendError, BackendErrorKind, Claim, Found, Ownership, Reply, ServerTime,
+    Timeout,
+};
 use crate::base::clock;
+use crate::base::key::Keys;
 
-/// Behind each of these pauses, in ms, a ballot is held again at servers that said no: the release that serves a
-/// waiter at the first server may still be on its way to the others, or whoever has a part of a lock that was free gives
-/// it back.
-const PAUSES: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
+/// A server that has not replied for this long is probed before a waiter counts it as reachable.
+const PROBE_AFTER: Duration = Duration::from_secs(1);
 
-/// When a server was last heard of so long ago, a waiter does not take its word for there being a majority.
-const SILENCE: Duration = Duration::from_secs(1);
+/// Makes a single attempt. It fails if the leader is busy, so that it cannot overtake the waiters there.
+pub(super) async fn try_acquire(
+    quorum: &Arc<QuorumState>,
+    request: Acquire<'_>,
+    timeout: Duration,
+) -> Result<Reply<AcquireReply>, BackendError> {
+    let Acquire { keys, owner, lease, .. } = request;
+    if quorum.owners.get(owner).barred.len() > 0 {
+        // An earlier attempt is still being withdrawn, which would also remove the votes of this one.
+        return Ok(Reply::new(ServerTime::default(), AcquireReply::Void));
+    }
+    let servers = quorum.available();
+    let leader = servers.first().copied().unwrap_or(0);
+    let (mut votes, vote) = (Votes::default(), quorum.vote_request(keys, owner, lease, request.who));
+    let late = voting::collect(quorum, &mut votes, &vote, &servers, Some(leader), timeout).await;
+    quorum.owners.update(owner, |state| state.leader = leader);
 
-impl Quorum {
-    /// A try: everyone votes at once. The first server's no is a no: there is the queue.
-    pub(super) async fn attempt(
-        &self,
-        take: Acquire<'_>,
-        within: Duration,
-    ) -> Result<Reply<AcquireReply>, BackendError> {
-        if self.ballot(take.owner).unsure != 0 {
-            // A try before this one was given back, and the passes that do it would end what this one wins.
-            return Ok(reply(AcquireReply::Void));
-        }
-        let servers = self.standing();
-        let leader = servers.first().copied().unwrap_or(0);
-        let mut votes = Votes::default();
-        let vote = self.ballot_for(take.keys, take.owner, take.lease, take.who);
-        let late = self.poll(&mut votes, &vote, &servers, Some(leader), within).await;
-        self.note_ballot(take.owner, |ballot| ballot.leader = leader);
-        if votes.has(leader) && votes.yes.len() < self.majority && !votes.busy.is_empty() {
-            // Of several who try at once, whoever has the first server goes on: the others give back what they have.
-            if let Ok((token, remaining)) = self.complete(&mut votes, &vote, leader, within).await {
-                self.fill_up(&votes, late, vote, within);
-                return Ok(reply_at(votes.at, AcquireReply::Held { token, remaining, unclaimed: false }));
-            }
+    let mut won = None;
+    if votes.is_yes(leader) && votes.yes.len() < quorum.majority && !votes.busy.is_empty() {
+        // Concurrent attempts have split the vote. The one that won the leader continues, and the others withdraw.
+        won = voting::complete(quorum, &mut votes, &vote, leader, timeout).await.ok().map(Ok);
+        if won.is_none() {
             votes.yes.retain(|yes| yes.server == leader);
         }
-        let first_has_it = votes.busy.iter().any(|(busy, _)| *busy == leader);
-        let mut trouble = None;
-        if votes.yes.len() >= self.majority && !first_has_it {
-            match self.agree(&votes, take.keys, take.owner, within).await {
-                Ok(token) => {
-                    let remaining = votes.remaining(self.majority);
-                    self.fill_up(&votes, late, vote, within);
-                    return Ok(reply_at(votes.at, AcquireReply::Held { token, remaining, unclaimed: false }));
-                }
-                Err(fault) => trouble = Some(fault),
-            }
-        }
-        self.give_back(&votes, take.keys, take.owner, None, within).await;
-        let seen = votes.busy.iter().find(|(busy, _)| *busy == leader).or(votes.busy.first());
-        match seen {
-            _ if votes.void => Ok(reply(AcquireReply::Void)),
-            // A server that does not answer is no answer.
-            Some((_, seen)) if trouble.is_none() && votes.yes.len() + votes.busy.len() >= self.majority => {
-                self.forget(take.owner);
-                Ok(reply_at(votes.at, AcquireReply::Busy(seen.clone())))
-            }
-            _ => Err(trouble.unwrap_or_else(|| self.no_majority(&votes))),
-        }
+    } else if votes.yes.len() >= quorum.majority && !votes.is_busy(leader) {
+        let token = voting::agree_on_token(quorum, &votes, keys, owner, timeout).await;
+        won = Some(token.map(|token| (token, votes.remaining(quorum.majority))));
+    }
+    if let Some(Ok((token, remaining))) = won {
+        repair::after_acquisition(quorum, &votes, late, vote, timeout);
+        return Ok(Reply::new(votes.at, AcquireReply::Held { token, remaining, unclaimed: false }));
     }
 
-    /// A wait: in the queue of the first server that answers; the others are asked when its turn has come there.
-    pub(super) async fn enter(
-        &self,
-        take: Acquire<'_>,
-        within: Duration,
-    ) -> Result<Reply<AcquireReply>, BackendError> {
-        if self.is_spent(take.owner) {
-            return Ok(reply(AcquireReply::Void));
+    voting::withdraw(quorum, &votes, &vote, None, timeout).await;
+    if votes.dissent.values().any(|dissent| matches!(dissent, Dissent::OwnerEnded)) {
+        return Ok(Reply::new(ServerTime::default(), AcquireReply::Void));
+    } else if let Some(Err(error)) = won {
+        return Err(error);
+    }
+    match votes.busy.iter().find(|(server, _)| *server == leader).or(votes.busy.first()) {
+        // The lock is reported as busy only if a majority has voted.
+        Some((_, contention)) if votes.cast() >= quorum.majority => {
+            quorum.owners.remove(owner);
+            Ok(Reply::new(votes.at, AcquireReply::Busy(contention.clone())))
         }
-        let mut without = Votes::default();
-        for leader in self.standing() {
-            if without.refusal(self.members.len(), self.majority).is_some() {
-                // In the queue of one of the others it would wait for nothing.
-                break;
-            }
-            let Some(server) = self.members[leader].server() else { continue };
-            if !self.listen_at(leader, server, take.keys, &mut without, within).await {
+        _ => Err(no_majority(&quorum.members, &votes)),
+    }
+}
+
+/// Joins the queue of the first server that replies. If the lock is free there, requests the other votes.
+pub(super) async fn enqueue(
+    quorum: &Arc<QuorumState>,
+    request: Acquire<'_>,
+    timeout: Duration,
+) -> Result<Reply<AcquireReply>, BackendError> {
+    let Acquire { keys, owner, lease, .. } = request;
+    if quorum.cannot_win(owner) {
+        return Ok(Reply::new(ServerTime::default(), AcquireReply::Void));
+    }
+    let mut failures = Votes::default();
+    for leader in quorum.available() {
+        if failures.refusal(quorum.members.len()).is_some() {
+            // The remaining servers cannot form a majority, so waiting on one of them is pointless.
+            break;
+        }
+        let member = &quorum.members[leader];
+        let Some(backend) = member.backend() else { continue };
+        if let Err(error) = subscribe_on(quorum, leader, keys, timeout).await {
+            failures.record_error(leader, error);
+            continue;
+        }
+        quorum.owners.update(owner, |state| {
+            state.leader = leader;
+            state.contacted.insert(leader);
+        });
+        let sent = clock::now();
+        let result = backend.acquire(request, timeout).await;
+        member.note_result(result.as_ref().err());
+        let mut reply = match result {
+            Ok(reply) => reply,
+            // Even after a permanent error, the next server may work.
+            Err(error) => {
+                if error.may_have_run {
+                    quorum.owners.update(owner, |state| state.unconfirmed.insert(leader));
+                }
+                failures.record_error(leader, error);
                 continue;
             }
-            self.note_ballot(take.owner, |ballot| {
-                ballot.leader = leader;
-                ballot.asked |= 1 << leader;
-            });
-            let sent = clock::now();
-            let answer = server.acquire(take, within).await;
-            self.members[leader].note(answer.as_ref().err());
-            match answer {
-                // Also one that refuses: it is one of many.
-                Err(fault) => {
-                    if fault.may_have_run {
-                        // It may enter the queue there behind the pass that ends the owner.
-                        self.note_ballot(take.owner, |ballot| ballot.unheard |= 1 << leader);
+        };
+        match reply.body {
+            AcquireReply::Queued { .. } => {
+                member.note_clock(reply.at, sent);
+                require_reachable_majority(quorum, timeout).await?;
+            }
+            AcquireReply::Held { token, remaining, unclaimed: false } => {
+                member.note_clock(reply.at, sent);
+                let (mut votes, vote) =
+                    (Votes::default(), quorum.vote_request(keys, owner, lease, request.who));
+                reply.body = match voting::complete(quorum, &mut votes, &vote, leader, timeout).await {
+                    Ok((token, remaining)) => AcquireReply::Held { token, remaining, unclaimed: false },
+                    // The lock is held, and only this server has lost the record. It is left free, so that the
+                    // holder's next renewal can restore it.
+                    Err(_) if votes.busy.len() >= quorum.majority => {
+                        votes.yes.retain(|yes| yes.server == leader);
+                        voting::withdraw(quorum, &votes, &vote, None, timeout).await;
+                        continue;
                     }
-                    without.failed(leader, fault);
-                }
-                Ok(queued @ Reply { body: AcquireReply::Queued { .. }, .. }) => {
-                    self.members[leader].note_clock(queued.at, sent);
-                    self.look_around(within).await?;
-                    return Ok(queued);
-                }
-                Ok(Reply {
-                    at,
-                    grants,
-                    more,
-                    body: AcquireReply::Held { token, remaining, unclaimed: false },
-                }) => {
-                    self.members[leader].note_clock(at, sent);
-                    let mut votes = Votes::default();
-                    let vote = self.ballot_for(take.keys, take.owner, take.lease, take.who);
-                    let body = match self.complete(&mut votes, &vote, leader, within).await {
-                        Ok((token, remaining)) => AcquireReply::Held { token, remaining, unclaimed: false },
-                        // This one alone has lost it. Its holder gets it back with the next renewal, if nobody has it.
-                        Err(_) if votes.busy.len() >= self.majority => {
-                            votes.yes.retain(|yes| yes.server == leader);
-                            self.give_back(&votes, take.keys, take.owner, None, within).await;
-                            continue;
-                        }
-                        // Its turn has come, and the others are not free yet: a claim asks them again.
-                        Err(fault) if fault.is_temporary() && !votes.busy.is_empty() => {
-                            AcquireReply::Held { token, remaining, unclaimed: true }
-                        }
-                        Err(fault) => return Err(fault),
-                    };
-                    return Ok(Reply { at, grants, more, body });
-                }
-                Ok(other) => {
-                    if matches!(other.body, AcquireReply::Full(_)) {
-                        self.forget_all_of(take.keys, take.owner);
+                    // The other servers are not free yet. The claim asks them again.
+                    Err(error) if error.is_temporary() && !votes.busy.is_empty() => {
+                        AcquireReply::Held { token, remaining, unclaimed: true }
                     }
-                    return Ok(other);
+                    Err(error) => return Err(error),
+                };
+            }
+            AcquireReply::Full(_) => {
+                // The engine will not release this owner, but an earlier request may still enqueue it elsewhere.
+                for server in quorum.owners.remove(owner).unwrap_or_default().unconfirmed.iter() {
+                    MemberCleanup::new(quorum, keys, owner).run_in_background(server);
                 }
             }
+            _ => {}
         }
-        Err(self.no_majority(&without))
+        return Ok(reply);
     }
+    Err(no_majority(&quorum.members, &failures))
+}
 
-    /// Gets the votes for an owner whose turn has come at the first server. That one votes too: a queue on a server that
-    /// has lost its data gives out turns, and is no vote.
-    pub(super) async fn complete(
-        &self,
-        votes: &mut Votes,
-        vote: &Arc<Vote>,
-        leader: usize,
-        within: Duration,
-    ) -> Result<(u64, Duration), BackendError> {
-        let mut pauses = PAUSES.into_iter().map(Duration::from_millis);
-        let barred = self.ballot(vote.owner).unsure;
-        let mut ask: Vec<usize> = self.standing();
-        ask.retain(|server| !votes.knows(*server) && barred & 1 << server == 0);
-        loop {
-            // A claim has its majority nearly always, and does not wait for the slowest; but a vote that found what another
-            // queue had handed over tells of that short time.
-            if votes.yes.len() < self.majority || votes.remaining(self.majority) < vote.lease / 2 {
-                self.poll(votes, vote, &ask, None, within).await;
-            }
-            if votes.yes.len() >= self.majority {
-                let token = self.agree(votes, &vote.keys, vote.owner, within).await?;
-                return Ok((token, votes.remaining(self.majority)));
-            }
-            let Some(pause) = pauses.next().filter(|_| !votes.busy.is_empty()) else { break };
-            ask = votes.busy.drain(..).map(|(server, _)| server).collect();
-            tokio::time::sleep(pause).await;
-        }
-        // Two with a part each would wait for each other: whoever has the server with the first queue keeps it.
-        let is_first = votes.busy.iter().all(|(busy, _)| *busy > leader);
-        self.give_back(votes, &vote.keys, vote.owner, is_first.then_some(leader), within).await;
-        Err(self.no_majority(votes))
+/// Claims the leader's grant, and requests the other votes.
+pub(super) async fn claim(
+    quorum: &Arc<QuorumState>,
+    request: Claim<'_>,
+    limit: Timeout,
+) -> Result<Reply<Ownership>, BackendError> {
+    let (owner, timeout) = (request.owner, limit.within);
+    if quorum.cannot_win(owner) {
+        return Ok(Reply::new(ServerTime::default(), Ownership::No(Found::Absent)));
     }
-
-    /// Whoever queues behind a holder learns that there is no majority, instead of waiting for none.
-    async fn look_around(&self, within: Duration) -> Result<(), BackendError> {
-        let now = clock::now();
-        let silent = |server: &usize| self.members[*server].silent_for(now) > SILENCE;
-        let silent: Vec<usize> = (0..self.members.len()).filter(silent).collect();
-        let mut heard = self.members.len() - silent.len();
-        if heard >= self.majority {
-            return Ok(());
-        }
-        let mut votes = Votes::default();
-        let any = self.any()?;
-        let mut answers = self.ask(silent, |_, server| {
-            let any = any.clone();
-            async move { server.inspect(&any, within).await }
+    let leader = quorum.owners.get(owner).leader;
+    let member = &quorum.members[leader];
+    let backend = member.backend().ok_or_else(BackendError::unsupported)?;
+    let (mut votes, vote) =
+        (Votes::default(), quorum.vote_request(request.keys, owner, request.lease, request.who));
+    let voters = quorum.voters(owner);
+    // Both are sent at once, because the other servers are almost always free by now.
+    let (claimed, late) = join(
+        backend.claim(request, limit),
+        voting::collect(quorum, &mut votes, &vote, &voters, None, timeout),
+    )
+    .await;
+    member.note_result(claimed.as_ref().err());
+    let Ok(Reply { at, body: Ownership::Yes { remaining, .. }, .. }) = claimed else {
+        voting::withdraw(quorum, &votes, &vote, Some(leader), timeout).await;
+        return claimed.map_err(|error| {
+            // If only the leader refuses, the error is temporary: the waiter can queue on the next server.
+            votes.record_error(leader, error.clone());
+            let kind = votes.refusal(quorum.members.len()).unwrap_or(BackendErrorKind::Unavailable);
+            BackendError { kind, ..error }
         });
-        while heard < self.majority {
-            match answers.next().await {
-                Some((_, Ok(_))) => heard += 1,
-                Some((server, Err(fault))) => votes.failed(server, fault),
-                None => {
-                    let text = format!("{heard} of {} servers answer", self.members.len());
-                    let why = self.no_majority(&votes);
-                    return Err(BackendError { text: format!("{text}; {why}"), ..why });
-                }
-            }
-        }
-        Ok(())
+    };
+    // If the leader's vote ran before the claim, it reported only the short claim lease.
+    if let Some(yes) = votes.yes.iter_mut().find(|yes| yes.server == leader) {
+        yes.remaining = yes.remaining.max(remaining);
     }
+    let (token, remaining) = voting::complete(quorum, &mut votes, &vote, leader, timeout).await?;
+    repair::after_acquisition(quorum, &votes, late, vote, timeout);
+    Ok(Reply::new(at, Ownership::Yes { token, remaining }))
+}
+
+/// Opens the push connection to one server. That takes many round trips, so a concurrent probe detects an
+/// unresponsive server sooner.
+pub(super) async fn subscribe_on(
+    quorum: &QuorumState,
+    server: usize,
+    keys: &Keys,
+    timeout: Duration,
+) -> Result<(), BackendError> {
+    let member = &quorum.members[server];
+    let backend = member.backend().ok_or_else(|| member.unavailable())?;
+    let Some(subscribed) = backend.subscribe(keys, timeout) else { return Ok(()) };
+    let probe = async {
+        match backend.inspect(&quorum.probe_key()?, timeout).await {
+            Err(error) if error.is_temporary() => Err(error),
+            _ => Ok(()),
+        }
+    };
+    try_join(subscribed, probe).await.map(drop).inspect_err(|error| member.note_result(Some(error)))
+}
+
+/// Fails if no majority replies, so that a waiter does not wait for a lock that it could not acquire.
+async fn require_reachable_majority(
+    quorum: &Arc<QuorumState>,
+    timeout: Duration,
+) -> Result<(), BackendError> {
+    let now = clock::now();
+    let silent: Vec<_> =
+        quorum.all().filter(|server| quorum.members[*server].silent_for(now) > PROBE_AFTER).collect();
+    let mut unconfirmed = silent.len();
+    if !quorum.blocks_majority(unconfirmed) {
+        return Ok(());
+    }
+    let (key, mut failures) = (quorum.probe_key()?, Votes::default());
+    let mut replies = fan_out(quorum, silent, |_, backend| {
+        let key = key.clone();
+        async move { backend.inspect(&key, timeout).await }
+    });
+    while quorum.blocks_majority(unconfirmed) {
+        match replies.next().await {
+            Some((_, Ok(_))) => unconfirmed -= 1,
+            Some((server, Err(error))) => failures.record_error(server, error),
+            None => return Err(no_majority(&quorum.members, &failures)),
+        }
+    }
+    Ok(())
 }

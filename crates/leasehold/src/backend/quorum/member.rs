@@ -1,121 +1,136 @@
-//! One of the servers of a quorum: its connection, and how it has answered.
+//! One server of a quorum: its connection and its health.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::collections::HashSet;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::sync::oneshot;
-use tracing::{debug, warn};
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tracing::warn;
 
-use crate::backend::api::{BackendError, ServerTime, Voter};
-use crate::backend::{Connector, Endpoint};
-use crate::base::clock::{self, Moment};
+use crate::backend::api::{BackendError, BackendErrorKind, ServerTime, Voter};
+use crate::base::clock::{self, Moment, micros};
 
-/// A server that did not answer is left alone for so long, as long as there are enough without it.
-const REST: Duration = Duration::from_secs(5);
+/// How long an unresponsive server is skipped, provided that the others can form a majority.
+const SKIP_FOR: Duration = Duration::from_secs(5);
+
+/// The most background releases in flight to one server. Without a limit, an overloaded client would add retries
+/// for every timeout, and never catch up.
+const MAX_RETRIES_IN_FLIGHT: usize = 32;
 
 pub(super) struct Member {
-    address: String,
-    /// Empty until it was reached for the first time.
-    server: OnceLock<Arc<dyn Voter>>,
-    rests_until: AtomicU64,
-    answered: AtomicU64,
-    clock: Mutex<Option<Seen>>,
+    pub(super) address: String,
+    /// Empty until the first connection succeeds.
+    backend: OnceLock<Arc<dyn Voter>>,
+    health: Mutex<Health>,
+    /// The counts of the owners whose release is being retried in the background.
+    pub(super) retrying: Mutex<HashSet<u64>>,
+    retry_slots: Semaphore,
 }
 
-/// What its clock said, and how far away it is.
-#[derive(Clone, Copy)]
-struct Seen {
-    at: ServerTime,
-    asked: Moment,
-    trip: Duration,
+#[derive(Default)]
+struct Health {
+    skip_until: Moment,
+    last_reply: Moment,
+    /// Why the server was last skipped.
+    last_error: Option<BackendError>,
+    /// The last reading of the server's clock, when it was requested, and the round trip.
+    clock: Option<(ServerTime, Moment, Duration)>,
 }
 
 impl Member {
-    pub(super) fn new(address: String) -> Self {
+    pub(super) fn new(address: &str) -> Self {
         Self {
-            address,
-            server: OnceLock::new(),
-            rests_until: AtomicU64::new(0),
-            answered: AtomicU64::new(0),
-            clock: Mutex::new(None),
+            address: address.to_owned(),
+            backend: OnceLock::new(),
+            health: Mutex::default(),
+            retrying: Mutex::default(),
+            retry_slots: Semaphore::new(MAX_RETRIES_IN_FLIGHT),
         }
     }
 
-    /// Connects, retrying until it succeeds. `first_attempt` receives the outcome of the first attempt.
-    pub(super) async fn connect(
-        &self,
-        endpoint: &Endpoint,
-        connector: &Connector,
-        first_attempt: oneshot::Sender<Result<(), BackendError>>,
-    ) {
-        let tuning = &connector.tuning;
-        let mut first_attempt = Some(first_attempt);
-        let mut delay = tuning.retry_delay.max(Duration::from_millis(10));
-        loop {
-            let outcome = connector.connect(endpoint).await.map(|server| {
-                self.answered.store(clock::now().as_micros(), Ordering::Relaxed);
-                let _first = self.server.set(server);
-            });
-            if let Some(first_attempt) = first_attempt.take() {
-                let _ = first_attempt.send(outcome.clone());
-            }
-            let Err(fault) = outcome else { return };
-            debug!(server = self.address, %fault, "a server of the quorum cannot be reached yet");
-            delay = (delay * 2).min(tuning.retry_cap.max(delay));
-            tokio::time::sleep(delay).await;
-        }
+    pub(super) fn backend(&self) -> Option<&Arc<dyn Voter>> {
+        self.backend.get()
     }
 
-    pub(super) fn address(&self) -> &str {
-        &self.address
+    pub(super) fn note_connected(&self, backend: Arc<dyn Voter>) {
+        self.note_result(None);
+        let _ = self.backend.set(backend);
     }
 
-    pub(super) fn server(&self) -> Option<&dyn Voter> {
-        self.server.get().map(|server| &**server)
+    pub(super) fn note_connect_failure(&self, error: BackendError) {
+        self.health.lock().last_error = Some(error);
     }
 
-    pub(super) fn owned(&self) -> Option<Arc<dyn Voter>> {
-        self.server.get().cloned()
-    }
-
-    pub(super) fn is_resting(&self, now: Moment) -> bool {
-        self.server.get().is_none() || Moment::from_micros(self.rests_until.load(Ordering::Relaxed)) > now
-    }
-
-    /// How long ago it last answered.
-    pub(super) fn silent_for(&self, now: Moment) -> Duration {
-        now.since(Moment::from_micros(self.answered.load(Ordering::Relaxed)))
-    }
-
-    /// Takes in whether it answered at all: a refusal is an answer.
-    pub(super) fn note(&self, fault: Option<&BackendError>) {
+    /// Records the result of a request. A permanent refusal counts as a reply.
+    pub(super) fn note_result(&self, error: Option<&BackendError>) {
         let now = clock::now();
-        match fault {
-            Some(fault) if fault.is_temporary() => {
-                if !self.is_resting(now) {
-                    warn!(server = self.address, %fault, "a server of the quorum does not answer; it is left alone for a while");
-                }
-                self.rests_until.store((now + REST).as_micros(), Ordering::Relaxed);
-            }
-            _ => {
-                self.answered.store(now.as_micros(), Ordering::Relaxed);
-                self.rests_until.store(0, Ordering::Relaxed);
-            }
+        let error = error.filter(|error| error.is_temporary());
+        if let Some(error) = error.filter(|_| !self.is_skipped(now)) {
+            warn!(server = self.address, %error, "a server of the quorum is unavailable; skipping it for a while");
+        }
+        let mut health = self.health.lock();
+        if let Some(error) = error {
+            (health.skip_until, health.last_error) = (now + SKIP_FOR, Some(error.clone()));
+        } else {
+            (health.skip_until, health.last_reply) = (Moment::default(), now);
         }
     }
 
-    pub(super) fn note_clock(&self, at: ServerTime, asked: Moment) {
-        let trip = clock::now().since(asked);
-        *self.clock.lock().unwrap_or_else(PoisonError::into_inner) = Some(Seen { at, asked, trip });
+    pub(super) fn is_skipped(&self, now: Moment) -> bool {
+        self.backend().is_none() || self.health.lock().skip_until > now
     }
 
-    /// What its clock will not have reached when a request that is sent now arrives; zero if it was never read.
+    /// Returns the error to report for this server while it is skipped.
+    pub(super) fn unavailable(&self) -> BackendError {
+        let cause = self.health.lock().last_error.clone().map(|error| error.text);
+        let message = cause.unwrap_or_else(|| format!("there is no connection to {} yet", self.address));
+        BackendError::not_applied(BackendErrorKind::Unavailable, message)
+    }
+
+    /// Returns the time since the server's last reply.
+    pub(super) fn silent_for(&self, now: Moment) -> Duration {
+        now.since(self.health.lock().last_reply)
+    }
+
+    /// Records the server's time from the reply to a request sent at `sent`.
+    pub(super) fn note_clock(&self, at: ServerTime, sent: Moment) {
+        self.health.lock().clock = Some((at, sent, clock::now().since(sent)));
+    }
+
+    /// Estimates an upper bound for the server's clock when a request sent now arrives. Zero if it was never read.
     pub(super) fn clock_bound(&self, now: Moment) -> u64 {
-        let seen = *self.clock.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.map_or(0, |Seen { at, asked, trip }| {
-            let ahead = now.since(asked) + 2 * trip + Duration::from_millis(1);
-            at.0.saturating_add(u64::try_from(ahead.as_micros()).unwrap_or(0))
+        self.health.lock().clock.map_or(0, |(at, sent, round_trip)| {
+            at.0.saturating_add(micros(now.since(sent) + 2 * round_trip + Duration::from_millis(1)))
         })
+    }
+
+    /// Runs a background release when fewer than [`MAX_RETRIES_IN_FLIGHT`] others are in flight.
+    pub(super) async fn throttle<F: Future>(&self, request: F) -> F::Output {
+        let _slot = self.retry_slots.acquire().await;
+        request.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_server_that_does_not_reply_delays_only_its_own_retries() {
+        let (down, up) = (Member::new("down"), Member::new("up"));
+        let mut hung: Vec<_> =
+            (0..MAX_RETRIES_IN_FLIGHT).map(|_| down.throttle(pending::<()>()).boxed()).collect();
+        for request in &mut hung {
+            assert!(request.now_or_never().is_none());
+        }
+        assert!(down.throttle(ready(())).now_or_never().is_none());
+        assert!(up.throttle(ready(())).now_or_never().is_some());
+        hung.pop();
+        assert!(down.throttle(ready(())).now_or_never().is_some());
     }
 }

@@ -1,125 +1,118 @@
-//! The end of a hold, or of a wait, at every server that may know of it.
+//! Ends a hold or a wait on every server that may know of it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::parting::Parting;
-use super::votes::{Votes, Yes};
-use super::{Quorum, reply};
-use crate::backend::api::{BackendError, Found, Holder, Release, ReleaseReply, Reply, Target};
+use super::cleanup::MemberCleanup;
+use super::error::no_majority;
+use super::fan_out::fan_out;
+use super::state::QuorumState;
+use super::votes::{Dissent, Votes};
+use crate::backend::api::{
+    BackendError, Found, Holder, Release, ReleaseReply, Reply, ServerTime, TOMBSTONE_TTL, Target,
+};
+use crate::base::key::Keys;
 use crate::base::owner::OwnerId;
 
-impl Quorum {
-    pub(super) async fn release(
-        &self,
-        pass: Release<'_>,
-        owner: OwnerId,
-        within: Duration,
-    ) -> Result<Reply<ReleaseReply>, BackendError> {
-        let ballot = self.forget(owner);
-        let all = self.members.len();
-        let leader = ballot.as_ref().map_or_else(|| self.leader(), |ballot| ballot.leader);
-        let asked: Vec<usize> = (0..all)
-            // Where a pass of it is on its way already, that one ends it.
-            .filter(|server| {
-                ballot.as_ref().is_none_or(|ballot| ballot.asked & !ballot.parting & 1 << server != 0)
-            })
-            .collect();
-        let lease = ballot.as_ref().map_or(Duration::ZERO, |ballot| ballot.lease);
-        let unsure = ballot.map_or(0, |ballot| ballot.unsure | ballot.unheard | ballot.may_overtake());
-        let (all, wanted) = (asked.len(), self.majority.min(asked.len()));
-        let Release { min_hold, tombstone, .. } = pass;
-        let parting = Parting { tombstone, min_hold, lease, ..self.parting(pass.keys, owner) };
-        let mut answers = self.ask(asked, |server, one| {
-            let (queued, unsure) = (server == leader, unsure & 1 << server != 0);
-            Parting { queued, unsure, ..parting.clone() }.at(server, one, within)
-        });
-        let (mut released, mut answered, mut heard_leader) = (0, 0, false);
-        let (mut freed, mut refused) = (None, None);
-        let mut votes = Votes::default();
-        while let Some((server, answer)) = answers.next().await {
-            heard_leader |= server == leader;
-            match answer {
-                Ok(reply) => {
-                    answered += 1;
-                    let same = if matches!(reply.body, ReleaseReply::Released { .. }) {
-                        released += 1;
-                        &mut freed
-                    } else {
-                        &mut refused
-                    };
-                    // The queue's server has the most to tell.
-                    if server == leader || same.is_none() {
-                        *same = Some(reply.body);
-                    }
-                }
-                Err(fault) => votes.failed(server, fault),
-            }
-            if released >= wanted && heard_leader {
-                break;
-            }
+pub(super) async fn release(
+    quorum: &Arc<QuorumState>,
+    request: Release<'_>,
+    owner: OwnerId,
+    timeout: Duration,
+) -> Result<Reply<ReleaseReply>, BackendError> {
+    let cleanup =
+        MemberCleanup { min_hold: request.min_hold, ..MemberCleanup::new(quorum, request.keys, owner) };
+    let state = quorum.owners.remove(owner);
+    let (leader, servers): (_, Vec<_>) = match &state {
+        // A release that is already in progress on a server ends the owner there.
+        Some(state) => {
+            (state.leader, state.contacted.iter().filter(|at| !state.releasing.contains(*at)).collect())
         }
-        let body = match (freed, refused) {
-            // Also where the queue's server alone had lost it.
-            (Some(body), _) if released >= wanted => body,
-            (None, Some(body)) if answered >= wanted => body,
-            (None, None) if wanted == 0 => {
-                ReleaseReply::NotHeld { queued: false, before: false, found: Found::Absent }
+        None => (quorum.available().first().copied().unwrap_or(0), quorum.all().collect()),
+    };
+    let (asked, needed) = (servers.len(), quorum.majority.min(servers.len()));
+    let mut replies = fan_out(quorum, servers, |server, backend| {
+        let needs_tombstone = state.as_ref().is_some_and(|state| state.needs_tombstone(server));
+        let tombstone = if needs_tombstone { Some(TOMBSTONE_TTL) } else { request.tombstone };
+        MemberCleanup { has_queue: server == leader, tombstone, ..cleanup.clone() }
+            .run(server, backend, timeout)
+    });
+    let (mut released, mut not_held, mut votes) = (Vec::new(), Vec::new(), Votes::default());
+    let mut leader_replied = false;
+    while !(leader_replied && released.len() >= needed)
+        && let Some((server, result)) = replies.next().await
+    {
+        leader_replied |= server == leader;
+        let (group, body) = match result.map(|reply| reply.body) {
+            Ok(body @ ReleaseReply::Released { .. }) => (&mut released, body),
+            Ok(body) => {
+                votes.record_dissent(server, Dissent::NotHeld);
+                (&mut not_held, body)
             }
-            // It was held, but by too few, whatever the silent ones had: a majority had lost it.
-            (Some(_), _) if released + all - answered < wanted => {
-                ReleaseReply::NotHeld { queued: false, before: false, found: Found::Absent }
+            Err(error) => {
+                votes.record_error(server, error);
+                continue;
             }
-            _ => return Err(self.no_majority(&votes)),
         };
-        Ok(reply(body))
+        // The leader's reply goes first, because only it describes the queue.
+        group.insert(if server == leader { 0 } else { group.len() }, body);
     }
+    let body = match (released.first(), not_held.first()) {
+        (Some(body), _) if released.len() >= needed => body.clone(),
+        (None, Some(body)) if not_held.len() >= needed => body.clone(),
+        (None, None) if needed == 0 => not_found(Found::Absent),
+        // Even if every server that failed had the hold, it no longer had a majority.
+        (Some(_), _) if asked - not_held.len() < needed => not_found(Found::Absent),
+        _ => return Err(no_majority(&quorum.members, &votes)),
+    };
+    Ok(Reply::new(ServerTime::default(), body))
+}
 
-    /// Ends a hold that was seen: at each server the one of that owner, with the token that it has there.
-    pub(super) async fn evict(
-        &self,
-        pass: Release<'_>,
-        owner: &str,
-        within: Duration,
-    ) -> Result<Reply<ReleaseReply>, BackendError> {
-        let mut answers = self.ask(0..self.members.len(), |_, server| {
-            let (keys, owner) = (pass.keys.clone(), owner.to_owned());
-            async move {
-                let looked = server.inspect(&keys, within).await?;
-                let Some(Holder::Ours { owner: there, token, .. }) = looked.holder else { return Ok(None) };
-                if there != owner {
-                    return Ok(None);
+/// Releases another client's hold by force. Each server may have its own token for it, so each is inspected first.
+pub(super) async fn force_release(
+    quorum: &Arc<QuorumState>,
+    keys: &Keys,
+    owner: &str,
+    timeout: Duration,
+) -> Result<Reply<ReleaseReply>, BackendError> {
+    let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
+        let (keys, target) = (keys.clone(), owner.to_owned());
+        async move {
+            match backend.inspect(&keys, timeout).await?.holder {
+                Some(Holder::Ours { owner, token, .. }) if owner == target => {
+                    let target = Target::Seen { owner: &owner, token };
+                    let request = Release { keys: &keys, target, tombstone: None, min_hold: Duration::ZERO };
+                    backend.release(request, timeout).await.map(Some)
                 }
-                let target = Target::Seen { owner: &owner, token };
-                let pass = Release { keys: &keys, target, tombstone: None, min_hold: Duration::ZERO };
-                server.release(pass, within).await.map(Some)
-            }
-        });
-        let mut votes = Votes::default();
-        let (mut answered, mut freed, mut grants) = (0, false, Vec::new());
-        while let Some((server, answer)) = answers.next().await {
-            match answer {
-                Ok(passed) => {
-                    answered += 1;
-                    let released = passed.map(|reply| {
-                        grants.extend(reply.grants);
-                        matches!(reply.body, ReleaseReply::Released { .. })
-                    });
-                    freed |= released == Some(true);
-                    // Also where it was not: that one has no part in it any more.
-                    if released != Some(false) {
-                        votes.yes.push(Yes { server, token: 0, remaining: Duration::ZERO });
-                    }
-                }
-                Err(fault) => votes.failed(server, fault),
+                _ => Ok(None),
             }
         }
-        let body = if freed && votes.yes.len() >= self.majority {
-            ReleaseReply::Released { broken: None, rest: Duration::ZERO }
-        } else if !freed && answered >= self.majority {
-            ReleaseReply::NotHeld { queued: false, before: false, found: Found::Other }
-        } else {
-            return Err(self.no_majority(&votes));
-        };
-        Ok(Reply { grants, ..reply(body) })
+    });
+    let (mut released, mut absent, mut changed) = (0, 0, 0);
+    let (mut votes, mut grants) = (Votes::default(), Vec::new());
+    while let Some((server, result)) = replies.next().await {
+        match result {
+            Ok(None) => absent += 1,
+            Ok(Some(reply)) => {
+                grants.extend(reply.grants);
+                if matches!(reply.body, ReleaseReply::Released { .. }) {
+                    released += 1;
+                } else {
+                    changed += 1;
+                    votes.record_dissent(server, Dissent::NotHeld);
+                }
+            }
+            Err(error) => votes.record_error(server, error),
+        }
     }
+    let body = match released {
+        0 if absent + changed >= quorum.majority => not_found(Found::Other),
+        1.. if released + absent >= quorum.majority => ReleaseReply::RELEASED,
+        _ => return Err(no_majority(&quorum.members, &votes)),
+    };
+    Ok(Reply { grants, ..Reply::new(ServerTime::default(), body) })
+}
+
+fn not_found(found: Found) -> ReleaseReply {
+    ReleaseReply::NotHeld { queued: false, before: false, found }
 }

@@ -1,11 +1,12 @@
-//! What the servers of a quorum have answered, and what that makes.
+//! The tally of the servers' replies to one request.
 
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::owners::ServerSet;
 use crate::backend::api::{BackendError, BackendErrorKind, Contention, ServerTime, VoteReply};
 
-/// One server's yes.
+/// One server's vote for the owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Yes {
     pub(super) server: usize,
@@ -13,132 +14,118 @@ pub(super) struct Yes {
     pub(super) remaining: Duration,
 }
 
-/// The answers to one ballot.
-#[derive(Debug, Default)]
+/// Why a server does not count towards the majority.
+#[derive(Debug, Clone)]
+pub(super) enum Dissent {
+    Failed(BackendError),
+    /// The server voted yes, but may have forgotten an earlier hold. It can vote after this time.
+    Settling(Duration),
+    /// The owner has a tombstone on the server.
+    OwnerEnded,
+    /// The server does not have the hold that the request refers to.
+    NotHeld,
+}
+
+#[derive(Debug, Clone, Default)]
 pub(super) struct Votes {
     pub(super) yes: Vec<Yes>,
-    /// They said yes, and count as a no: what they have forgotten may still be held.
-    pub(super) young: Vec<usize>,
-    /// They said no because somebody has it there.
+    /// The servers on which another owner holds the lock.
     pub(super) busy: Vec<(usize, Contention)>,
-    /// They have no vote, or could not be asked, or refused: for people.
-    pub(super) others: Vec<(usize, String)>,
-    /// The owner was ended before at one of them: it can never win there.
-    pub(super) void: bool,
-    /// When the last of them said so, by its clock.
+    pub(super) dissent: BTreeMap<usize, Dissent>,
+    /// The server time in the last reply.
     pub(super) at: ServerTime,
-    /// Who refused for good, a bit each, and why the last of them did.
-    refused: u64,
+    /// The servers that failed permanently, and the kind of the last such error.
+    refused: ServerSet,
     refusal: Option<BackendErrorKind>,
 }
 
 impl Votes {
-    /// A server whose process has had its data for less than `settle` has no vote.
-    pub(super) fn take_in(&mut self, server: usize, answer: VoteReply, settle: Duration) {
-        match answer {
+    pub(super) fn record(&mut self, server: usize, vote: VoteReply, settle: Duration) {
+        match vote {
             VoteReply::Yes { token, remaining, age } if age >= settle => {
                 self.yes.push(Yes { server, token, remaining });
             }
             VoteReply::Yes { age, .. } => {
-                let left = settle.saturating_sub(age);
-                let text =
-                    format!("was started or emptied a while ago, and counts as a no for another {left:.1?}");
-                self.young.push(server);
-                self.others.push((server, text));
+                self.record_dissent(server, Dissent::Settling(settle.saturating_sub(age)))
             }
-            VoteReply::Busy(seen) => self.busy.push((server, seen)),
-            VoteReply::Void => {
-                self.void = true;
-                self.others.push((server, "has ended this owner".to_owned()));
-            }
+            VoteReply::Busy(contention) => self.busy.push((server, contention)),
+            VoteReply::Void => self.record_dissent(server, Dissent::OwnerEnded),
         }
     }
 
-    pub(super) fn failed(&mut self, server: usize, fault: BackendError) {
-        if !fault.is_temporary() {
-            self.refused |= 1 << server;
-            self.refusal = Some(fault.kind);
+    pub(super) fn record_error(&mut self, server: usize, error: BackendError) {
+        if !error.is_temporary() {
+            self.refused.insert(server);
+            self.refusal = Some(error.kind);
         }
-        self.others.push((server, fault.text));
+        self.record_dissent(server, Dissent::Failed(error));
     }
 
-    pub(super) fn has(&self, server: usize) -> bool {
+    pub(super) fn record_dissent(&mut self, server: usize, dissent: Dissent) {
+        self.dissent.insert(server, dissent);
+    }
+
+    pub(super) fn is_yes(&self, server: usize) -> bool {
         self.yes.iter().any(|yes| yes.server == server)
     }
 
-    /// Whether that server has answered.
-    pub(super) fn knows(&self, server: usize) -> bool {
-        self.has(server)
-            || self.busy.iter().any(|(busy, _)| *busy == server)
-            || self.others.iter().any(|(other, _)| *other == server)
+    pub(super) fn is_busy(&self, server: usize) -> bool {
+        self.busy.iter().any(|(busy, _)| *busy == server)
     }
 
-    /// The largest token: the hold's, once a majority will give none below it.
-    pub(super) fn token(&self) -> u64 {
+    pub(super) fn has_result(&self, server: usize) -> bool {
+        self.is_yes(server) || self.is_busy(server) || self.dissent.contains_key(&server)
+    }
+
+    /// Returns the number of servers that have cast a valid vote, for or against.
+    pub(super) fn cast(&self) -> usize {
+        self.yes.len() + self.busy.len()
+    }
+
+    /// Returns the servers that recorded a hold for the owner, whether their vote counts or not.
+    pub(super) fn holding(&self) -> impl Iterator<Item = usize> {
+        let settling = self.dissent.iter().filter(|(_, dissent)| matches!(dissent, Dissent::Settling(_)));
+        self.yes.iter().map(|yes| yes.server).chain(settling.map(|(server, _)| *server))
+    }
+
+    pub(super) fn highest_token(&self) -> u64 {
         self.yes.iter().map(|yes| yes.token).max().unwrap_or(0)
     }
 
-    /// How long a majority keeps it.
+    /// Returns how long a majority keeps the hold.
     pub(super) fn remaining(&self, majority: usize) -> Duration {
-        nth(self.yes.iter().map(|yes| yes.remaining).collect(), majority)
+        nth_longest(self.yes.iter().map(|yes| yes.remaining).collect(), majority)
     }
 
-    /// Why there is no majority. Counts the votes.
-    pub(super) fn fault(
-        &self,
-        servers: usize,
-        majority: usize,
-        address: impl Fn(usize) -> String,
-    ) -> BackendError {
-        let mut text = format!("{} of {servers} servers agree, {majority} are needed", self.yes.len());
-        for (server, _) in &self.busy {
-            let _always = write!(text, "; {}: somebody has it", address(*server));
-        }
-        for (server, why) in &self.others {
-            let _always = write!(text, "; {}: {why}", address(*server));
-        }
-        let why = self.refusal(servers, majority).unwrap_or(BackendErrorKind::Unavailable);
-        BackendError { kind: why, text, may_have_run: true }
-    }
-
-    /// Why there can be no majority before somebody sees to it. A few that refuse are no reason: the others may agree
-    /// in a moment.
-    pub(super) fn refusal(&self, servers: usize, majority: usize) -> Option<BackendErrorKind> {
-        self.refusal.filter(|_| servers - (self.refused.count_ones() as usize) < majority)
+    /// Returns the kind of a permanent error, if such errors leave fewer than a majority of `servers`.
+    pub(super) fn refusal(&self, servers: usize) -> Option<BackendErrorKind> {
+        self.refusal.filter(|_| servers - self.refused.len() < majority(servers))
     }
 }
 
-/// How many of so many servers hold a lock.
 pub(super) fn majority(servers: usize) -> usize {
     servers / 2 + 1
 }
 
-/// The `majority`-th largest: so long, or so much, has a majority.
-pub(super) fn nth(mut all: Vec<Duration>, majority: usize) -> Duration {
-    all.sort_unstable_by(|a, b| b.cmp(a));
-    all.get(majority - 1).copied().unwrap_or_default()
+/// Returns the `n`th longest duration, counting from 1, or zero if there are fewer.
+pub(super) fn nth_longest(mut durations: Vec<Duration>, n: usize) -> Duration {
+    durations.sort_unstable_by(|a, b| b.cmp(a));
+    durations.get(n - 1).copied().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const SETTLE: Duration = Duration::from_secs(5);
-
-    fn yes(token: u64, remaining: u64, age: u64) -> VoteReply {
-        let (remaining, age) = (Duration::from_secs(remaining), Duration::from_secs(age));
-        VoteReply::Yes { token, remaining, age }
-    }
-
     #[test]
     fn a_hold_lasts_as_long_as_a_majority_keeps_it() {
         let mut votes = Votes::default();
-        for (server, remaining) in [(0, 9), (1, 3), (2, 5)] {
-            votes.take_in(usize::try_from(server).unwrap(), yes(10 + server, remaining, 9), SETTLE);
+        for (server, token, seconds) in [(0, 10, 9), (1, 11, 3), (2, 12, 5)] {
+            votes.yes.push(Yes { server, token, remaining: Duration::from_secs(seconds) });
         }
         assert_eq!(votes.remaining(2), Duration::from_secs(5));
-        assert_eq!(votes.token(), 12);
-        assert_eq!(votes.remaining(4), Duration::ZERO, "there is none");
+        assert_eq!(votes.highest_token(), 12);
+        assert_eq!(votes.remaining(4), Duration::ZERO, "there is no majority");
     }
 
     #[test]
@@ -147,38 +134,14 @@ mod tests {
     }
 
     #[test]
-    fn an_error_counts_the_votes() {
+    fn refusals_count_only_if_they_leave_no_majority() {
         let mut votes = Votes::default();
-        votes.take_in(0, yes(1, 1, 5), SETTLE);
-        votes.failed(
-            1,
-            BackendError {
-                kind: BackendErrorKind::TimedOut,
-                text: "no reply in time".into(),
-                may_have_run: true,
-            },
-        );
-        votes.take_in(2, yes(2, 1, 3), SETTLE);
-        let fault = votes.fault(3, 2, |server| format!("s{server}"));
-        assert!(
-            fault.text.starts_with("1 of 3 servers agree, 2 are needed; s1: no reply in time"),
-            "{}",
-            fault.text
-        );
-        assert!(fault.text.ends_with("counts as a no for another 2.0s"), "{}", fault.text);
-        assert!(fault.is_temporary() && votes.knows(1) && !votes.has(1) && !votes.has(2));
-    }
-
-    #[test]
-    fn a_refusal_counts_when_no_majority_is_left_without_it() {
-        let mut votes = Votes::default();
-        let full = || BackendError { kind: BackendErrorKind::Full, text: "OOM".into(), may_have_run: false };
-        let why = |votes: &Votes| votes.fault(5, 3, |server| format!("s{server}")).kind;
+        let out_of_memory = || BackendError::not_applied(BackendErrorKind::Full, "OOM");
         for server in [0, 1, 1] {
-            votes.failed(server, full());
-            assert_eq!(why(&votes), BackendErrorKind::Unavailable);
+            votes.record_error(server, out_of_memory());
+            assert_eq!(votes.refusal(5), None);
         }
-        votes.failed(2, full());
-        assert_eq!(why(&votes), BackendErrorKind::Full);
+        votes.record_error(2, out_of_memory());
+        assert_eq!(votes.refusal(5), Some(BackendErrorKind::Full));
     }
 }

@@ -1,12 +1,6 @@
-//! Redis and Valkey behind the seam, through fred: the only folder that names it.
+//! The backend for Redis and Valkey, built on the fred client.
 //!
-//! A client has up to two command connections ([`links`]) and one push connection ([`push`]). Each command link
-//! has a supervisor ([`supervise`]) and a batcher ([`gather`]), and one more task has renewed keys tracked
-//! ([`tracking`]). The tasks hold [`Shared`], never the server value, and end when that is closed or dropped.
-//!
-//! Order: calls on one connection run in the order of their first poll, except that a call answered with
-//! `NOSCRIPT` is sent again, and only while its future is alive. A call that is dropped while it waits for a
-//! connection or for the batcher is never sent. Calls on different connections can overtake each other.
+//! Each layer uses only those after it: [`node`], [`conn`], [`codec`], [`scripts`].
 
 mod codec;
 mod conn;
@@ -16,7 +10,8 @@ mod scripts;
 mod tests;
 
 pub(crate) use conn::config::NodeConfig;
-pub(crate) use conn::endpoint::{BadEndpoint, Endpoint};
-pub(crate) use node::connector::Connector;
+pub(crate) use conn::endpoint::Endpoint;
+pub(crate) use conn::endpoint_error::BadEndpoint;
 #[cfg(test)]
-use node::connector::RedisServer;
+use node::backend::RedisServer;
+pub(crate) use node::connector::Connector;

@@ -1,18 +1,20 @@
-//! The least that an ACL user needs.
+//! The minimal ACL rule for this library.
 
-/// Commands, in one line of `ACL SETUSER`. The first row is what the connections send, the others
-/// what the scripts run, which Redis checks as well.
+/// The commands that the connections send, followed by those that the scripts run, which Redis also checks.
+/// `HELLO`, `AUTH` and `QUIT` need no permission.
 ///
-/// `HELLO`, `AUTH` and `QUIT` need no rule. `CLIENT SETNAME`, `CLIENT ID`, `INFO` and `CLIENT TRACKING`
-/// are done without where they are denied, but for `INFO` in a lock on many servers; `+pubsub|numsub` too, but then
-/// waiters whose client is gone are served one claim time each, and whoever such a user hands over to claims first. `CLIENT KILL` is not in it, since it would reach everybody's connections;
-/// a user that has it uses it on its own, to keep late copies of old requests out.
+/// The client works without these:
 ///
-/// Without `INFO` or `CLIENT ID` the server is treated as a proxy, and calls do not mix hash tags.
+/// - `CLIENT SETNAME` and `CLIENT TRACKING`.
+/// - `CLIENT ID` and `INFO`. The server is then treated as a proxy, so no call mixes hash tags. A quorum needs `INFO`.
+/// - `PUBSUB NUMSUB`. Each dead waiter then blocks the lock for one claim lease, and a grant made by this user
+///   must be claimed before it is used.
+/// - The last row. The scripts use it to measure and delete a large foreign value without blocking the server,
+///   and fall back to `GET`, `HGETALL` and `DEL`.
 ///
-/// The last row is optional too. The scripts use it to measure and delete a large foreign value without
-/// blocking the server, and fall back to `GET`, `HGETALL` and `DEL`.
-pub(crate) const COMMANDS: &str = "+evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
+/// `CLIENT KILL` is left out because it can close any client's connections. If the user has it, the client closes
+/// its own replaced connections, so that delayed requests never run.
+const COMMANDS: &str = "+evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
      +client|tracking +client|caching \
      +time +exists +type +pttl +pexpire +del \
      +incr +set +get \
@@ -21,7 +23,7 @@ pub(crate) const COMMANDS: &str = "+evalsha +eval +ping +subscribe +client|setna
      +publish +pubsub|numsub \
      +strlen +getrange +hstrlen +memory|usage +unlink";
 
-/// The whole rule for locks under `prefix`: keys, side keys (in braces), push channels, commands.
+/// Returns the `ACL SETUSER` rule for locks under `prefix`: keys, side keys, push channels and commands.
 pub(crate) fn rule(prefix: &str) -> String {
     format!("~{prefix}* ~{{{prefix}* &{prefix}push:* {COMMANDS}")
 }
@@ -31,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_key_patterns_and_the_channels() {
+    fn rule_covers_keys_side_keys_and_channels() {
         assert!(rule("app:").starts_with("~app:* ~{app:* &app:push:* +evalsha "));
         assert!(!COMMANDS.contains("  "));
     }

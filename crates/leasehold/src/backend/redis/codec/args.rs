@@ -1,125 +1,92 @@
-//! The words of one command, written out by hand: with `write!` an acquire and its release take 1,400 instructions more.
+//! A builder for the arguments of a script call.
 
 use std::time::Duration;
 
-use fred::bytes::{Bytes, BytesMut};
+use fred::bytes::Bytes;
 use uuid::Uuid;
 
-use crate::backend::redis::conn::config::millis;
-use crate::base::key::{Keys, Kind, Side};
+use crate::base::key::Side;
 use crate::base::owner::OwnerId;
 
-/// The bytes of most owners: a uuid, a colon and a number.
-pub(crate) const OWNER: usize = 36 + NUMBER;
-
-/// Those of their number, and what stands beside it.
-pub(crate) const NUMBER: usize = 1 + 11;
-
-/// One that is kept, made as all others are: fred copies and drops them in a loop, by a function that each kind of `Bytes` has
-/// of its own.
-pub(crate) fn word(text: &str) -> Bytes {
-    BytesMut::from(text).split().freeze()
+/// The key count, keys and arguments of a script call.
+///
+/// They share one buffer. With an allocation each, a batch of renewals would spend most of its time allocating.
+pub(crate) struct Args {
+    buffer: String,
+    /// The offset at which each argument ends.
+    ends: Vec<usize>,
 }
 
-/// Their texts lie in one allocation: with one for each, a batch of renewals would spend most of its time on them.
-pub(crate) struct Words {
-    pub(crate) all: Vec<Bytes>,
-    room: BytesMut,
-}
-
-impl Words {
-    /// Room for so many words, and the script in front of them, with so many bytes of text.
-    #[inline]
-    pub(crate) fn with_capacity(words: usize, bytes: usize) -> Self {
-        Self { all: Vec::with_capacity(1 + words), room: BytesMut::with_capacity(bytes) }
+impl Args {
+    /// Starts a call whose first `keys` arguments are keys.
+    pub(super) fn new(keys: usize) -> Self {
+        Self { buffer: String::with_capacity(512), ends: Vec::with_capacity(16) }.arg(keys as u64)
     }
 
-    /// More words behind these, with so many bytes of text.
-    #[inline]
-    pub(crate) fn behind(all: Vec<Bytes>, bytes: usize) -> Self {
-        Self { all, room: BytesMut::with_capacity(bytes) }
-    }
-
-    /// What was added since the last word is one.
-    pub(crate) fn end(&mut self) {
-        self.all.push(self.room.split().freeze());
-    }
-
-    pub(crate) fn add(&mut self, text: &str) -> &mut Self {
-        self.room.extend_from_slice(text.as_bytes());
+    pub(super) fn arg(mut self, arg: impl Arg) -> Self {
+        arg.write(&mut self.buffer);
+        self.ends.push(self.buffer.len());
         self
     }
 
-    pub(crate) fn add_number(&mut self, mut number: u64) -> &mut Self {
-        let mut digits = [0; 20];
-        let mut first = digits.len();
-        loop {
-            first -= 1;
-            digits[first] = b'0' + (number % 10) as u8;
-            number /= 10;
-            if number == 0 {
-                break;
-            }
-        }
-        self.room.extend_from_slice(&digits[first..]);
-        self
+    pub(super) fn args(self, args: impl IntoIterator<Item: Arg>) -> Self {
+        args.into_iter().fold(self, Self::arg)
     }
 
-    pub(crate) fn add_uuid(&mut self, uuid: Uuid) -> &mut Self {
-        self.add(uuid.hyphenated().encode_lower(&mut Uuid::encode_buffer()))
+    /// Returns the arguments of `EVAL` or `EVALSHA`, given the script's source or digest.
+    pub(crate) fn finish(self, script: Bytes) -> Vec<Bytes> {
+        let (buffer, mut start) = (Bytes::from(self.buffer), 0);
+        let args = self.ends.into_iter().map(|end| buffer.slice(std::mem::replace(&mut start, end)..end));
+        std::iter::once(script).chain(args).collect()
     }
+}
 
-    pub(crate) fn text(&mut self, text: &str) {
-        self.add(text).end();
-    }
+/// A value that is sent as one argument.
+pub(super) trait Arg {
+    fn write(self, buffer: &mut String);
+}
 
-    pub(crate) fn number(&mut self, number: u64) {
-        self.add_number(number).end();
+impl Arg for &str {
+    fn write(self, buffer: &mut String) {
+        buffer.push_str(self);
     }
+}
 
-    pub(crate) fn span(&mut self, span: Duration) {
-        self.number(millis(span));
+impl Arg for Side<'_> {
+    fn write(self, buffer: &mut String) {
+        buffer.extend(self);
     }
+}
 
-    /// Several as one word.
-    pub(crate) fn numbers(&mut self, numbers: impl Iterator<Item = u64>) {
-        for number in numbers {
-            self.add_number(number).add(" ");
-        }
-        self.end();
+impl Arg for u64 {
+    fn write(self, buffer: &mut String) {
+        buffer.push_str(itoa::Buffer::new().format(self));
     }
+}
 
-    pub(crate) fn client(&mut self, client: Uuid) {
-        self.add_uuid(client).end();
+impl Arg for Duration {
+    fn write(self, buffer: &mut String) {
+        millis(self).write(buffer);
     }
+}
 
-    pub(crate) fn owner(&mut self, owner: OwnerId) {
-        self.add_uuid(owner.client).add(":").add_number(owner.count).end();
+impl Arg for Uuid {
+    fn write(self, buffer: &mut String) {
+        buffer.push_str(self.hyphenated().encode_lower(&mut Uuid::encode_buffer()));
     }
+}
 
-    pub(crate) fn side(&mut self, side: Side<'_>) {
-        for part in side {
-            self.add(part);
-        }
-        self.end();
+impl Arg for OwnerId {
+    fn write(self, buffer: &mut String) {
+        self.client.write(buffer);
+        buffer.push(':');
+        self.count.write(buffer);
     }
+}
 
-    /// All keys of a lock, with their number in front.
-    pub(crate) fn keys(&mut self, keys: &Keys) {
-        let sized = keys.kind() != Kind::Lock;
-        self.text(if sized { "5" } else { "4" });
-        self.four(keys);
-        if sized {
-            self.side(keys.size());
-        }
-    }
-
-    pub(crate) fn four(&mut self, keys: &Keys) {
-        self.text(keys.name());
-        self.side(keys.fence());
-        self.side(keys.queue());
-        self.side(keys.waiters());
-    }
+/// Converts to milliseconds. Rounds up, so that the server never uses a shorter time than was requested.
+pub(super) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -127,20 +94,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_by_hand_reads_as_what_is_shown() {
-        let mut words = Words::with_capacity(0, 0);
+    fn arguments_match_their_display_form() {
         let client = Uuid::from_u128(0xab << 100);
         for count in [0, 9, 10, 1_000_000, u64::MAX] {
-            words.all.clear();
-            words.number(count);
-            words.owner(OwnerId { client, count });
-            words.client(client);
-            words.numbers([count, 7].into_iter());
-            let told: Vec<_> = words.all.iter().map(|word| String::from_utf8_lossy(word)).collect();
             let owner = OwnerId { client, count };
+            let args =
+                Args::new(0).arg(count).arg("").arg(owner).arg(client).arg(Duration::from_micros(1_001));
             assert_eq!(
-                told,
-                [count.to_string(), owner.to_string(), client.to_string(), format!("{count} 7 ")]
+                args.finish("s".into()).join(&b'|'),
+                format!("s|0|{count}||{owner}|{client}|2").as_bytes()
             );
         }
     }

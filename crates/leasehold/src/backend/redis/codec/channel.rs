@@ -1,46 +1,22 @@
-//! The channel on which a client is told.
-
-use std::sync::atomic::{AtomicU64, Ordering};
+//! The name of a client's push channel.
 
 use uuid::Uuid;
 
 use crate::lease::RunId;
 
-/// `<prefix>push:<client>:<server process>`, for the push connection that stands or is opened now.
+/// A push channel: `<prefix>push:<client>:<run ID>`, without the run ID if the server does not report one.
 ///
-/// A script counts the subscribers of its own server only, and passes over whoever has none there (`judge.lua`). So what
-/// arrives was written by the process in the name, and a grant need not say by whose clock. Where the script may not
-/// count, the message says so.
-pub(crate) struct Channel {
-    /// What comes before the client.
-    prefix: String,
-    /// All but the process.
-    stem: String,
-    /// 0: the server does not say.
-    process: AtomicU64,
-}
+/// A script counts subscribers on its own server only, and skips a waiter that has none there. A message on this
+/// channel was therefore written by the server process in its name, and its timestamp is from that process's
+/// clock. If the script could not count subscribers, the message says so.
+pub(crate) struct Channel(String);
 
 impl Channel {
     pub(crate) fn new(prefix: &str, client: Uuid) -> Self {
-        let stem = format!("{prefix}push:{client}");
-        Self { prefix: prefix.to_owned(), stem, process: AtomicU64::new(0) }
+        Self(format!("{prefix}push:{client}"))
     }
 
-    pub(crate) fn lead_to(&self, process: Option<RunId>) {
-        self.process.store(process.map_or(0, |process| process.0), Ordering::Release);
-    }
-
-    pub(crate) fn process(&self) -> Option<RunId> {
-        Some(self.process.load(Ordering::Acquire)).filter(|id| *id != 0).map(RunId)
-    }
-
-    /// That of another client.
-    pub(crate) fn of(&self, client: Uuid) -> Self {
-        Self::new(&self.prefix, client)
-    }
-
-    /// What it is called at this process.
-    pub(crate) fn name(&self, process: Option<RunId>) -> String {
-        process.map_or_else(|| self.stem.clone(), |RunId(id)| format!("{}:{id:016x}", self.stem))
+    pub(crate) fn name(&self, run_id: Option<RunId>) -> String {
+        run_id.map_or_else(|| self.0.clone(), |RunId(id)| format!("{}:{id:016x}", self.0))
     }
 }

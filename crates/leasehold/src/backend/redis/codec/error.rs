@@ -1,224 +1,217 @@
-//! What an error of the client library or the server means to a caller.
+//! Converts the errors of the server and of fred into [`BackendError`]s.
 
 use fred::error::{Error, ErrorKind};
 
 use super::acl;
-use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::backend::api::BackendError;
+use crate::backend::api::BackendErrorKind::{
+    self, Absurd, Counter, Denied, Full, Protocol, Refusing, TimedOut, Unavailable, Unfit, WrongType,
+};
 
-impl BackendError {
-    pub(crate) fn new(why: BackendErrorKind, text: impl Into<String>, may_have_run: bool) -> Self {
-        Self { kind: why, text: text.into(), may_have_run }
+const CLUSTER_NODE: &str = "{server} is a Cluster node, which is not supported yet; use a standalone server";
+const MISSING_PERMISSION: &str = "{server} denied a permission ({reply}); the user needs: {rule}";
+
+/// For each start of an error reply: the kind, whether the script may have changed something, and the message.
+/// The first match applies. A test compares this table with docs/failures.md.
+///
+/// The scripts are written so that a refusal hits their first write, and so changes nothing.
+#[rustfmt::skip]
+const SERVER_ERRORS: [(&str, BackendErrorKind, bool, &str); 25] = [
+    ("LOADING", Refusing, false, "{server} is still loading its data (LOADING); try again later"),
+    ("READONLY", Refusing, false, "{server} is a read-only replica (READONLY); connect to the primary"),
+    ("MASTERDOWN", Refusing, false, "{server} is a replica without a primary (MASTERDOWN); connect to the primary"),
+    ("NOMASTERLINK", Refusing, false, "{server} is a replica without a primary (NOMASTERLINK); connect to the primary"),
+    ("NOREPLICAS", Refusing, false, "{server} has too few replicas to accept writes (NOREPLICAS); check its replicas"),
+    ("MISCONF", Refusing, false, "{server} refuses writes because it cannot save to disk (MISCONF); check its log"),
+    ("BUSY", Refusing, false, "{server} is blocked by a long-running script (BUSY); try again later"),
+    ("CLUSTERDOWN", Refusing, false, "the cluster behind {server} is down (CLUSTERDOWN); try again later"),
+    ("TRYAGAIN", Refusing, false, "the cluster behind {server} is moving keys (TRYAGAIN); try again later"),
+    ("ERR max number of clients", Unavailable, false, "{server} has too many connections; raise its maxclients"),
+    ("OOM", Full, false, "{server} is out of memory (OOM); free some memory or raise its maxmemory"),
+    ("NOPERM", Denied, false, MISSING_PERMISSION),
+    ("NOAUTH", Denied, false, "{server} requires a password; put it in the URL or supply it separately \
+        (`ClientBuilder::credentials`, or `leasehold --password-file`)"),
+    ("WRONGPASS", Denied, false, "{server} rejected the user name or password; check both, and that the user is enabled"),
+    ("ERR AUTH", Denied, false, "{server} has no password, but one was given; remove it or add a user name"),
+    ("DENIED", Denied, false, "{server} is in protected mode and accepts only local clients; set a password on it"),
+    ("WRONGTYPE", WrongType, false, "a key on {server} has the wrong type: {detail}; delete it or use another name"),
+    // The owner may have joined the queue.
+    ("COUNTER", Counter, true, "a fencing counter on {server} is unusable: {detail}; set it to the last issued token"),
+    ("ABSURD", Absurd, false, "{detail}; correct the token in the store"),
+    ("MOVED", Unfit, false, CLUSTER_NODE),
+    ("ASK", Unfit, false, CLUSTER_NODE),
+    ("ERR DB index is out of range", Unfit, false, "{server} has no database with that number; correct the URL"),
+    ("CROSSSLOT", Protocol, false, "{server} cannot use keys of several slots at once (CROSSSLOT); use one hash tag"),
+    // Normally handled by sending the script's source.
+    ("NOSCRIPT", Protocol, false, "{server} does not have the script (NOSCRIPT); try again"),
+    ("ERR", Protocol, true, "{server} returned an error: {detail}"),
+];
+
+const UNTRUSTED: &str = "the certificate of {server} is not trusted; supply the certificate of its CA \
+    (`ClientBuilder::authorities`, or `leasehold --ca`)";
+const UNRESOLVED: &str =
+    "cannot connect to {server}: the host name cannot be resolved; check the URL and DNS";
+
+/// Messages for DNS and TLS failures. fred keeps only the `Debug` form of these errors, so each row matches a
+/// part of that. The first match applies.
+#[rustfmt::skip]
+const TRANSPORT_ERRORS: [(&str, &str); 14] = [
+    ("failed to lookup address", UNRESOLVED),
+    ("Failed to resolve", UNRESOLVED),
+    ("InvalidCertificate(Expired", "the certificate of {server} has expired; renew it, or correct this machine's clock"),
+    ("InvalidCertificate(NotValidYet", "the certificate of {server} is not valid yet; check this machine's clock"),
+    ("InvalidCertificate(NotValidForName", "the certificate of {server} was issued for another host name; \
+        use a name that it lists"),
+    ("InvalidCertificate(Revoked", "the certificate of {server} was revoked; replace it"),
+    ("InvalidCertificate(", UNTRUSTED),
+    ("AlertReceived(CertificateRequired", "{server} requires a client certificate; supply one and its private key"),
+    ("AlertReceived(UnknownCA", "{server} does not trust the client certificate; use one from a CA that it trusts"),
+    ("AlertReceived(", "{server} rejected the TLS handshake; check the client certificate and the server's log"),
+    ("PeerIncompatible", "{server} offers no supported TLS version or cipher; enable TLS 1.2 or 1.3 on it"),
+    ("InvalidMessage(", "{server} did not reply in TLS; check the port, or use redis:// instead of rediss://"),
+    ("InvalidDnsName", "the host name of {server} is not valid for TLS; correct the URL"),
+    ("tls handshake eof", "{server} closed the connection during the TLS handshake; check that the port uses TLS"),
+];
+
+/// Converts the errors of one server, whose address appears in the messages.
+pub(crate) struct ErrorDecoder {
+    pub(crate) address: String,
+    /// The key prefix, for the ACL rule in permission errors.
+    pub(crate) prefix: String,
+    pub(crate) uses_tls: bool,
+}
+
+impl ErrorDecoder {
+    /// Converts the error of a command.
+    pub(crate) fn command(&self, error: &Error) -> BackendError {
+        self.specific(error).unwrap_or_else(|| match error.kind() {
+            ErrorKind::Timeout => BackendError::timed_out(&self.address),
+            _ if was_not_sent(error) => self.disconnected(),
+            _ => {
+                let message = format!("the connection to {} was lost: {}", self.address, cause(error));
+                BackendError::maybe_applied(Unavailable, message)
+            }
+        })
     }
 
-    pub(crate) fn closed() -> Self {
-        Self::new(BackendErrorKind::Closed, "the client was closed", false)
+    /// Converts the error of a connection attempt.
+    pub(crate) fn connect(&self, error: &Error) -> BackendError {
+        if let Some(specific) = self.specific(error) {
+            return specific.without_effect();
+        }
+        let (kind, cause) = match error.kind() {
+            ErrorKind::Timeout => (TimedOut, "timed out".to_owned()),
+            _ => (Unavailable, cause(error)),
+        };
+        // A plain port never answers a TLS handshake, and a TLS port drops a plain client.
+        let was_dropped = cause == CLOSED || error.details().contains("ConnectionReset");
+        let hint = match kind {
+            TimedOut if self.uses_tls => "; check the address, and that the port uses TLS",
+            Unavailable if was_dropped && !self.uses_tls => {
+                "; if the port uses TLS, use rediss:// in the URL"
+            }
+            _ => "",
+        };
+        BackendError::not_applied(kind, format!("cannot connect to {}: {cause}{hint}", self.address))
     }
 
-    /// The server was a primary once, or will never be one: another may have its address by now.
-    pub(crate) fn is_demotion(&self) -> bool {
-        self.kind == BackendErrorKind::Refusing
-            && ["READONLY", "MASTERDOWN"].iter().any(|word| self.text.starts_with(word))
+    pub(crate) fn disconnected(&self) -> BackendError {
+        let message = format!("there is no connection to {}; the client is reconnecting", self.address);
+        BackendError::not_applied(Unavailable, message)
     }
 
-    pub(crate) fn protocol(text: impl Into<String>) -> Self {
-        Self::new(BackendErrorKind::Protocol, text, true)
+    /// Converts an error reply. Returns `None` if it does not start with a known error code.
+    pub(crate) fn reply(&self, reply: &str) -> Option<BackendError> {
+        let reply = trim_reply(reply);
+        let (detail, &(_, mut kind, mut may_have_run, mut template)) =
+            SERVER_ERRORS.iter().find_map(|row| {
+                let detail =
+                    reply.strip_prefix(row.0).filter(|rest| !rest.starts_with(char::is_alphanumeric))?;
+                Some((detail.trim_start(), row))
+            })?;
+        // A command was denied inside a script, which ran up to that point. Redis 7.0 has its own wording.
+        if reply.contains("The user executing the script can't") || reply.contains("ACL failure") {
+            (kind, may_have_run, template) = (Denied, true, MISSING_PERMISSION);
+        }
+        let message = template.replace("{server}", &self.address).replace("{rule}", &acl::rule(&self.prefix));
+        let message = message.replace("{reply}", reply).replace("{detail}", detail);
+        Some(BackendError { kind, text: message, may_have_run })
+    }
+
+    /// Converts the errors whose message is the same for a command and a connection attempt.
+    fn specific(&self, error: &Error) -> Option<BackendError> {
+        let (address, details) = (&self.address, error.details());
+        self.reply(details).or_else(|| match error.kind() {
+            ErrorKind::Auth => Some(BackendError::not_applied(
+                Denied,
+                format!("{address} rejected the login: {}", cause(error)),
+            )),
+            ErrorKind::Protocol if details == CLOSED_DURING_LOGIN => None,
+            ErrorKind::Protocol | ErrorKind::Parse => Some(BackendError::maybe_applied(
+                Protocol,
+                format!(
+                    "{address} did not reply in the Redis protocol; check the port, and whether it uses TLS"
+                ),
+            )),
+            _ => {
+                let (_, template) = TRANSPORT_ERRORS.iter().find(|(part, _)| details.contains(part))?;
+                Some(BackendError::maybe_applied(Unavailable, template.replace("{server}", address)))
+            }
+        })
     }
 }
 
-/// Is it the server that speaks, and it does not know the script?
-pub(crate) fn is_noscript(error: &Error) -> bool {
-    error.details().starts_with("NOSCRIPT")
+/// fred's error for a connection that ends during the login.
+const CLOSED_DURING_LOGIN: &str = "Expected string.";
+const CLOSED: &str = "connection closed";
+
+/// Returns a short, lower-case description of an error, without Rust debug syntax.
+fn cause(error: &Error) -> String {
+    let details = trim_reply(error.details());
+    // An operating system error looks like `Os { code: 111, kind: ConnectionRefused, message: "..." }`.
+    let os_message = details.split_once("message: \"").and_then(|(_, rest)| rest.split('"').next());
+    let cause = match os_message {
+        Some(message) => message,
+        None if error.is_canceled()
+            || details == CLOSED_DURING_LOGIN
+            || details.contains("UnexpectedEof") =>
+        {
+            CLOSED
+        }
+        None if details.contains(['{', '(']) => {
+            tracing::debug!(details, "unrecognised I/O error");
+            "network error"
+        }
+        None => details,
+    };
+    cause.trim_end_matches('.').to_lowercase()
 }
 
-/// Whether the server replied, possibly with an error.
-pub(crate) fn is_reply<T>(outcome: &Result<T, Error>) -> bool {
-    let Err(error) = outcome else { return true };
+/// Removes the parts of an error reply that must not or need not be shown.
+fn trim_reply(reply: &str) -> &str {
+    // An "unknown command" error repeats the arguments, and those of `AUTH` are the credentials.
+    let reply = reply.split_once(", with args beginning with").map_or(reply, |(start, _)| start);
+    // An error inside a script ends with the script's digest and a line number.
+    let location = reply.rsplit_once(" script: ").filter(|(_, end)| end.contains(", on @user_script"));
+    location.map_or(reply, |(start, _)| start).trim_start_matches('-')
+}
+
+/// Returns `true` for the few errors of fred that prove that the command was not sent.
+fn was_not_sent(error: &Error) -> bool {
+    let unsent = ["Client is not initialized", "Failed to send command to router"];
+    *error.kind() == ErrorKind::Backpressure || unsent.iter().any(|start| error.details().starts_with(start))
+}
+
+/// Returns `true` if an error reply shows that the server is a replica.
+pub(crate) fn is_demotion(reply: &str) -> bool {
+    ["READONLY", "MASTERDOWN"].iter().any(|code| trim_reply(reply).starts_with(code))
+}
+
+/// Returns `true` if the server replied, possibly with an error.
+pub(crate) fn is_reply<T>(result: &Result<T, Error>) -> bool {
+    let Err(error) = result else { return true };
     !matches!(error.kind(), ErrorKind::Timeout | ErrorKind::IO | ErrorKind::Canceled)
 }
 
-/// Any error of a call. `prefix` goes into the rule that would allow what was denied.
-pub(crate) fn fault(error: &Error, prefix: &str) -> BackendError {
-    from_server(error.details(), prefix).unwrap_or_else(|| from_client(error))
-}
-
-/// What a server's error means, by how it begins, and whether the script may have run: the first row
-/// that fits counts. docs/failures.md has the same table, for people.
-///
-/// Nothing has happened when a script's *first write* is refused, and the scripts are written so that
-/// every such refusal hits the first write (docs/protocol.md).
-const TABLE: [(&str, BackendErrorKind, bool); 25] = [
-    ("LOADING", BackendErrorKind::Refusing, false),
-    ("READONLY", BackendErrorKind::Refusing, false),
-    ("MASTERDOWN", BackendErrorKind::Refusing, false),
-    ("NOMASTERLINK", BackendErrorKind::Refusing, false),
-    ("NOREPLICAS", BackendErrorKind::Refusing, false),
-    ("MISCONF", BackendErrorKind::Refusing, false),
-    ("BUSY", BackendErrorKind::Refusing, false),
-    ("CLUSTERDOWN", BackendErrorKind::Refusing, false),
-    ("TRYAGAIN", BackendErrorKind::Refusing, false),
-    ("ERR max number of clients", BackendErrorKind::Unavailable, false),
-    ("OOM", BackendErrorKind::Full, false),
-    ("NOPERM", BackendErrorKind::Denied, false),
-    ("NOAUTH", BackendErrorKind::Denied, false),
-    ("WRONGPASS", BackendErrorKind::Denied, false),
-    ("ERR AUTH", BackendErrorKind::Denied, false),
-    ("DENIED", BackendErrorKind::Denied, false),
-    ("WRONGTYPE", BackendErrorKind::WrongType, false),
-    // A waiter may stand in the queue.
-    ("COUNTER", BackendErrorKind::Counter, true),
-    ("ABSURD", BackendErrorKind::Absurd, false),
-    // Only a cluster's node says so.
-    ("MOVED", BackendErrorKind::Unfit, false),
-    ("ASK", BackendErrorKind::Unfit, false),
-    ("ERR DB index is out of range", BackendErrorKind::Unfit, false),
-    ("CROSSSLOT", BackendErrorKind::Protocol, false),
-    // To a script's digest; it is sent again with its text then.
-    ("NOSCRIPT", BackendErrorKind::Protocol, false),
-    ("ERR", BackendErrorKind::Protocol, true),
-];
-
-/// An error reply; `None` if these are not a server's words.
-pub(crate) fn from_server(text: &str, prefix: &str) -> Option<BackendError> {
-    let text = text.strip_prefix('-').unwrap_or(text);
-    // An "unknown command" error repeats the arguments, and those of `AUTH` are the credentials.
-    let text = text.split_once(", with args beginning with").map_or(text, |(error, _)| error);
-    let fits =
-        |begin: &str| text.strip_prefix(begin).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric));
-    let (_, mut why, mut may_have_run) = *TABLE.iter().find(|(begin, ..)| fits(begin))?;
-    // A command that the user may not run, inside a script that did run up to there, as 7.0 and as later
-    // releases word it.
-    if text.contains("The user executing the script can't") || text.contains("ACL failure") {
-        (why, may_have_run) = (BackendErrorKind::Denied, true);
-    }
-    let ours = ["COUNTER ", "ABSURD "].iter().find_map(|word| text.strip_prefix(word));
-    let mut text = ours.unwrap_or(text).to_owned();
-    if why == BackendErrorKind::Denied && (text.starts_with("NOPERM") || may_have_run) {
-        text.push_str("; the user needs: ");
-        text.push_str(&acl::rule(prefix));
-    }
-    Some(BackendError { kind: why, text, may_have_run })
-}
-
-/// What fred says for itself. Only two of its errors prove that nothing was sent.
-fn from_client(error: &Error) -> BackendError {
-    let details = error.details();
-    let unsent = matches!(error.kind(), ErrorKind::Backpressure)
-        || details.starts_with("Client is not initialized")
-        || details.starts_with("Failed to send command to router");
-    match error.kind() {
-        ErrorKind::Timeout => BackendError::new(BackendErrorKind::TimedOut, "no reply in time", true),
-        ErrorKind::Auth => BackendError::new(BackendErrorKind::Denied, details, false),
-        // What fred makes of a connection that ends while it logs in.
-        ErrorKind::Protocol if details == "Expected string." => {
-            BackendError::new(BackendErrorKind::Unavailable, "the connection ended at the log-in", false)
-        }
-        ErrorKind::Protocol | ErrorKind::Parse => BackendError::protocol(details),
-        ErrorKind::IO => {
-            BackendError::new(BackendErrorKind::Unavailable, format!("the connection broke: {details}"), true)
-        }
-        _ if unsent => BackendError::new(BackendErrorKind::Unavailable, "not connected", false),
-        _ => {
-            BackendError::new(BackendErrorKind::Unavailable, format!("the connection broke: {details}"), true)
-        }
-    }
-}
-
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_word_decides() {
-        let cases = [
-            ("LOADING Redis is loading the dataset in memory", BackendErrorKind::Refusing, false),
-            (
-                "READONLY You can't write against a read only replica. script: abc",
-                BackendErrorKind::Refusing,
-                false,
-            ),
-            ("MISCONF Redis is configured to save RDB snapshots", BackendErrorKind::Refusing, false),
-            ("NOREPLICAS Not enough good replicas to write.", BackendErrorKind::Refusing, false),
-            ("BUSY Redis is busy running a script.", BackendErrorKind::Refusing, false),
-            ("OOM command not allowed when used memory > 'maxmemory'.", BackendErrorKind::Full, false),
-            (
-                "NOPERM this user has no permissions to run the 'evalsha' command",
-                BackendErrorKind::Denied,
-                false,
-            ),
-            ("NOPERM ACL failure in script: no permissions", BackendErrorKind::Denied, true),
-            ("NOAUTH Authentication required.", BackendErrorKind::Denied, false),
-            ("WRONGTYPE {a}:queue is not a sorted set", BackendErrorKind::WrongType, false),
-            ("COUNTER {a}:fence is out of range", BackendErrorKind::Counter, true),
-            ("ABSURD mark 9007199254740991", BackendErrorKind::Absurd, false),
-            ("ERR max number of clients reached", BackendErrorKind::Unavailable, false),
-            ("ERR DB index is out of range", BackendErrorKind::Unfit, false),
-            ("MOVED 3999 127.0.0.1:6381", BackendErrorKind::Unfit, false),
-            (
-                "ERR The user executing the script can't run this command or subcommand",
-                BackendErrorKind::Denied,
-                true,
-            ),
-            ("ERR user_script:3: attempt to index a nil value", BackendErrorKind::Protocol, true),
-        ];
-        for (text, why, may_have_run) in cases {
-            let fault = from_server(text, "app:").unwrap();
-            assert_eq!((fault.kind, fault.may_have_run), (why, may_have_run), "{text}");
-        }
-        assert!(from_server("Connection closed.", "").is_none());
-        assert!(from_server("", "").is_none());
-    }
-
-    /// Every row has its own in the docs, in the same order, and the docs have no other.
-    #[test]
-    fn trap_f33_the_table_is_that_of_the_docs() {
-        let docs = include_str!("../../../../../../docs/failures.md");
-        let (_, docs) = docs.split_once("## What the server says\n").unwrap();
-        let rows = docs.lines().filter(|line| line.starts_with("| `")).collect::<Vec<_>>();
-        assert_eq!(rows.len(), TABLE.len());
-        for (row, (begin, ..)) in rows.into_iter().zip(TABLE) {
-            let fault = from_server(&format!("{begin} and more"), "").unwrap();
-            let yes = |yes| if yes { "yes" } else { "no" };
-            let (again, changed) = (yes(fault.is_temporary()), yes(fault.may_have_run));
-            let kind = crate::Error::from(fault).kind();
-            assert!(row.starts_with(&format!("| `{begin}` | `{kind:?}` | {again} | {changed} |")), "{row}");
-        }
-    }
-
-    #[test]
-    fn a_denial_names_the_rule() {
-        let fault =
-            from_server("NOPERM this user has no permissions to run the 'evalsha' command", "app:").unwrap();
-        assert!(fault.text.contains("~app:* ~{app:* &app:push:* +evalsha"), "{}", fault.text);
-        let fault = from_server("NOAUTH Authentication required.", "app:").unwrap();
-        assert!(!fault.text.contains("app:"), "a rule would not help: {}", fault.text);
-    }
-
-    #[test]
-    fn a_server_that_was_demoted_is_left_and_one_that_loads_is_not() {
-        for (text, is) in [("READONLY no writes", true), ("MASTERDOWN no link", true), ("LOADING", false)] {
-            assert_eq!(from_server(text, "").unwrap().is_demotion(), is, "{text}");
-        }
-    }
-
-    #[test]
-    fn only_what_was_never_sent_is_certain_not_to_have_run() {
-        let not_sent = Error::new(ErrorKind::Unknown, "Client is not initialized.");
-        assert!(!fault(&not_sent, "").may_have_run);
-        for kind in [ErrorKind::IO, ErrorKind::Canceled, ErrorKind::Timeout, ErrorKind::Unknown] {
-            assert!(fault(&Error::new(kind, "x"), "").may_have_run);
-        }
-    }
-
-    #[test]
-    fn the_client_librarys_own_errors_have_their_meaning() {
-        let why = |kind, text: &'static str| fault(&Error::new(kind, text), "").kind;
-        assert_eq!(why(ErrorKind::Auth, "x"), BackendErrorKind::Denied);
-        assert_eq!(why(ErrorKind::Parse, "x"), BackendErrorKind::Protocol);
-        assert_eq!(why(ErrorKind::Protocol, "x"), BackendErrorKind::Protocol);
-        assert_eq!(
-            why(ErrorKind::Protocol, "Expected string."),
-            BackendErrorKind::Unavailable,
-            "cut off at the log-in"
-        );
-    }
-}
+mod tests;

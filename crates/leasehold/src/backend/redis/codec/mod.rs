@@ -1,9 +1,10 @@
-//! Encodes requests and decodes replies.
+//! Encodes requests, and decodes replies, push messages and errors. Does no I/O.
 
 pub(super) mod acl;
 pub(super) mod args;
 pub(super) mod channel;
 pub(super) mod error;
+mod fields;
 pub(super) mod message;
 pub(super) mod reply;
 pub(super) mod request;

@@ -1,65 +1,49 @@
-//! What the scripts answer, as the seam's types. A reply may be longer than this release knows:
-//! more fields at the end are ignored. One that is shorter, or says something else, is a fault and
-//! never a panic.
-
-mod fields;
-mod look;
+//! Decodes the replies of the scripts.
+//!
+//! Extra fields at the end are ignored, so that later versions can add some. Any other deviation is an error.
+//! The fast path of a script replies with a single string, and its slow path with an array.
 
 use std::time::Duration;
 
+use fred::bytes_utils::Str;
 use fred::types::Value;
 
-use self::fields::{Facts, Fields, other_kind, text, unknown};
-pub(crate) use self::look::{looked, shares};
+use super::fields::{Fields, holder, metadata_item, string, token, unknown};
+use super::message;
 use crate::backend::api::{
-    Acquire, AcquireAllReply, AcquireReply, BackendError, ChangeReply, Contention, Grant, Holder, Ownership,
-    ReleaseReply, Remaining, Renew, Reply, ServerTime, Subscribers, Ticket, Vote, VoteReply,
+    Acquire, AcquireAll, AcquireAllReply, AcquireReply, BackendError, BackendErrorKind, ChangeReply,
+    Contention, Grant, Holder, LockSnapshot, Ownership, ReleaseReply, Remaining, Renew, Reply, ServerTime,
+    ShareHold, SharedSnapshot, Subscribers, Ticket, Vote, VoteReply,
 };
-use crate::backend::redis::codec::error::from_server;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 
-#[inline]
-pub(crate) fn taken(value: Value, take: &Acquire<'_>) -> Result<Reply<AcquireReply>, BackendError> {
-    if matches!(value, Value::Array(_)) {
-        return taken_in_fields(value, take.keys, take.owner);
+pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<AcquireReply>, BackendError> {
+    if !value.is_array() {
+        return Ok(acquired_at(ServerTime(token(&string(value)?)), request.lease));
     }
-    // The daily answer: the facts of a lock that was free. Its token is the server's time.
-    let token = Facts::token(&text(value)?);
-    Ok(held(token, ServerTime(token), take.lease))
-}
-
-#[cold]
-fn taken_in_fields(value: Value, keys: &Keys, owner: OwnerId) -> Result<Reply<AcquireReply>, BackendError> {
-    let mut fields = Fields::of(value)?;
-    let tag = fields.text()?;
-    let at = ServerTime(fields.number()?);
-    let (more, mut grants) = fields.shared(&tag, keys)?;
+    let (Reply { at, mut grants, more, body: tag }, mut fields) = header(value, request.keys)?;
     let body = match &*tag {
         "void" => AcquireReply::Void,
-        "held" => {
-            let (token, remaining) = (fields.number()?, fields.span()?);
-            AcquireReply::Held { token, remaining, unclaimed: fields.number()? != 0 }
-        }
+        "held" => AcquireReply::Held {
+            token: fields.number()?,
+            remaining: fields.duration()?,
+            unclaimed: fields.flag()?,
+        },
         "busy" | "full" | "queued" => {
-            let remaining = fields.remaining()?;
-            let holder = fields.holder()?;
-            if keys.kind() == Kind::Lock {
-                grants.extend(holder.as_ref().and_then(|holder| for_us(holder, remaining, keys, owner)));
-            }
-            let seen = Contention { remaining, holder };
-            if &*tag == "busy" {
-                AcquireReply::Busy(seen)
-            } else if tag == "full" {
-                AcquireReply::Full(seen)
-            } else {
-                let (ticket, place) = (Ticket(fields.number()?), fields.number()?);
-                let missing = fields.number()? != 0;
-                let subscribers = match fields.integer()? {
-                    count if count < 0 => Subscribers::Unknown,
-                    count => Subscribers::Count(count.unsigned_abs()),
-                };
-                AcquireReply::Queued { ticket, place, missing, subscribers, seen }
+            let contention = contention(&mut fields)?;
+            grants.extend(sibling_grant(&contention, request));
+            match &*tag {
+                "busy" => AcquireReply::Busy(contention),
+                "full" => AcquireReply::Full(contention),
+                _ => AcquireReply::Queued {
+                    ticket: Ticket(fields.number()?),
+                    place: fields.number()?,
+                    missing: fields.flag()?,
+                    subscribers: u64::try_from(fields.number::<i64>()?)
+                        .map_or(Subscribers::Unknown, Subscribers::Count),
+                    seen: contention,
+                },
             }
         }
         _ => return Err(unknown(&tag)),
@@ -67,175 +51,142 @@ fn taken_in_fields(value: Value, keys: &Keys, owner: OwnerId) -> Result<Reply<Ac
     Ok(Reply { at, grants, more, body })
 }
 
-/// A lock that was free.
-pub(crate) fn held(token: u64, at: ServerTime, lease: Duration) -> Reply<AcquireReply> {
-    let body = AcquireReply::Held { token, remaining: lease, unclaimed: false };
-    Reply { at, grants: Vec::new(), more: false, body }
+/// Returns the reply for a lock that was acquired on the fast path, where the token is the server's time.
+pub(crate) fn acquired_at(at: ServerTime, lease: Duration) -> Reply<AcquireReply> {
+    Reply::new(at, AcquireReply::Held { token: at.0, remaining: lease, unclaimed: false })
 }
 
-/// A lock that nobody waited for.
-pub(crate) fn released() -> Reply<ReleaseReply> {
-    let body = ReleaseReply::Released { broken: None, rest: Duration::ZERO };
-    Reply { at: ServerTime(0), grants: Vec::new(), more: false, body }
-}
-
-pub(crate) fn all_taken(value: Value, first: &Keys) -> Result<Reply<AcquireAllReply>, BackendError> {
-    let mut fields = Fields::of(value)?;
-    let tag = fields.text()?;
-    let at = ServerTime(fields.number()?);
+pub(crate) fn acquire_all(
+    value: Value,
+    request: &AcquireAll<'_>,
+) -> Result<Reply<AcquireAllReply>, BackendError> {
+    let (tag, at, mut fields) = Fields::tagged(value)?;
     let body = match &*tag {
         "held" => {
-            let mut held = Vec::with_capacity(fields.0.len() / 2);
-            while fields.0.len() >= 2 {
-                held.push((fields.number()?, fields.span()?));
-            }
-            AcquireAllReply::Held(held)
+            let holds = request.locks.iter().map(|_| Ok((fields.number()?, fields.duration()?)));
+            AcquireAllReply::Held(holds.collect::<Result<_, BackendError>>()?)
         }
         "busy" => {
-            let seen = Contention { remaining: fields.remaining()?, holder: fields.holder()? };
-            AcquireAllReply::Busy(fields.index()?, seen)
+            let contention = contention(&mut fields)?;
+            AcquireAllReply::Busy(fields.number()?, contention)
         }
         "void" => AcquireAllReply::Void,
         "kind" => {
-            let fault = other_kind(&fields.text()?, first);
-            AcquireAllReply::Refused(fields.index()?, fault)
+            let error = wrong_kind(&fields.string()?, Kind::Lock);
+            AcquireAllReply::Refused(fields.number()?, error)
         }
         _ => return Err(unknown(&tag)),
     };
-    Ok(Reply { at, grants: Vec::new(), more: false, body })
+    Ok(Reply::new(at, body))
 }
 
-pub(crate) fn voted(value: Value, vote: &Vote) -> Result<Reply<VoteReply>, BackendError> {
-    let yes = |at: ServerTime, token, remaining, born| VoteReply::Yes {
+pub(crate) fn vote(value: Value, request: &Vote) -> Result<Reply<VoteReply>, BackendError> {
+    let yes = |at: ServerTime, token, remaining, started| VoteReply::Yes {
         token,
         remaining,
-        age: Duration::from_micros(at.0.saturating_sub(born)),
+        age: Duration::from_micros(at.0.saturating_sub(started)),
     };
-    if !matches!(value, Value::Array(_)) {
-        // The daily answer: the facts of the hold, and since when the server has its data.
-        let told = text(value)?;
-        let (facts, born) = (Facts::of(&told), Facts::word(&told, b'b'));
-        let (Some(at), Some(born)) = (facts.since, born) else { return Err(unknown(&told)) };
-        let body = yes(at, facts.token, vote.lease, born);
-        return Ok(Reply { at, grants: Vec::new(), more: false, body });
+    if !value.is_array() {
+        let metadata = string(value)?;
+        let item = |letter| metadata_item(&metadata, letter).ok_or_else(|| unknown(&metadata));
+        let at = ServerTime(item('s')?);
+        return Ok(Reply::new(at, yes(at, token(&metadata), request.lease, item('b')?)));
     }
-    let mut fields = Fields::of(value)?;
-    let tag = fields.text()?;
-    let at = ServerTime(fields.number()?);
+    let (Reply { at, body: tag, .. }, mut fields) = header(value, &request.keys)?;
     let body = match &*tag {
-        "yes" => yes(at, fields.number()?, fields.span()?, fields.number()?),
-        "busy" => VoteReply::Busy(Contention { remaining: fields.remaining()?, holder: fields.holder()? }),
+        "yes" => yes(at, fields.number()?, fields.duration()?, fields.number()?),
+        "busy" => VoteReply::Busy(contention(&mut fields)?),
         "void" => VoteReply::Void,
-        "kind" => return Err(other_kind(&fields.text()?, &vote.keys)),
         _ => return Err(unknown(&tag)),
     };
-    Ok(Reply { at, grants: Vec::new(), more: false, body })
+    Ok(Reply::new(at, body))
 }
 
-/// To a claim or an adoption.
-pub(crate) fn mine(value: Value) -> Result<Reply<Ownership>, BackendError> {
-    let mut fields = Fields::of(value)?;
-    let tag = fields.text()?;
-    let at = ServerTime(fields.number()?);
-    let body = fields.mine(&tag)?;
-    Ok(Reply { at, grants: Vec::new(), more: false, body })
+/// Decodes the reply to a claim, an adoption or a token raise.
+pub(crate) fn ownership(value: Value) -> Result<Reply<Ownership>, BackendError> {
+    let (tag, at, mut fields) = Fields::tagged(value)?;
+    Ok(Reply::new(at, fields.ownership(&tag)?))
 }
 
-pub(crate) fn renewed(
+/// `server_error` converts an error that the script caught for a single hold.
+pub(crate) fn renew(
     value: Value,
     batch: &[Renew],
-    prefix: &str,
+    server_error: impl Fn(&str) -> BackendError,
 ) -> Result<Vec<Result<Ownership, BackendError>>, BackendError> {
-    let yes =
-        |facts: &str, asked: &Renew| Ownership::Yes { token: Facts::token(facts), remaining: asked.lease };
-    let miscounted = || BackendError::protocol("a batch has another number of answers than of names");
-    let answers = match value {
-        Value::Array(answers) if answers.len() == batch.len() => answers,
-        Value::Array(_) => return Err(miscounted()),
-        // The daily answer: the facts of all, and the time that was asked for.
-        value => {
-            let facts = text(value)?;
-            let mut lines = facts.split('\n');
-            let answers: Vec<_> =
-                batch.iter().map_while(|asked| Some(Ok(yes(lines.next()?, asked)))).collect();
-            let whole = answers.len() == batch.len() && lines.next().is_none();
-            return if whole { Ok(answers) } else { Err(miscounted()) };
+    // Results are matched to holds by position, so a wrong count invalidates all of them.
+    let check_count = |count| {
+        if count == batch.len() { Ok(()) } else { Err(BackendError::garbled("wrong number of renewals")) }
+    };
+    let held =
+        |metadata: &str, hold: &Renew| Ownership::Yes { token: token(metadata), remaining: hold.lease };
+    let Value::Array(results) = value else {
+        let lines = string(value)?;
+        check_count(lines.split('\n').count())?;
+        return Ok(lines.split('\n').zip(batch).map(|(metadata, hold)| Ok(held(metadata, hold))).collect());
+    };
+    check_count(results.len())?;
+    let decode = |(result, hold): (Value, &Renew)| {
+        if !result.is_array() {
+            return Ok(held(&string(result)?, hold));
+        }
+        let mut fields = Fields::new(result)?;
+        match &*fields.string()? {
+            "err" => Err(server_error(&fields.string()?)),
+            tag => fields.ownership(tag),
         }
     };
-    let one = |(answer, asked): (Value, &Renew)| {
-        if !matches!(answer, Value::Array(_)) {
-            return Ok(yes(&text(answer)?, asked));
-        }
-        let mut fields = Fields::of(answer)?;
-        let tag = fields.text()?;
-        if &*tag == "err" {
-            let text = fields.text()?;
-            return Err(from_server(&text, prefix).unwrap_or_else(|| BackendError::protocol(&*text)));
-        }
-        fields.mine(&tag)
-    };
-    Ok(answers.into_iter().zip(batch).map(one).collect())
+    Ok(results.into_iter().zip(batch).map(decode).collect())
 }
 
-#[inline]
-pub(crate) fn passed(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>, BackendError> {
-    match value {
-        Value::String(told) if &*told == "released" => Ok(released()),
-        value => passed_among_others(value, keys),
+pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>, BackendError> {
+    if !value.is_array() {
+        // The script replies with its time if the lock has or recently had waiters.
+        let reply = string(value)?;
+        let at = if reply == "released" { 0 } else { reply.parse().map_err(|_| unknown(&reply))? };
+        return Ok(Reply::new(ServerTime(at), ReleaseReply::RELEASED));
     }
-}
-
-/// Where somebody waits or waited, the answer says when.
-#[cold]
-fn passed_among_others(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>, BackendError> {
-    if !matches!(value, Value::Array(_)) {
-        let told = text(value)?;
-        return told.parse().map(|at| Reply { at: ServerTime(at), ..released() }).map_err(|_| unknown(&told));
-    }
-    let mut fields = Fields::of(value)?;
-    let tag = fields.text()?;
-    let at = ServerTime(fields.number()?);
-    if &*tag == "kind" {
-        return Err(other_kind(&fields.text()?, keys));
-    }
-    let (more, mut grants) = fields.shared(&tag, keys)?;
+    let (Reply { at, mut grants, more, body: tag }, mut fields) = header(value, keys)?;
     let mut body = match &*tag {
         "released" => {
-            let broken = fields.text()?;
-            let broken = (!broken.is_empty()).then(|| broken.to_string());
-            ReleaseReply::Released { broken, rest: Duration::ZERO }
+            let key = Some(fields.string()?.to_string()).filter(|key| !key.is_empty());
+            ReleaseReply::Released { broken: key, rest: Duration::ZERO }
         }
         "not" => {
-            let found = fields.found()?;
-            ReleaseReply::NotHeld { queued: fields.number()? != 0, before: fields.number()? != 0, found }
+            ReleaseReply::NotHeld { found: fields.found()?, queued: fields.flag()?, before: fields.flag()? }
         }
         _ => return Err(unknown(&tag)),
     };
-    if keys.kind() != Kind::Lock {
-        return Ok(Reply { at, grants, more, body });
+    if keys.kind() == Kind::Lock {
+        let (owner, metadata, ttl) = (fields.string()?, fields.string()?, fields.number::<i64>()?);
+        // An owner in an unknown format, perhaps of a later version, does not belong to this client.
+        if let (Ok(owner), Ok(ttl)) = (owner.parse(), u64::try_from(ttl)) {
+            grants.push(grant(keys, owner, token(&metadata), Duration::from_millis(ttl)));
+        }
+        if let ReleaseReply::Released { rest: blocked_for, .. } = &mut body {
+            *blocked_for = fields.duration()?;
+        }
     }
-    let (owner, facts, remaining) = (fields.text()?, fields.text()?, fields.integer()?);
-    if let ReleaseReply::Released { rest, .. } = &mut body {
-        *rest = fields.span()?;
-    }
-    // A text that is no owner of ours is no grant of ours: a later release may know it.
-    let grant = owner.parse().ok().zip(u64::try_from(remaining).ok()).map(|(owner, left)| Grant {
-        lock: keys.name().to_owned(),
-        kind: Kind::Lock,
-        owner,
-        token: Facts::token(&facts),
-        remaining: Duration::from_millis(left),
-        stamp: None,
-    });
-    grants.extend(grant);
     Ok(Reply { at, grants, more, body })
 }
 
-pub(crate) fn changed(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>, BackendError> {
-    let mut fields = Fields::of(value)?;
-    let tag = fields.text()?;
-    let at = ServerTime(fields.number()?);
-    let (more, grants) = fields.shared(&tag, keys)?;
+/// Decodes the reply to a batch of `count` operations: the server's time, then `y` or `n` for each. Returns that
+/// time for each operation that was applied.
+pub(crate) fn batch(value: Value, count: usize) -> Result<Vec<Option<ServerTime>>, BackendError> {
+    let reply = string(value)?;
+    let (at, results) =
+        reply.split_at_checked(reply.len().wrapping_sub(count)).ok_or_else(|| unknown(&reply))?;
+    let at = ServerTime(at.parse().map_err(|_| unknown(&reply))?);
+    let decode = |result| match result {
+        'y' => Ok(Some(at)),
+        'n' => Ok(None),
+        _ => Err(unknown(results)),
+    };
+    results.chars().map(decode).collect()
+}
+
+pub(crate) fn change(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>, BackendError> {
+    let (Reply { at, grants, more, body: tag }, mut fields) = header(value, keys)?;
     let body = match &*tag {
         "yes" => ChangeReply::Yes(fields.number()?),
         "busy" => ChangeReply::Busy,
@@ -245,17 +196,72 @@ pub(crate) fn changed(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>, B
     Ok(Reply { at, grants, more, body })
 }
 
-/// The holder that stands in the way, if it is another owner of the same client: its push may have
-/// been lost, and this is how the client hears of it.
-fn for_us(holder: &Holder, remaining: Remaining, keys: &Keys, asked: OwnerId) -> Option<Grant> {
-    let (Holder::Ours { owner, token, resting: false, .. }, Remaining::For(remaining)) = (holder, remaining)
+pub(crate) fn inspect(value: Value) -> Result<LockSnapshot, BackendError> {
+    let mut fields = Fields::new(value)?;
+    let (at, remaining, waiters) = (ServerTime(fields.number()?), fields.remaining()?, fields.number()?);
+    let holder = fields.holder(true)?;
+    let remaining = if holder.is_some() { remaining } else { Remaining::For(Duration::ZERO) };
+    Ok(LockSnapshot { at, holder, remaining, waiters })
+}
+
+pub(crate) fn inspect_shared(value: Value, keys: &Keys) -> Result<SharedSnapshot, BackendError> {
+    let (tag, at, mut fields) = Fields::tagged(value)?;
+    if tag == "kind" {
+        return Err(wrong_kind(&fields.string()?, keys.kind()));
+    }
+    let (used, capacity, waiters) = (fields.number()?, fields.string()?.parse().ok(), fields.number()?);
+    let mut holds = Vec::new();
+    while fields.len() >= 5 {
+        let (owner, share, remaining) = (fields.string()?, fields.number()?, fields.duration()?);
+        let holder = holder(&owner, &fields.string()?, &fields.string()?, false);
+        holds.push(ShareHold { share, remaining, holder });
+    }
+    Ok(SharedSnapshot { at, used, set: capacity, waiters, holds })
+}
+
+/// Reads the tag, the server's time and, for shared primitives, the grants. The tag is returned as the body.
+/// Fails if the name is in use by another kind.
+fn header(value: Value, keys: &Keys) -> Result<(Reply<Str>, Fields), BackendError> {
+    let (tag, at, mut fields) = Fields::tagged(value)?;
+    if tag == "kind" {
+        return Err(wrong_kind(&fields.string()?, keys.kind()));
+    }
+    let mut reply = Reply::new(at, tag);
+    if keys.kind() != Kind::Lock {
+        reply.more = fields.flag()?;
+        reply.grants = message::grants(&fields.string()?, keys.name(), keys.kind());
+    }
+    Ok((reply, fields))
+}
+
+fn contention(fields: &mut Fields) -> Result<Contention, BackendError> {
+    Ok(Contention { remaining: fields.remaining()?, holder: fields.holder(false)? })
+}
+
+/// Returns a grant if another owner of the same client holds this exclusive lock. Its push may have been lost.
+fn sibling_grant(contention: &Contention, request: &Acquire<'_>) -> Option<Grant> {
+    let (Kind::Lock, Some(Holder::Ours { owner, token, resting: false, .. }), Remaining::For(remaining)) =
+        (request.keys.kind(), &contention.holder, contention.remaining)
     else {
         return None;
     };
     let owner: OwnerId = owner.parse().ok()?;
-    let ours = owner.client == asked.client && owner != asked;
-    let lock = || keys.name().to_owned();
-    ours.then(|| Grant { lock: lock(), kind: Kind::Lock, owner, token: *token, remaining, stamp: None })
+    let is_sibling = owner.client == request.owner.client && owner != request.owner;
+    is_sibling.then(|| grant(request.keys, owner, *token, remaining))
+}
+
+fn grant(keys: &Keys, owner: OwnerId, token: u64, remaining: Duration) -> Grant {
+    Grant { lock: keys.name().to_owned(), kind: keys.kind(), owner, token, remaining, stamp: None }
+}
+
+/// `found` is the letter of another kind of primitive, or the Redis type of a foreign value.
+fn wrong_kind(found: &str, expected: Kind) -> BackendError {
+    let (kind, user) = match Kind::of_letter(found) {
+        Some(other) => (BackendErrorKind::OtherKind, other.noun().to_owned()),
+        None => (BackendErrorKind::Foreign, format!("a {found} that another program wrote")),
+    };
+    let message = format!("the name is in use by {user}, not by {}; use another name", expected.noun());
+    BackendError::not_applied(kind, message)
 }
 
 #[cfg(test)]

@@ -1,292 +1,214 @@
-//! Calls as the arguments of their scripts, in the order that the head of each `.lua` file gives.
+//! Encodes requests as script arguments, in the order documented at the top of each Lua script.
 
-mod daily;
-
-use std::sync::Mutex;
 use std::time::Duration;
 
-use fred::bytes::Bytes;
-use fred::types::Value;
+use parking_lot::Mutex;
 use uuid::Uuid;
 
-use self::daily::Last;
+use super::args::{Arg as _, Args, millis};
+use super::channel::Channel;
 use crate::backend::api::{
-    AcquireAll, Adopt, Change, ChangeOp, Claim, RaiseToken, Release, Renew, Target, Vote,
+    Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, Mode, RaiseToken, Release, Renew, Target, Vote,
 };
-use crate::backend::redis::codec::args::{NUMBER, OWNER, Words, word};
-use crate::backend::redis::codec::channel::Channel;
-use crate::backend::redis::node::batch::Part;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 use crate::lease::RunId;
 
-/// What every request says about this client.
-pub(crate) struct Sender {
+/// One operation of a batch: a first attempt to acquire an exclusive lock, or a plain release.
+pub(crate) struct BatchOp {
+    pub(crate) keys: Keys,
+    pub(crate) owner: OwnerId,
+    /// The lease and holder info of an acquisition, or `None` for a release.
+    pub(crate) acquire: Option<(Duration, String)>,
+}
+
+/// Encodes the requests that include details of the client.
+pub(crate) struct Encoder {
     pub(crate) client: Uuid,
-    /// Where it can be told.
-    pub(crate) channel: Channel,
-    /// Milliseconds.
-    pub(crate) fence_ttl: u64,
-    /// What its owners begin with.
-    stem: String,
-    last: Mutex<Last>,
-    /// `fence_ttl`, as a word.
-    life: Bytes,
+    prefix: String,
+    fence_ttl: Duration,
+    channel: Channel,
+    /// The server process that the push connection is, or will be, connected to.
+    push_run_id: Mutex<Option<RunId>>,
 }
 
-impl Sender {
-    pub(crate) fn new(client: Uuid, prefix: &str, fence_ttl: u64) -> Self {
-        let (channel, stem) = (Channel::new(prefix, client), format!("{client}:"));
-        let life = word(&fence_ttl.to_string());
-        Self { client, channel, fence_ttl, stem, last: Mutex::default(), life }
+impl Encoder {
+    pub(crate) fn new(client: Uuid, prefix: &str, fence_ttl: Duration) -> Self {
+        let channel = Channel::new(prefix, client);
+        Self { client, prefix: prefix.to_owned(), fence_ttl, channel, push_run_id: Mutex::default() }
     }
 
-    fn owner(&self, words: &mut Words, owner: OwnerId) {
-        if owner.client == self.client {
-            words.add(&self.stem).number(owner.count);
-        } else {
-            words.owner(owner);
-        }
+    pub(crate) fn set_push_run_id(&self, run_id: Option<RunId>) {
+        *self.push_run_id.lock() = run_id;
     }
 
-    /// Takes come first among the parts.
-    pub(crate) fn gather(&self, parts: &[Part]) -> Vec<Bytes> {
-        let takes = parts.partition_point(|part| part.take.is_some());
-        let (taken, released) = parts.split_at(takes);
-        let names: usize = parts.iter().map(|part| part.keys.name().len()).sum();
-        let mut words =
-            Words::with_capacity(4 + 7 * parts.len(), 4 * names + (64 + OWNER) * parts.len() + 96);
-        words.number((4 * takes + 3 * released.len()) as u64);
-        for part in taken {
-            words.text(part.keys.name());
-            words.side(part.keys.queue());
-            words.side(part.keys.waiters());
-        }
-        for part in released {
-            words.side(part.keys.queue());
-            words.side(part.keys.waiters());
-        }
-        for part in taken {
-            words.side(part.keys.fence());
-        }
-        for part in released {
-            words.text(part.keys.name());
-        }
-        words.number(self.fence_ttl);
-        words.number(takes as u64);
-        for part in parts {
-            self.owner(&mut words, part.owner);
-        }
-        // Nearly always all takes are alike.
-        let mut asks: Vec<_> = taken.iter().filter_map(|part| part.take.as_ref()).collect();
-        if asks.iter().all(|ask| *ask == asks[0]) {
-            asks.truncate(1);
-        }
-        for (lease, who) in asks {
-            words.span(*lease);
-            words.text(who);
-        }
-        words.all
+    /// Returns the current name of this client's push channel.
+    pub(crate) fn channel(&self) -> String {
+        self.channel.name(*self.push_run_id.lock())
     }
 
-    pub(crate) fn take_all(&self, all: &AcquireAll<'_>) -> Vec<Bytes> {
-        let names: usize = all.locks.iter().map(|(keys, _)| keys.name().len()).sum();
-        let locks = all.locks.len();
-        let mut words = Words::with_capacity(4 + 5 * locks, 4 * names + (64 + OWNER) * locks + 96);
-        words.number(4 * locks as u64);
-        for (keys, _) in &all.locks {
-            words.four(keys);
-        }
-        words.span(all.lease);
-        words.number(self.fence_ttl);
-        words.text(all.who);
-        for (_, owner) in &all.locks {
-            words.owner(*owner);
-        }
-        words.all
-    }
-
-    pub(crate) fn vote(&self, vote: &Vote) -> Vec<Bytes> {
-        let mut words = Words::with_capacity(10, 3 * vote.keys.name().len() + vote.born.len() + 192);
-        words.number(4);
-        words.text(vote.keys.name());
-        words.side(vote.keys.fence());
-        words.side(vote.keys.waiters());
-        words.text(&vote.born);
-        words.owner(vote.owner);
-        words.span(vote.lease);
-        words.number(self.fence_ttl);
-        words.text(&vote.who);
-        words.number(vote.least);
-        words.all
-    }
-
-    /// One that is no plain release.
-    #[cold]
-    fn any_pass(&self, pass: &Release<'_>, process: Option<RunId>) -> Vec<Bytes> {
-        let mut words = Words::with_capacity(15, 5 * pass.keys.name().len() + 224);
-        words.keys(pass.keys);
-        match pass.target {
-            Target::Own(owner) => self.owner(&mut words, owner),
-            Target::Seen { owner, .. } => words.text(owner),
-            Target::Foreign { kind, .. } => words.text(kind),
-        }
-        words.number(self.fence_ttl);
-        words.client(self.client);
-        // Rounded up, so that a tombstone that was asked for is never none.
-        words.span(pass.tombstone.map_or(Duration::ZERO, |life| life.max(Duration::from_millis(1))));
-        match pass.target {
-            Target::Own(_) => {
-                words.text("own");
-                words.text("");
-                words.text("");
-            }
-            Target::Seen { owner, token } => {
-                words.text("seen");
-                words.number(token);
-                words.text(&self.notice(owner, process));
-            }
-            Target::Foreign { print, .. } => {
-                words.text("foreign");
-                words.text(print);
-                words.text("");
-            }
-        }
-        words.span(pass.min_hold);
-        if pass.keys.kind() != Kind::Lock {
-            words.text(pass.keys.kind().letter());
-        }
-        words.all
-    }
-
-    pub(crate) fn adopt(&self, adopt: &Adopt<'_>) -> Vec<Bytes> {
-        let mut words = Words::with_capacity(12, 4 * adopt.keys.name().len() + 256);
-        words.keys(adopt.keys);
-        words.owner(adopt.giver);
-        words.number(adopt.given);
-        words.owner(adopt.owner);
-        words.span(adopt.lease);
-        words.span(adopt.tombstone);
-        words.number(self.fence_ttl);
-        words.text(adopt.who);
-        words.all
-    }
-
-    pub(crate) fn raise(&self, raise: &RaiseToken<'_>) -> Vec<Bytes> {
-        let mut words = Words::with_capacity(6, 2 * raise.keys.name().len() + 96);
-        words.number(2);
-        words.text(raise.keys.name());
-        words.side(raise.keys.fence());
-        words.owner(raise.owner);
-        words.number(self.fence_ttl);
-        words.number(raise.past);
-        words.all
-    }
-
-    pub(crate) fn change(&self, change: &Change<'_>) -> Vec<Bytes> {
-        let mut words = Words::with_capacity(15, 5 * change.keys.name().len() + 192);
-        words.keys(change.keys);
-        words.client(self.client);
-        words.number(self.fence_ttl);
-        words.owner(change.owner);
-        let (what, amount, of, life) = match change.what {
-            ChangeOp::Share(share, _) => ("share", Some(share.count), share.of, None),
-            ChangeOp::Size(size) => ("size", size, 0, None),
-            ChangeOp::Close(count, life) => ("set", Some(count), 0, life),
-            ChangeOp::Down(count) => ("down", Some(count), 0, None),
+    /// `polls` tells the server that this client cannot receive pushes.
+    pub(crate) fn acquire(&self, request: &Acquire<'_>, polls: bool) -> Args {
+        let (mode, ticket) = match request.mode {
+            Mode::Try => ("try", 0),
+            Mode::Wait(ticket) => ("wait", ticket.map_or(0, |ticket| ticket.0)),
         };
-        words.text(what);
-        match amount {
-            Some(amount) => words.number(amount),
-            None => words.text(""),
+        // Only the slow path reads these. They form one argument, because each argument costs the server time.
+        let slow_path = format!(
+            "{} {mode} {ticket} {} {} {} {} {}",
+            millis(request.claim),
+            millis(request.check_max),
+            request.max_waiters,
+            self.client,
+            if polls { "p" } else { "c" },
+            self.channel(),
+        );
+        let args = all_keys(request.keys).arg(request.owner).arg(request.lease).arg(self.fence_ttl);
+        let args = args.arg(request.who).arg(&*slow_path);
+        match request.keys.kind() {
+            Kind::Lock => args,
+            kind => args.arg(kind.letter()).arg(request.share.count).arg(request.share.of),
         }
-        words.number(of);
-        words.span(life.unwrap_or_default());
-        words.text(change.keys.kind().letter());
-        if let ChangeOp::Share(_, nth) = change.what {
-            words.number(nth);
-        }
-        words.all
     }
 
-    /// The channel of an owner's client. Empty if the owner is none of this library's.
-    fn notice(&self, owner: &str, process: Option<RunId>) -> String {
+    /// `run_id` identifies the server process that will run the request.
+    pub(crate) fn release(&self, request: &Release<'_>, run_id: Option<RunId>) -> Args {
+        let args = match request.target {
+            Target::Own(owner) => all_keys(request.keys).arg(owner),
+            Target::Seen { owner: target, .. } | Target::Foreign { kind: target, .. } => {
+                all_keys(request.keys).arg(target)
+            }
+        };
+        let args = args.arg(self.fence_ttl);
+        if request.is_plain() {
+            return args;
+        }
+        // Zero means no tombstone.
+        let tombstone = request.tombstone.map_or(0, |ttl| millis(ttl).max(1));
+        let args = args.arg(self.client).arg(tombstone);
+        let args = match request.target {
+            Target::Own(_) => args.args(["own", "", ""]),
+            Target::Seen { owner, token } => {
+                args.arg("seen").arg(token).arg(&*self.channel_of(owner, run_id))
+            }
+            Target::Foreign { print: fingerprint, .. } => args.args(["foreign", fingerprint, ""]),
+        };
+        let kind = request.keys.kind();
+        args.arg(request.min_hold).args((kind != Kind::Lock).then(|| kind.letter()))
+    }
+
+    /// The acquisitions must come before the releases in `ops`.
+    pub(crate) fn batch(&self, ops: &[&BatchOp]) -> Args {
+        let (acquires, releases) = ops.split_at(ops.partition_point(|op| op.acquire.is_some()));
+        let mut args = Args::new(4 * acquires.len() + 3 * releases.len());
+        for BatchOp { keys, .. } in acquires {
+            args = args.arg(keys.name()).args([keys.queue(), keys.waiters()]);
+        }
+        args = args
+            .args(releases.iter().flat_map(|op| [op.keys.queue(), op.keys.waiters()]))
+            .args(acquires.iter().map(|op| op.keys.fence()))
+            .args(releases.iter().map(|op| op.keys.name()))
+            .arg(self.fence_ttl)
+            .arg(acquires.len() as u64)
+            .args(ops.iter().map(|op| op.owner));
+        // The lease and holder info are sent once if all acquisitions share them.
+        let uniform = acquires.iter().all(|op| op.acquire == acquires[0].acquire);
+        let options = acquires.iter().filter_map(|op| op.acquire.as_ref());
+        options
+            .take(if uniform { 1 } else { acquires.len() })
+            .fold(args, |args, (lease, holder_info)| args.arg(*lease).arg(&**holder_info))
+    }
+
+    pub(crate) fn acquire_all(&self, request: &AcquireAll<'_>) -> Args {
+        let locks = request.locks.iter();
+        let args = locks.clone().fold(Args::new(4 * locks.len()), |args, (keys, _)| lock_keys(args, keys));
+        args.arg(request.lease).arg(self.fence_ttl).arg(request.who).args(locks.map(|(_, owner)| *owner))
+    }
+
+    pub(crate) fn vote(&self, request: &Vote) -> Args {
+        let keys = &request.keys;
+        let args = Args::new(4).arg(keys.name()).args([keys.fence(), keys.waiters()]).arg(&*request.born);
+        args.arg(request.owner).arg(request.lease).arg(self.fence_ttl).arg(&*request.who).arg(request.least)
+    }
+
+    pub(crate) fn adopt(&self, request: &Adopt<'_>) -> Args {
+        let args = all_keys(request.keys).arg(request.giver).arg(request.given).arg(request.owner);
+        args.args([request.lease, request.tombstone, self.fence_ttl]).arg(request.who)
+    }
+
+    pub(crate) fn raise_token(&self, request: &RaiseToken<'_>) -> Args {
+        let args = Args::new(2).arg(request.keys.name()).arg(request.keys.fence());
+        args.arg(request.owner).arg(self.fence_ttl).arg(request.past)
+    }
+
+    pub(crate) fn change(&self, request: &Change<'_>) -> Args {
+        let args = all_keys(request.keys).arg(self.client).arg(self.fence_ttl).arg(request.owner);
+        let kind = request.keys.kind().letter();
+        // The operation, its amount, the capacity, the expiry and the kind.
+        match request.what {
+            ChangeOp::Share(share, sequence) => {
+                args.arg("share").args([share.count, share.of, 0]).arg(kind).arg(sequence)
+            }
+            ChangeOp::Size(Some(size)) => args.arg("size").args([size, 0, 0]).arg(kind),
+            ChangeOp::Size(None) => args.args(["size", "", "0", "0", kind]),
+            ChangeOp::Close(count, ttl) => args.arg("set").args([count, 0, ttl.map_or(0, millis)]).arg(kind),
+            ChangeOp::Down(count) => args.arg("down").args([count, 0, 0]).arg(kind),
+        }
+    }
+
+    /// Returns the push channel of an owner's client, or an empty string if `owner` is not a valid owner ID.
+    fn channel_of(&self, owner: &str, run_id: Option<RunId>) -> String {
         let client = owner.split_once(':').and_then(|(client, _)| Uuid::try_parse(client).ok());
-        client.map_or_else(String::new, |client| self.channel.of(client).name(process))
+        client.map_or_else(String::new, |client| Channel::new(&self.prefix, client).name(run_id))
     }
 }
 
-pub(crate) fn unvote(keys: &Keys, owner: OwnerId) -> Vec<Bytes> {
-    let mut words = Words::with_capacity(4, 2 * keys.name().len() + OWNER + 16);
-    words.number(2);
-    words.text(keys.name());
-    words.side(keys.queue());
-    words.owner(owner);
-    words.all
+pub(crate) fn unvote(keys: &Keys, owner: OwnerId) -> Args {
+    Args::new(2).arg(keys.name()).arg(keys.queue()).arg(owner)
 }
 
-pub(crate) fn claim(claim: &Claim<'_>) -> Vec<Bytes> {
-    let mut words = Words::with_capacity(7, 2 * claim.keys.name().len() + 160);
-    if claim.keys.kind() == Kind::Lock {
-        words.number(2);
-        words.text(claim.keys.name());
-        words.side(claim.keys.waiters());
-    } else {
-        words.number(1);
-        words.text(claim.keys.name());
+pub(crate) fn claim(request: &Claim<'_>) -> Args {
+    let keys = request.keys;
+    let args = match keys.kind() {
+        Kind::Lock => Args::new(2).arg(keys.name()).arg(keys.waiters()),
+        _ => Args::new(1).arg(keys.name()),
+    };
+    let mode = if request.fixed { "fixed" } else { "renewed" };
+    args.arg(request.owner).arg(request.lease).arg(mode).arg(request.who)
+}
+
+/// The client ID is sent once, and so is the lease if all holds share it.
+pub(crate) fn renew(batch: &[Renew]) -> Args {
+    let Some(first) = batch.first() else { return Args::new(0) };
+    let mut counts = String::new();
+    for hold in batch {
+        hold.owner.count.write(&mut counts);
+        counts.push(' ');
     }
-    words.owner(claim.owner);
-    words.span(claim.lease);
-    words.text(if claim.fixed { "fixed" } else { "renewed" });
-    words.text(claim.who);
-    words.all
+    let leases = if batch.iter().all(|hold| hold.lease == first.lease) { &batch[..1] } else { batch };
+    let args = Args::new(batch.len()).args(batch.iter().map(|hold| hold.keys.name()));
+    args.arg(first.owner.client).arg(&*counts).args(leases.iter().map(|hold| hold.lease))
 }
 
-/// What all have in common is said once: the client, and nearly always the lease.
-pub(crate) fn renew(batch: &[Renew]) -> Vec<Bytes> {
-    let Some(first) = batch.first() else { return Vec::new() };
-    let names: usize = batch.iter().map(|one| one.keys.name().len()).sum();
-    let mut words = Words::with_capacity(4 + batch.len(), names + 64 + NUMBER * batch.len());
-    words.number(batch.len() as u64);
-    for one in batch {
-        words.text(one.keys.name());
+pub(crate) fn inspect(keys: &Keys) -> Args {
+    Args::new(2).arg(keys.name()).arg(keys.queue())
+}
+
+pub(crate) fn inspect_shared(keys: &Keys) -> Args {
+    Args::new(3).arg(keys.name()).args([keys.queue(), keys.size()]).arg(keys.kind().letter())
+}
+
+/// Starts a call with all keys of one primitive.
+fn all_keys(keys: &Keys) -> Args {
+    match keys.kind() {
+        Kind::Lock => lock_keys(Args::new(4), keys),
+        _ => lock_keys(Args::new(5), keys).arg(keys.size()),
     }
-    words.client(first.owner.client);
-    words.numbers(batch.iter().map(|one| one.owner.count));
-    if batch.iter().all(|one| one.lease == first.lease) {
-        words.span(first.lease);
-    } else {
-        for one in batch {
-            words.span(one.lease);
-        }
-    }
-    words.all
 }
 
-/// The bare keys, and nothing else.
-pub(crate) fn names(all: &[&Keys]) -> Vec<Value> {
-    let bytes = all.iter().map(|keys| keys.name().len()).sum();
-    let mut words = Words::with_capacity(all.len(), bytes);
-    for keys in all {
-        words.text(keys.name());
-    }
-    words.all.into_iter().map(Value::Bytes).collect()
+fn lock_keys(args: Args, keys: &Keys) -> Args {
+    args.arg(keys.name()).args([keys.fence(), keys.queue(), keys.waiters()])
 }
 
-pub(crate) fn look(keys: &Keys) -> Vec<Bytes> {
-    let mut words = Words::with_capacity(3, 2 * keys.name().len() + 16);
-    words.number(2);
-    words.text(keys.name());
-    words.side(keys.queue());
-    words.all
-}
-
-pub(crate) fn look_at_shares(keys: &Keys) -> Vec<Bytes> {
-    let mut words = Words::with_capacity(5, 3 * keys.name().len() + 48);
-    words.number(3);
-    words.text(keys.name());
-    words.side(keys.queue());
-    words.side(keys.size());
-    words.text(keys.kind().letter());
-    words.all
-}
+#[cfg(test)]
+mod tests;

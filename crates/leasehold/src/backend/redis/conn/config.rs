@@ -1,41 +1,48 @@
-//! How patient the connections are.
+//! Timeouts and other settings for the connections to a server.
 
 use std::time::Duration;
+
+use crate::base::backoff::Backoff;
 
 #[derive(Debug, Clone)]
 pub(crate) struct NodeConfig {
     /// The limit for one attempt to connect and log in, unless `slow_connect_timeout` extends it.
     pub(crate) connect_timeout: Duration,
-    /// If set, an attempt may take this long, and the next one starts beside it after `connect_timeout`.
+    /// If set, an attempt may take this long, and another starts in parallel after `connect_timeout`.
     pub(crate) slow_connect_timeout: Option<Duration>,
-    /// The timeout for the connections' own requests, such as probes. Calls pass their own.
+    /// The timeout for internal requests, such as pings. Backend calls pass their own.
     pub(crate) command_timeout: Duration,
     /// Whether command timeouts grow with the measured round trip.
     pub(crate) adaptive: bool,
     /// The interval between pings on a command connection, which keep proxies from dropping it as idle.
     pub(crate) keep_alive: Duration,
-    /// Before the first attempt to connect again; doubled for each further one.
+    /// The delay before the first reconnect attempt. It doubles with each failure.
     pub(crate) retry_delay: Duration,
-    /// The longest such delay.
+    /// The longest delay between reconnect attempts.
     pub(crate) retry_cap: Duration,
-    /// Added at random to each delay, so that many clients do not come back at once.
+    /// The most that is added at random to each delay, so that clients do not all reconnect at once.
     pub(crate) retry_jitter: Duration,
-    /// How often a push connection that may be silent is asked whether it lives.
-    pub(crate) probe_every: Duration,
-    /// After so long without a waiter the push connection is closed. A waiter is heard of at least every
-    /// 30 s, when it checks its lock.
-    pub(crate) idle: Duration,
-    /// Whether to subscribe at all.
+    /// The interval between pings on the push connection.
+    pub(crate) push_ping_interval: Duration,
+    /// The push connection is closed after this long without a waiter. Waiters recheck at least every 30 s.
+    pub(crate) push_idle_timeout: Duration,
+    /// Whether to open a push connection at all.
     pub(crate) push: bool,
-    /// Whether the server is asked to tell of changes to what is held.
+    /// Whether the server is asked to report changes to held locks.
+    // RENAME: track_changes
     pub(crate) watch: bool,
-    /// How soon a subscription that was refused is asked for again, while somebody waits: it may be allowed by
-    /// then.
-    pub(crate) ask_again: Duration,
-    /// How long a lock's counter outlives its last token. Zero: plain numbering, kept for ever.
+    /// The delay before a refused subscription is tried again, in case the permissions have changed.
+    pub(crate) resubscribe_delay: Duration,
+    /// How long a fencing counter outlives its last token. Zero selects plain tokens, whose counters never expire.
     pub(crate) fence_ttl: Duration,
-    /// Shown in `CLIENT LIST` behind `leasehold-`; the client's uuid where there is none.
+    /// Follows `leasehold-` in the connections' name. Defaults to the start of the client ID.
     pub(crate) label: Option<String>,
+}
+
+impl NodeConfig {
+    pub(crate) fn backoff(&self) -> Backoff {
+        Backoff { first: self.retry_delay, cap: self.retry_cap, jitter: self.retry_jitter }
+    }
 }
 
 impl Default for NodeConfig {
@@ -49,19 +56,13 @@ impl Default for NodeConfig {
             retry_delay: Duration::from_millis(20),
             retry_cap: Duration::from_secs(1),
             retry_jitter: Duration::from_millis(20),
-            probe_every: Duration::from_secs(5),
-            idle: Duration::from_secs(60),
+            push_ping_interval: Duration::from_secs(5),
+            push_idle_timeout: Duration::from_secs(60),
             push: true,
             watch: true,
-            ask_again: Duration::from_secs(300),
-            fence_ttl: crate::types::limits::KEEP_COUNTERS,
+            resubscribe_delay: Duration::from_secs(300),
+            fence_ttl: Duration::from_secs(60),
             label: None,
         }
     }
-}
-
-/// Whole milliseconds, rounded up: a time that is rounded down is shorter than what was asked.
-pub(crate) fn millis(duration: Duration) -> u64 {
-    let part = duration.subsec_nanos().div_ceil(1_000_000);
-    duration.as_secs().saturating_mul(1_000).saturating_add(part.into())
 }

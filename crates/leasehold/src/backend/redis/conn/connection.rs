@@ -1,34 +1,35 @@
-//! One connection to the server: how it is configured, opened, identified and closed. Commands and push
-//! messages never share a connection, because fred mixes up their replies.
+//! Opens, identifies and closes one connection, and sends commands on it.
+//!
+//! Commands and push messages never share a connection, because fred mixes up their replies.
 
 use std::time::Duration;
 
 use fred::bytes::Bytes;
-use fred::bytes_utils::Str;
 use fred::clients::Client;
 use fred::error::{Error, ErrorKind};
 use fred::interfaces::{ClientLike, EventInterface};
 use fred::types::config::{Config, ConnectionConfig, Options, PerformanceConfig, TcpConfig};
-use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, Resp3Frame, RespVersion, Value};
+use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, RespVersion, Value};
 use futures_util::future::{OptionFuture, join4};
+use tokio::time::timeout;
 
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::backend::redis::codec::error::{fault, is_reply};
+use crate::backend::redis::codec::error::{ErrorDecoder, is_reply};
 use crate::base::clock;
 use crate::lease::RunId;
 
-/// Push messages that can wait for the dispatcher. fred reads a whole TCP segment before it yields, so a burst
-/// must fit. The buffer takes about 2 MB.
+/// The number of push messages that can wait for dispatch (about 2 MB). fred reads a whole TCP segment before it
+/// yields, so a burst must fit.
 const PUSH_BUFFER: usize = 4096;
 
-/// How long a closing connection may drain before it is cut.
-pub(crate) const DRAIN: Duration = Duration::from_millis(500);
+/// How long a closing connection waits for outstanding replies.
+const DRAIN: Duration = Duration::from_millis(500);
 
-/// A connected client and the task that drives it. The task ends with this value: fred itself
-/// leaves task and socket behind when its handles are dropped.
+/// A connected fred client and the task that drives it. Dropping this value aborts the task; fred alone would
+/// leak the task and its socket.
 pub(crate) struct Connection {
     pub(crate) client: Client,
-    /// Ends when fred gives up, and must not be polled after that.
+    /// Completes when the connection ends, and must not be polled after that.
     pub(crate) task: ConnectHandle,
 }
 
@@ -38,47 +39,42 @@ pub(crate) enum Purpose {
     Push,
 }
 
-/// What the handshake found out.
-pub(crate) struct Greeting {
+/// The result of the handshake.
+pub(crate) struct Handshake {
     pub(crate) identity: Option<Identity>,
     pub(crate) round_trip: Duration,
 }
 
 impl Connection {
     /// Makes one attempt to connect, log in and identify the server. It takes five round trips, plus those of
-    /// TLS: TCP, fred's `AUTH` or `PING`, its `CLIENT ID` and `INFO`, and one pipeline of ours.
+    /// TLS: TCP, fred's `AUTH` or `PING`, its `CLIENT ID` and `INFO`, and the handshake.
     pub(crate) async fn open(
         config: &Config,
         purpose: Purpose,
         name: &str,
-        prefix: &str,
-        within: Duration,
-    ) -> Result<(Self, Greeting), BackendError> {
-        let client = client(config, purpose, within)?;
+        errors: &ErrorDecoder,
+        limit: Duration,
+    ) -> Result<(Self, Handshake), BackendError> {
         // Channels do not belong to a database.
         let database = config.database.filter(|database| *database != 0 && purpose == Purpose::Commands);
         let attempt = async {
-            let connection = Self::connect(client).await?;
-            let greeting = connection.greet(name, database).await?;
-            Ok((connection, greeting))
+            let connection = Self::connect(build_client(config, purpose, limit)?).await?;
+            let (handshake, info) = connection.handshake(name, database, errors).await?;
+            Ok((connection, handshake, info))
         };
-        let outcome = tokio::time::timeout(within, attempt).await;
-        match outcome.unwrap_or_else(|_| Err(Error::new(ErrorKind::Timeout, "connect"))) {
-            Ok((connection, (info, id, round_trip))) => match unfit(&info) {
-                Some(text) => Err(BackendError::new(BackendErrorKind::Unfit, text, false)),
-                None => Ok((connection, Greeting { identity: Identity::new(&info, id), round_trip })),
-            },
-            Err(error) => {
-                let mut fault = BackendError { may_have_run: false, ..fault(&error, prefix) };
-                if fault.kind == BackendErrorKind::Unavailable && *error.kind() == ErrorKind::IO {
-                    fault.text = format!("cannot connect: {}", error.details());
-                }
-                Err(fault)
-            }
+        let result =
+            timeout(limit, attempt).await.unwrap_or_else(|_| Err(Error::new(ErrorKind::Timeout, "")));
+        let (connection, handshake, info) = result.map_err(|error| errors.connect(&error))?;
+        match unsupported_reason(&info) {
+            Some(reason) => Err(BackendError::not_applied(
+                BackendErrorKind::Unfit,
+                format!("{} {reason}", errors.address),
+            )),
+            None => Ok((connection, handshake)),
         }
     }
 
-    /// fred's own `init` leaves its task running if it is cancelled.
+    /// Replaces fred's `init`, which leaves its task running if it is cancelled.
     async fn connect(client: Client) -> Result<Self, Error> {
         let mut connected = client.reconnect_rx();
         let mut connection = Self { task: client.connect(), client };
@@ -86,43 +82,43 @@ impl Connection {
             Ok(_) = connected.recv() => return Ok(connection),
             ended = &mut connection.task => ended.ok().and_then(Result::err),
         };
-        Err(error.unwrap_or_else(|| Error::new(ErrorKind::Canceled, "the connection's task ended")))
+        Err(error.unwrap_or_else(Error::new_canceled))
     }
 
-    /// Selects the database, names the connection and reads `INFO server` and the client ID, in one round trip.
+    /// Selects the database, names the connection and reads the client ID and `INFO server`, in one round trip.
     /// Only the database is required: an ACL or a proxy may refuse the other commands.
-    async fn greet(
+    async fn handshake(
         &self,
         name: &str,
         database: Option<u8>,
-    ) -> Result<(String, Option<i64>, Duration), Error> {
-        let request = async |command, arguments: &[&str]| {
-            let arguments = arguments.iter().map(|text| Bytes::copy_from_slice(text.as_bytes())).collect();
-            send_raw(&self.client, command, arguments, None).await
+        errors: &ErrorDecoder,
+    ) -> Result<(Handshake, String), Error> {
+        let request = |command, arguments: &[&str]| send(&self.client, command, to_bytes(arguments), None);
+        // Maps a permanent refusal to `None`.
+        let optional = |reply: Result<Value, Error>| match &reply {
+            Err(error) if is_reply(&reply) && errors.command(error).kind != BackendErrorKind::Refusing => {
+                Ok(None)
+            }
+            _ => reply.map(Some),
         };
-        let select = database.map(async |database| request("SELECT", &[&database.to_string()]).await);
         let sent = clock::now();
-        let (selected, _named, info, id) = join4(
-            OptionFuture::from(select),
+        let (selected, _named, info, client_id) = join4(
+            OptionFuture::from(database.map(|database| request("SELECT", &[&database.to_string()]))),
             request("CLIENT", &["SETNAME", name]),
             request("INFO", &["server"]),
             request("CLIENT", &["ID"]),
         )
         .await;
         selected.transpose()?;
-        let info = unless_refused(info)?.and_then(Value::into_string).unwrap_or_default();
-        let id = unless_refused(id)?.and_then(|id| id.as_i64());
-        Ok((info, id, clock::now().since(sent)))
+        let info = optional(info)?.and_then(Value::into_string).unwrap_or_default();
+        let identity = Identity::new(&info, optional(client_id)?.and_then(|id| id.as_i64()));
+        Ok((Handshake { identity, round_trip: clock::now().since(sent) }, info))
     }
 
-    /// Lets what is on its way finish, for a while.
-    pub(crate) async fn close(self, within: Duration) {
-        if self.task.is_finished() {
-            return;
-        }
-        let quit = tokio::time::timeout(within, self.client.quit()).await;
-        if !matches!(quit, Ok(Ok(()))) {
-            tracing::debug!("the connection did not drain in time and is cut");
+    /// Closes the connection, after waiting briefly for outstanding replies.
+    pub(crate) async fn close(self) {
+        if !self.task.is_finished() && !matches!(timeout(DRAIN, self.client.quit()).await, Ok(Ok(()))) {
+            tracing::debug!("closing a connection that has not drained in time");
         }
     }
 }
@@ -133,22 +129,14 @@ impl Drop for Connection {
     }
 }
 
-/// Maps a permanent refusal of an optional command to `None`.
-fn unless_refused(reply: Result<Value, Error>) -> Result<Option<Value>, Error> {
-    match &reply {
-        Err(error) if is_reply(&reply) && fault(error, "").kind != BackendErrorKind::Refusing => Ok(None),
-        _ => reply.map(Some),
-    }
-}
-
-/// A client that is not connected yet. It has no reconnect policy, so its task ends with its connection, and no
-/// default timeout, so every caller sets its own.
-fn client(config: &Config, purpose: Purpose, connect_timeout: Duration) -> Result<Client, BackendError> {
+/// Builds an unconnected client. It has no reconnect policy, so its task ends with its connection, and no default
+/// timeout, so every caller sets its own.
+fn build_client(config: &Config, purpose: Purpose, connect_timeout: Duration) -> Result<Client, Error> {
     let config = Config {
-        // Not RESP3, in which fred loses the invalidation message of a flush.
+        // With RESP3, fred loses the invalidation message of a flush.
         version: RespVersion::RESP2,
         fail_fast: true,
-        // fred would spend a round trip on it.
+        // The handshake selects the database; fred would spend a round trip on it.
         database: None,
         ..config.clone()
     };
@@ -160,10 +148,10 @@ fn client(config: &Config, purpose: Purpose, connect_timeout: Duration) -> Resul
         .set_connection_config(ConnectionConfig {
             connection_timeout: connect_timeout,
             internal_command_timeout: connect_timeout,
-            // A script whose reply is lost must not run again behind our back.
+            // fred must not resend a script whose reply was lost.
             max_command_attempts: 1,
             reconnect_on_auth_error: true,
-            // Unbounded: a full queue also refuses fred's own request to reconnect, and ends it.
+            // Unbounded, because a full queue also rejects fred's own reconnect command, which ends its task.
             max_command_buffer_len: 0,
             disable_cluster_health_check: true,
             tcp: TcpConfig {
@@ -174,133 +162,104 @@ fn client(config: &Config, purpose: Purpose, connect_timeout: Duration) -> Resul
             ..ConnectionConfig::default()
         })
         .build()
-        .map_err(|error| fault(&error, ""))
 }
 
-/// Why the server cannot be used, judging by its `INFO server`.
-fn unfit(facts: &str) -> Option<String> {
-    let kind = match mode(facts) {
-        Some("cluster") => Some("a cluster's node"),
-        Some("sentinel") => Some("a Sentinel"),
-        _ => None,
+/// Returns why a server with this `INFO server` cannot be used, as the rest of a sentence about it.
+fn unsupported_reason(info: &str) -> Option<String> {
+    let role = match mode(info) {
+        Some("cluster") => "a Cluster node",
+        Some("sentinel") => "a Sentinel",
+        _ => {
+            // Renewals need Redis 7.0. Valkey reports the Redis version that it is compatible with.
+            let version = info_field(info, "redis_version:")?;
+            let major: u32 = version.split('.').next()?.parse().ok()?;
+            return (major < 7).then(|| format!("runs Redis {version}; upgrade it to 7.0 or later"));
+        }
     };
-    if let Some(kind) = kind {
-        return Some(format!(
-            "the server is {kind}, which is not supported yet: name one server that takes writes"
-        ));
-    }
-    // Short holds would work there, and no renewal. Valkey tells the version of Redis that it stands for.
-    let version = fact(facts, "redis_version:")?;
-    let major: u32 = version.split('.').next()?.parse().ok()?;
-    (major < 7).then(|| format!("the server is Redis {version}, and 7.0 is the oldest that renews locks"))
+    Some(format!("is {role}, which is not supported yet; use the address of a standalone primary"))
 }
 
-/// `standalone`, `cluster` or `sentinel`. Valkey has its own name for the field.
+/// Returns `standalone`, `cluster` or `sentinel`. Valkey has its own name for the field.
 fn mode(info: &str) -> Option<&str> {
-    fact(info, "redis_mode:").or_else(|| fact(info, "server_mode:"))
+    info_field(info, "redis_mode:").or_else(|| info_field(info, "server_mode:"))
 }
 
-/// One field of `INFO`.
-fn fact<'a>(facts: &'a str, name: &str) -> Option<&'a str> {
-    facts.lines().find_map(|line| Some(line.strip_prefix(name)?.trim()))
+fn info_field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+    info.lines().find_map(|line| Some(line.strip_prefix(name)?.trim()))
 }
 
-/// One connection of one server process, as that process numbers them.
+/// Identifies one connection to one server process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Identity {
-    pub(crate) process: String,
-    pub(crate) number: i64,
+    /// The run ID from `INFO`, which changes with every restart.
+    pub(crate) server: String,
+    pub(crate) client_id: i64,
     /// The server reports standalone mode.
     pub(crate) standalone: bool,
 }
 
 impl Identity {
     fn new(info: &str, client_id: Option<i64>) -> Option<Self> {
-        let process = fact(info, "run_id:").filter(|id| !id.is_empty())?.to_owned();
-        Some(Self { process, number: client_id?, standalone: mode(info) == Some("standalone") })
+        let server = info_field(info, "run_id:").filter(|id| !id.is_empty())?.to_owned();
+        Some(Self { server, client_id: client_id?, standalone: mode(info) == Some("standalone") })
     }
 
-    /// By the server's run id: 160 random bits, of which 64 are enough.
-    pub(crate) fn process(&self) -> Option<RunId> {
-        let id = u64::from_str_radix(self.process.get(..16)?, 16).ok()?;
+    /// Returns the first 64 of the run ID's 160 random bits.
+    pub(crate) fn run_id(&self) -> Option<RunId> {
+        let id = u64::from_str_radix(self.server.get(..16)?, 16).ok()?;
         (id != 0).then_some(RunId(id))
     }
 }
 
-/// Ends `old` on the server, if that is still the same process (another one would have given the number
-/// to somebody else): what the network still carries of it then never runs. False if that is denied.
-pub(crate) async fn kill(client: &Client, old: &Identity, now: &Identity, within: Duration) -> bool {
-    if old.process != now.process || old.number == now.number {
+/// Closes the connection `old` on the server, so that its delayed requests never run. Does nothing if `client`,
+/// identified by `current`, reaches another server process, where the ID means another connection.
+///
+/// Returns `false` if the user lacks the permission.
+pub(crate) async fn kill(client: &Client, old: &Identity, current: &Identity, limit: Duration) -> bool {
+    if old.server != current.server || old.client_id == current.client_id {
         return true;
     }
-    let words = vec!["KILL".into(), "ID".into(), old.number.to_string().into()];
-    match send(client, "CLIENT", words, within).await {
-        Err(error) if error.details().starts_with("NOPERM") => false,
-        ended => {
-            tracing::debug!(number = old.number, ?ended, "the old connection is ended on the server");
-            true
-        }
-    }
+    let arguments = to_bytes(&["KILL", "ID", &old.client_id.to_string()]);
+    let result = send(client, "CLIENT", arguments, Some(limit)).await;
+    tracing::debug!(client_id = old.client_id, ?result, "asked the server to close the previous connection");
+    !result.is_err_and(|error| error.details().starts_with("NOPERM"))
 }
 
-/// One command, sent once, through `custom`: fred drops the options of its own script calls.
+/// Sends one command, at most once. Without a `limit`, waits indefinitely for the reply.
+///
+/// It is a custom command because fred ignores options in its own script calls. The timeout is fred's, because
+/// fred then also discards the command if it has not been written yet.
 pub(crate) async fn send(
     client: &Client,
     command: &'static str,
-    words: Vec<Value>,
-    within: Duration,
-) -> Result<Value, Error> {
-    // fred's future is 5 KB. In a box of its own it is copied once, and only where something is sent by itself.
-    Box::pin(client.with_options(&once(within)).custom(custom(command), words)).await
-}
-
-/// Like [`send`], with arguments that need no conversion. Without `within` it waits for as long as it takes.
-///
-/// The timeout is fred's own, because fred then also discards the command if it has not been written yet.
-pub(crate) async fn send_raw(
-    client: &Client,
-    command: &'static str,
     arguments: Vec<Bytes>,
-    within: Option<Duration>,
+    limit: Option<Duration>,
 ) -> Result<Value, Error> {
-    let client = client.with_options(&within.map(once).unwrap_or_default());
-    // The box first, so that the future is made in it: `Box::pin` would copy its 5 KB, nearly all of them unused.
-    Box::into_pin(Box::write(Box::new_uninit(), client.custom_raw(custom(command), arguments)))
-        .await
-        .and_then(value)
+    // Boxed because fred's future takes 5 KB.
+    Box::pin(client.with_options(&options(limit)).custom(custom(command), arguments)).await
 }
 
-/// Converts a reply as fred's other calls do.
-#[inline]
-fn value(reply: Resp3Frame) -> Result<Value, Error> {
-    match reply {
-        Resp3Frame::BlobString { data, .. } => {
-            Ok(Str::from_inner(data).map_or_else(|odd| Value::Bytes(odd.into_inner()), Value::String))
-        }
-        reply => reply.try_into(),
-    }
-}
-
-/// Several, with nothing of anybody else's in between. The first error, or all answers.
-pub(crate) async fn send_all<const N: usize>(
+/// Sends commands with no others in between, and returns the first error.
+pub(crate) async fn send_pipeline<const N: usize>(
     client: &Client,
-    commands: [(&'static str, Vec<Value>); N],
-    within: Duration,
-) -> Result<Vec<Value>, Error> {
-    let row = client.pipeline().with_options(&once(within));
-    for (command, words) in commands {
-        let _queued: Value = row.custom(custom(command), words).await?;
+    commands: [(&'static str, Vec<Bytes>); N],
+    limit: Duration,
+) -> Result<(), Error> {
+    let pipeline = client.pipeline().with_options(&options(Some(limit)));
+    for (command, arguments) in commands {
+        let _queued: Value = pipeline.custom(custom(command), arguments).await?;
     }
-    row.try_all().await.into_iter().collect()
+    pipeline.try_all::<Value>().await.into_iter().try_for_each(|reply| reply.map(drop))
 }
 
-fn once(within: Duration) -> Options {
-    Options {
-        max_attempts: Some(1),
-        // Zero would mean no limit at all.
-        timeout: Some(within.max(Duration::from_millis(1))),
-        ..Options::default()
-    }
+pub(crate) fn to_bytes(arguments: &[&str]) -> Vec<Bytes> {
+    arguments.iter().map(|argument| Bytes::copy_from_slice(argument.as_bytes())).collect()
+}
+
+fn options(limit: Option<Duration>) -> Options {
+    // To fred, a timeout of zero means no limit.
+    let timeout = limit.map(|limit| limit.max(Duration::from_millis(1)));
+    Options { max_attempts: Some(1), timeout, ..Options::default() }
 }
 
 fn custom(command: &'static str) -> CustomCommand {
@@ -308,51 +267,4 @@ fn custom(command: &'static str) -> CustomCommand {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_server_that_says_nothing_sensible_is_nobody() {
-        let process = |id: &str| Identity { process: id.into(), number: 1, standalone: true }.process();
-        assert_eq!(process("00000000000000ff0123456789abcdef01234567"), Some(RunId(255)));
-        for nobody in ["", "12", "not a number at all", "0000000000000000000"] {
-            assert_eq!(process(nobody), None, "{nobody:?}");
-        }
-    }
-
-    #[test]
-    fn an_old_server_is_refused_and_a_silent_one_believed() {
-        let unfit = |version: &str| unfit(&format!("redis_version:{version}\r\nredis_mode:standalone\r\n"));
-        assert!(unfit("6.2.14").unwrap().contains("6.2.14"));
-        for fit in ["7.0.15", "8.2.1", "", "unstable"] {
-            assert_eq!(unfit(fit), None, "{fit:?}");
-        }
-        assert_eq!(super::unfit(""), None);
-        for kind in ["redis_mode:cluster", "server_mode:cluster", "server_mode:sentinel"] {
-            assert!(super::unfit(kind).is_some(), "{kind}");
-        }
-    }
-
-    #[test]
-    fn a_server_is_identified_by_its_run_id_and_a_client_id() {
-        let info = "redis_mode:standalone\r\nrun_id:abc\r\n";
-        assert!(Identity::new(info, Some(1)).unwrap().standalone);
-        assert!(!Identity::new("run_id:abc\r\n", Some(1)).unwrap().standalone);
-        assert_eq!(Identity::new(info, None), None);
-        assert_eq!(Identity::new("redis_mode:standalone\r\nrun_id:\r\n", Some(1)), None);
-    }
-
-    /// fred's defaults differ, and the guarantees depend on these settings.
-    #[test]
-    fn fred_neither_resends_nor_reconnects() {
-        let config = crate::backend::Endpoint::from_url("redis://u:a%20b@h").unwrap().config().unwrap();
-        let client = client(&config, Purpose::Push, Duration::from_secs(1)).unwrap();
-        assert!(!client.has_reconnect_policy());
-        assert_eq!(client.client_config().password.as_deref(), Some("a b"));
-        let (connection, calls) = (client.connection_config(), client.perf_config());
-        assert_eq!(connection.max_command_attempts, 1);
-        assert!(connection.reconnect_on_auth_error && connection.disable_cluster_health_check);
-        assert!(connection.tcp.nodelay == Some(true) && connection.tcp.keepalive.is_some());
-        assert_eq!(calls.broadcast_channel_capacity, PUSH_BUFFER, "a burst must fit");
-    }
-}
+mod tests;

@@ -1,9 +1,11 @@
-//! Connections to one server.
+//! Connections to one server: their address and settings, the handshake, and their health.
 
 pub(super) mod config;
 pub(super) mod connection;
 pub(super) mod endpoint;
+pub(super) mod endpoint_error;
 pub(super) mod links;
+mod parse_url;
 pub(super) mod session;
 #[cfg(feature = "tls")]
-pub(super) mod tls;
+mod tls;

@@ -1,14 +1,15 @@
-//! One established command connection, as the calls that use it see it.
+//! An established command connection and its health.
 
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
+use fred::bytes::Bytes;
 use fred::clients::Client;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use crate::backend::redis::conn::connection::Identity;
-use crate::backend::redis::scripts::Script;
+use super::connection::Identity;
 use crate::base::clock::{self, Moment};
 use crate::lease::RunId;
 
@@ -22,15 +23,15 @@ pub(crate) struct Session {
     pub(crate) ended: CancellationToken,
     /// Asks the supervisor to ping the server now.
     pub(crate) probe: Notify,
-    /// The server refuses writes. Its address may lead to a new primary by now.
+    /// Notified when the server turns out to be a replica. Its address may now lead to a new primary.
     pub(crate) demoted: Notify,
-    /// A newer connection reached a different server process.
+    /// Notified when a newer connection has reached a different server process.
     pub(crate) superseded: Notify,
     last_reply: AtomicU64,
     /// Zero while the connection is responsive.
     stalled_since: AtomicU64,
-    /// Scripts whose source was sent on this connection.
-    sent_scripts: Mutex<Vec<&'static Script>>,
+    /// The digests of the scripts whose source was sent on this connection.
+    sent_scripts: Mutex<HashSet<Bytes>>,
 }
 
 impl Session {
@@ -48,8 +49,8 @@ impl Session {
         }
     }
 
-    pub(crate) fn process(&self) -> Option<RunId> {
-        self.identity.as_ref().and_then(Identity::process)
+    pub(crate) fn run_id(&self) -> Option<RunId> {
+        self.identity.as_ref().and_then(Identity::run_id)
     }
 
     pub(crate) fn last_reply(&self) -> Moment {
@@ -76,14 +77,9 @@ impl Session {
         self.stalled_since.swap(0, Ordering::AcqRel) != 0
     }
 
-    /// Returns `true` the first time it is called for `script`.
-    pub(in crate::backend::redis) fn is_first_use(&self, script: &'static Script) -> bool {
-        let mut sent = self.sent_scripts.lock().unwrap_or_else(PoisonError::into_inner);
-        let first = !sent.iter().any(|known| std::ptr::eq(*known, script));
-        if first {
-            sent.push(script);
-        }
-        first
+    /// Returns `true` the first time it is called for a script's digest.
+    pub(crate) fn is_first_use(&self, sha: &Bytes) -> bool {
+        self.sent_scripts.lock().insert(sha.clone())
     }
 }
 

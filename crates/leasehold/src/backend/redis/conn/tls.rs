@@ -1,5 +1,5 @@
-//! TLS by rustls with the ring provider, named here and not taken from the process: where another
-//! crate brings a second provider, rustls refuses to choose, and panics.
+//! TLS with rustls. The crypto provider is selected explicitly, because rustls panics instead of choosing one if
+//! another crate links a second provider.
 //!
 //! The errors of the PEM parser quote their input, which may be a private key, so they are never passed on.
 
@@ -11,12 +11,12 @@ use fred::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use fred::rustls::{self, ClientConfig, RootCertStore};
 use fred::types::config::{TlsConfig, TlsConnector};
 
-use crate::backend::redis::conn::endpoint::BadEndpoint;
+use super::endpoint_error::BadEndpoint;
 
-/// Whom to trust, and which certificate to present.
+/// The trusted certificate authorities and the client certificate.
 #[derive(Clone, Default)]
-pub(crate) struct Settings {
-    /// `None` stands for the system's authorities. They are loaded when connecting, so that a system without any
+pub(super) struct Settings {
+    /// `None` selects the system's authorities. They are loaded when connecting, so that a system without any
     /// can still be given its own.
     roots: Option<Arc<RootCertStore>>,
     identity: Option<Arc<Identity>>,
@@ -29,7 +29,7 @@ struct Identity {
 
 impl Settings {
     /// Trusts exactly the authorities in `pem`.
-    pub(crate) fn set_authorities(&mut self, pem: &[u8]) -> Result<(), BadEndpoint> {
+    pub(super) fn set_authorities(&mut self, pem: &[u8]) -> Result<(), BadEndpoint> {
         const WHAT: &str = "the CA certificates";
         let mut roots = RootCertStore::empty();
         for certificate in certificates(pem).map_err(|cause| unusable(WHAT, cause))? {
@@ -40,31 +40,32 @@ impl Settings {
     }
 
     /// Presents the certificate chain in `chain` to the server.
-    pub(crate) fn set_identity(&mut self, chain: &[u8], key: &[u8]) -> Result<(), BadEndpoint> {
+    pub(super) fn set_identity(&mut self, chain: &[u8], key: &[u8]) -> Result<(), BadEndpoint> {
         let identity = Identity {
             chain: certificates(chain).map_err(|cause| unusable("the client certificate", cause))?,
             key: private_key(key).map_err(|cause| unusable("the private key", cause))?,
         };
-        // Reports a key that does not fit now instead of when connecting.
+        // Reports a mismatched key now instead of when connecting.
         client_config(Arc::new(RootCertStore::empty()), Some(&identity))?;
         self.identity = Some(Arc::new(identity));
         Ok(())
     }
 
-    pub(crate) fn config(&self) -> Result<TlsConfig, BadEndpoint> {
+    pub(super) fn config(&self) -> Result<TlsConfig, BadEndpoint> {
         let roots = self.roots.clone().map_or_else(system_roots, Ok)?;
         Ok(TlsConnector::from(client_config(roots, self.identity.as_deref())?).into())
     }
 }
 
-/// The authorities of this system; one that cannot be read is left out.
+/// Loads the system's certificate authorities, skipping unreadable ones.
 fn system_roots() -> Result<Arc<RootCertStore>, BadEndpoint> {
     let found = fred::rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
     let (added, ignored) = roots.add_parsable_certificates(found.certs);
-    tracing::debug!(added, ignored, errors = found.errors.len(), "authorities of this system");
+    tracing::debug!(added, ignored, errors = found.errors.len(), "loaded the system's CA certificates");
     if roots.is_empty() {
-        return Err(BadEndpoint::Tls("this system trusts no authority: name one".to_owned()));
+        let message = "this system has no CA certificates; supply the certificate of the server's CA";
+        return Err(BadEndpoint::Tls(message.to_owned()));
     }
     Ok(Arc::new(roots))
 }
@@ -75,7 +76,7 @@ fn client_config(
 ) -> Result<ClientConfig, BadEndpoint> {
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
-        .map_err(|error| BadEndpoint::Tls(error.to_string()))?
+        .map_err(|error| BadEndpoint::Tls(format!("cannot set up TLS: {error}")))?
         .with_root_certificates(roots);
     let Some(Identity { chain, key }) = identity else { return Ok(builder.with_no_client_auth()) };
     builder.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(|error| match error {

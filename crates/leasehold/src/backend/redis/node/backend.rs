@@ -1,150 +1,193 @@
-//! The seam's calls, each as one call of its script.
+//! Implements the backend traits, with one script call per operation.
 
-use std::sync::PoisonError;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::connector::RedisServer;
-use super::state::Shared;
+use fred::types::Value;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::task::JoinHandle;
+
+use super::push_state::PushStatus;
+use super::state::NodeState;
+use super::{batch, tracking};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change,
     ChangeReply, Claim, Delivery, ExtendedOps, LockSnapshot, Mode, Ownership, RaiseToken, Release,
-    ReleaseReply, Renew, Reply, ServerTime, ShardStatus, SharedSnapshot, Subscribers, Timeout, Vote,
+    ReleaseReply, Renew, Reply, ServerTime, ShardStatus, SharedSnapshot, Subscribers, Target, Timeout, Vote,
     VoteReply, Voter,
 };
-use crate::backend::redis::codec::{reply, request};
+use crate::backend::redis::codec::args::Args;
+use crate::backend::redis::codec::reply;
+use crate::backend::redis::codec::request::{self, BatchOp};
 use crate::backend::redis::conn::links::Link;
-use crate::backend::redis::node::batch::Done;
-use crate::backend::redis::node::subscriber::{self as push, Standing};
-use crate::backend::redis::scripts::SCRIPTS;
-use crate::base::key::Keys;
+use crate::backend::redis::scripts::{SCRIPTS, Script};
+use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 
+/// The backend for one server. Dropping it ends its tasks and closes its connections.
+// RENAME: RedisNode
+pub(crate) struct RedisServer {
+    pub(super) state: Arc<NodeState>,
+    pub(super) tasks: Mutex<Vec<JoinHandle<()>>>,
+}
+
+impl RedisServer {
+    /// Calls a script over the link of the current task.
+    async fn call(
+        &self,
+        script: &Script,
+        timeout: impl Into<Timeout>,
+        args: impl FnMut() -> Args + Send,
+    ) -> Result<Value, BackendError> {
+        self.state.call(self.state.links.nearest(), script, timeout, args).await
+    }
+
+    /// Asks the subscriber to replace the push connection.
+    pub(crate) fn reopen_push(&self) {
+        self.state.push.reopen.notify_one();
+    }
+}
+
+impl Drop for RedisServer {
+    fn drop(&mut self) {
+        self.state.closed.cancel();
+    }
+}
+
 impl Backend for RedisServer {
-    fn acquire<'a>(&'a self, take: Acquire<'a>, within: Duration) -> Call<'a, Reply<AcquireReply>> {
-        let shared = &*self.shared;
+    fn acquire<'a>(&'a self, request: Acquire<'a>, timeout: Duration) -> Call<'a, Reply<AcquireReply>> {
+        let (state, Acquire { keys, owner, lease, mode, .. }) = (&*self.state, request);
         Box::pin(async move {
-            if matches!(take.mode, Mode::Wait(_)) {
-                shared.signals.need();
+            if mode != Mode::Try {
+                state.push.note_needed(Duration::ZERO);
             }
-            let link = shared.links.nearest();
-            let under_way = shared.batcher(link).begin();
-            if shared.sender.fence_ttl != 0 && under_way.gathers_take(&take) && can_batch(shared, link) {
-                let ask = Some((take.lease, take.who.to_owned()));
-                let done = Box::pin(under_way.join(shared, take.keys, take.owner, ask, within)).await?;
-                if let Done::At(at) = done {
-                    return Ok(reply::held(at.0, at, take.lease));
-                }
-                // What follows is a way to the server of its own, with as much time.
-            }
-            let script = &SCRIPTS.of(take.keys.kind()).acquire;
-            let value = shared
-                .call_over(link, script, within.into(), || shared.sender.take(&take, shared.polls()))
-                .await?;
-            let reply = reply::taken(value, &take)?;
-            if matches!(reply.body, AcquireReply::Queued { subscribers: Subscribers::Count(0), .. })
-                && shared.signals.subscribed.load(Ordering::Relaxed)
+            let link = state.links.nearest();
+            let in_flight = state.batch_queue(link).start_op();
+            // The batch script issues clock tokens only, and knows no tickets.
+            if in_flight.under_load
+                && keys.kind() == Kind::Lock
+                && matches!(mode, Mode::Try | Mode::Wait(None))
+                && !state.config.fence_ttl.is_zero()
+                && batch::accepts(state, link, keys)
             {
-                // The server does not see our subscription, so grants would be lost.
-                shared.signals.repair.notify_one();
+                let op =
+                    BatchOp { keys: keys.clone(), owner, acquire: Some((lease, request.who.to_owned())) };
+                if let Some(at) = Box::pin(batch::submit(state, link, op, timeout)).await? {
+                    return Ok(reply::acquired_at(at, lease));
+                }
+            }
+            let args = || state.encoder.acquire(&request, state.push.status().polls());
+            let value = state.call(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args).await?;
+            let reply = reply::acquire(value, &request)?;
+            if matches!(reply.body, AcquireReply::Queued { subscribers: Subscribers::Count(0), .. })
+                && state.push.was_requested.load(Ordering::Relaxed)
+            {
+                // The server does not see this client's subscription, so grants would be lost.
+                self.reopen_push();
             }
             Ok(reply)
         })
     }
 
-    fn claim<'a>(&'a self, claim: Claim<'a>, limit: Timeout) -> Call<'a, Reply<Ownership>> {
+    fn claim<'a>(&'a self, request: Claim<'a>, timeout: Timeout) -> Call<'a, Reply<Ownership>> {
         Box::pin(async move {
-            let script = &SCRIPTS.of(claim.keys.kind()).claim;
-            let value = self
-                .shared
-                .call_over(self.shared.links.nearest(), script, limit, || request::claim(&claim))
-                .await?;
-            reply::mine(value)
+            let script = &SCRIPTS.of(request.keys.kind()).claim;
+            reply::ownership(self.call(script, timeout, || request::claim(&request)).await?)
         })
     }
 
     fn renew<'a>(
         &'a self,
         batch: &'a [Renew],
-        limit: Timeout,
+        timeout: Timeout,
     ) -> Call<'a, Vec<Result<Ownership, BackendError>>> {
+        let state = &*self.state;
         Box::pin(async move {
             let Some(first) = batch.first() else { return Ok(Vec::new()) };
             let script = &SCRIPTS.of(first.keys.kind()).renew;
-            // On the connection that tracks the keys, so that the server does not report the renewal as a change.
-            let value =
-                self.shared.call_over(Link::Background, script, limit, || request::renew(batch)).await?;
-            let answers = reply::renewed(value, batch, &self.shared.prefix)?;
-            if answers.iter().any(|answer| answer.as_ref().is_err_and(BackendError::is_demotion)) {
-                self.shared.links.note_demotion();
-            }
-            self.shared.watch(batch, &answers);
-            Ok(answers)
+            // Uses the connection that tracks the keys, so that the server does not report the renewal as a change.
+            let value = state.call(Link::Background, script, timeout, || request::renew(batch)).await?;
+            let results = reply::renew(value, batch, |error| {
+                state.check_demotion(error);
+                state.errors.reply(error).unwrap_or_else(|| BackendError::garbled(error))
+            })?;
+            tracking::track(state, batch, &results);
+            Ok(results)
         })
     }
 
-    fn release<'a>(&'a self, pass: Release<'a>, within: Duration) -> Call<'a, Reply<ReleaseReply>> {
-        let shared = &*self.shared;
+    fn release<'a>(&'a self, request: Release<'a>, timeout: Duration) -> Call<'a, Reply<ReleaseReply>> {
+        let (state, keys) = (&*self.state, request.keys);
         Box::pin(async move {
-            let link = shared.links.nearest();
-            let under_way = shared.batcher(link).begin();
-            if let Some(owner) = under_way.gathers_pass(&pass).filter(|_| can_batch(shared, link))
-                && Box::pin(under_way.join(shared, pass.keys, owner, None, within)).await? != Done::Nothing
+            let link = state.links.nearest();
+            let in_flight = state.batch_queue(link).start_op();
+            let batchable = in_flight.under_load && request.is_plain();
+            if let Target::Own(owner) = request.target
+                && batchable
+                && batch::accepts(state, link, keys)
             {
-                return Ok(reply::released());
+                let op = BatchOp { keys: keys.clone(), owner, acquire: None };
+                if Box::pin(batch::submit(state, link, op, timeout)).await?.is_some() {
+                    return Ok(Reply::new(ServerTime(0), ReleaseReply::RELEASED));
+                }
             }
-            let script = &SCRIPTS.of(pass.keys.kind()).release;
-            let value = shared
-                .call_over(link, script, within.into(), || shared.sender.pass(&pass, shared.links.process()))
-                .await?;
-            let reply = reply::passed(value, pass.keys)?;
-            if pass.is_plain() && matches!(reply.body, ReleaseReply::Released { .. }) {
-                // Without a look at the clock: nobody waited.
-                under_way.note(pass.keys, reply.at != ServerTime(0));
+            let args = || state.encoder.release(&request, state.links.run_id());
+            let value = state.call(link, &SCRIPTS.of(keys.kind()).release, timeout, args).await?;
+            let reply = reply::release(value, keys)?;
+            if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {
+                // The script reads the clock only if the lock has or recently had waiters.
+                state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
             }
             Ok(reply)
         })
     }
 
-    fn raise_token<'a>(&'a self, raise: RaiseToken<'a>, within: Duration) -> Call<'a, Reply<Ownership>> {
-        let shared = &*self.shared;
+    fn raise_token<'a>(&'a self, request: RaiseToken<'a>, timeout: Duration) -> Call<'a, Reply<Ownership>> {
         Box::pin(async move {
-            let value = shared
-                .call(&SCRIPTS.of(raise.keys.kind()).raise, within, || shared.sender.raise(&raise))
-                .await?;
-            reply::mine(value)
+            let script = &SCRIPTS.of(request.keys.kind()).raise;
+            reply::ownership(self.call(script, timeout, || self.state.encoder.raise_token(&request)).await?)
         })
     }
 
-    fn inspect<'a>(&'a self, keys: &'a Keys, within: Duration) -> Call<'a, LockSnapshot> {
+    fn inspect<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Call<'a, LockSnapshot> {
         Box::pin(async move {
-            let value = self.shared.call(&SCRIPTS.inspect, within, || request::look(keys)).await;
-            value.and_then(reply::looked).map_err(unchanged)
+            let value = self.call(&SCRIPTS.inspect, timeout, || request::inspect(keys)).await;
+            value.and_then(reply::inspect).map_err(BackendError::without_effect)
         })
+    }
+
+    fn ready<'a>(&'a self, _: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
+        let link = self.state.links.nearest();
+        if self.state.links.pick(link).is_some() {
+            return None;
+        }
+        Some(Box::pin(async move { self.state.session(link, timeout).await.map(drop) }))
     }
 
     fn subscribe<'a>(&'a self, _: &'a Keys, _: Duration) -> Option<Call<'a, ()>> {
-        self.shared.signals.need();
-        self.shared.signals.subscribed.store(true, Ordering::Relaxed);
-        if *self.shared.standing.borrow() != Standing::Down && !self.shared.closed.is_cancelled() {
+        let NodeState { push, closed, .. } = &*self.state;
+        push.note_needed(Duration::ZERO);
+        push.was_requested.store(true, Ordering::Relaxed);
+        if push.status() != PushStatus::Closed && !closed.is_cancelled() {
             return None;
         }
-        Some(Box::pin(push::listen(&self.shared, |standing| *standing != Standing::Down)))
+        Some(Box::pin(self.state.open_push(|status| status != PushStatus::Closed)))
     }
 
     fn status(&self, _: &Keys) -> ShardStatus {
-        let shared = &*self.shared;
-        let delivery = match *shared.standing.borrow() {
-            Standing::Down | Standing::Up => Delivery::Push,
-            Standing::Opening => Delivery::Subscribing,
-            Standing::Unavailable | Standing::Refused => Delivery::Polling,
-        };
+        let NodeState { push, links, .. } = &*self.state;
         ShardStatus {
-            delivery,
-            tracks_changes: shared.can_watch(),
-            run_id: shared.links.process(),
-            round_trip: shared.links.round_trip(),
-            can_mix_hash_tags: shared.links.is_single_process(),
+            delivery: match push.status() {
+                PushStatus::Closed | PushStatus::Open => Delivery::Push,
+                PushStatus::Opening => Delivery::Subscribing,
+                PushStatus::Unavailable | PushStatus::Refused => Delivery::Polling,
+            },
+            tracks_changes: self.state.tracks_changes(),
+            run_id: links.run_id(),
+            round_trip: links.round_trip(),
+            can_mix_hash_tags: links.is_single_process(),
         }
     }
 
@@ -152,106 +195,79 @@ impl Backend for RedisServer {
         Some(self)
     }
 
-    fn ready<'a>(&'a self, _: &'a Keys, within: Duration) -> Option<Call<'a, ()>> {
-        let link = self.shared.links.nearest();
-        if self.shared.links.pick(link).is_some() {
-            return None;
-        }
-        Some(Box::pin(async move { self.shared.session(link, within).await.map(drop) }))
+    fn address(&self) -> &str {
+        self.state.address()
     }
 
-    fn close(&self, within: Duration) -> futures_util::future::BoxFuture<'_, ()> {
+    fn close(&self, timeout: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            self.shared.closed.cancel();
-            let tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
-            let end = tokio::time::Instant::now() + within;
+            self.state.closed.cancel();
+            let tasks = std::mem::take(&mut *self.tasks.lock());
+            let deadline = tokio::time::Instant::now() + timeout;
             for mut task in tasks {
-                // A task that is cut drops its connection, which ends fred's task too.
-                if tokio::time::timeout_at(end, &mut task).await.is_err() {
+                // An aborted task drops its connection, which ends fred's task too.
+                if tokio::time::timeout_at(deadline, &mut task).await.is_err() {
                     task.abort();
                 }
             }
         })
     }
-
-    fn address(&self) -> &str {
-        self.shared.address()
-    }
 }
 
 impl ExtendedOps for RedisServer {
-    fn acquire_all<'a>(&'a self, all: AcquireAll<'a>, within: Duration) -> Call<'a, Reply<AcquireAllReply>> {
-        let shared = &*self.shared;
+    fn acquire_all<'a>(
+        &'a self,
+        request: AcquireAll<'a>,
+        timeout: Duration,
+    ) -> Call<'a, Reply<AcquireAllReply>> {
         Box::pin(async move {
-            let Some((first, _)) = all.locks.first().copied() else {
-                return Err(BackendError::protocol("no locks to take"));
-            };
-            let value = shared.call(&SCRIPTS.acquire_all, within, || shared.sender.take_all(&all)).await?;
-            let reply = reply::all_taken(value, first)?;
-            match &reply.body {
-                AcquireAllReply::Held(held) if held.len() != all.locks.len() => {
-                    Err(BackendError::garbled("take_all"))
-                }
-                _ => Ok(reply),
-            }
+            let args = || self.state.encoder.acquire_all(&request);
+            reply::acquire_all(self.call(&SCRIPTS.acquire_all, timeout, args).await?, &request)
         })
     }
 
-    fn adopt<'a>(&'a self, adopt: Adopt<'a>, within: Duration) -> Call<'a, Reply<Ownership>> {
-        let shared = &*self.shared;
+    fn adopt<'a>(&'a self, request: Adopt<'a>, timeout: Duration) -> Call<'a, Reply<Ownership>> {
         Box::pin(async move {
-            // On the connection that cleanup uses. If cleanup overtook a cancelled adoption, the hold would stay with
-            // its giver until the lease ends.
-            let value = shared
-                .call_over(Link::Background, &SCRIPTS.adopt, within.into(), || shared.sender.adopt(&adopt))
-                .await?;
-            reply::mine(value)
+            // Uses the same connection as cleanup. If cleanup overtook a cancelled adoption, the previous owner would
+            // keep the hold until its lease ends.
+            let args = || self.state.encoder.adopt(&request);
+            reply::ownership(self.state.call(Link::Background, &SCRIPTS.adopt, timeout, args).await?)
         })
     }
 
-    fn change<'a>(&'a self, change: Change<'a>, within: Duration) -> Call<'a, Reply<ChangeReply>> {
-        let shared = &*self.shared;
+    fn change<'a>(&'a self, request: Change<'a>, timeout: Duration) -> Call<'a, Reply<ChangeReply>> {
         Box::pin(async move {
-            // On the connection that checks use. The check after a cancelled change must see its effect.
-            let value = shared
-                .call_over(Link::Background, &SCRIPTS.change, within.into(), || shared.sender.change(&change))
-                .await?;
-            reply::changed(value, change.keys)
+            // Uses the same connection as rechecks, which must see the effect of a cancelled change.
+            let args = || self.state.encoder.change(&request);
+            reply::change(
+                self.state.call(Link::Background, &SCRIPTS.change, timeout, args).await?,
+                request.keys,
+            )
         })
     }
 
-    fn inspect_shared<'a>(&'a self, keys: &'a Keys, within: Duration) -> Call<'a, SharedSnapshot> {
+    fn inspect_shared<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Call<'a, SharedSnapshot> {
         Box::pin(async move {
-            let words = || request::look_at_shares(keys);
-            let value = self.shared.call(&SCRIPTS.inspect_shared, within, words).await;
-            value.and_then(|value| reply::shares(value, keys)).map_err(unchanged)
+            let value = self.call(&SCRIPTS.inspect_shared, timeout, || request::inspect_shared(keys)).await;
+            value.and_then(|value| reply::inspect_shared(value, keys)).map_err(BackendError::without_effect)
         })
     }
 }
 
 impl Voter for RedisServer {
-    fn vote<'a>(&'a self, vote: &'a Vote, within: Duration) -> Call<'a, Reply<VoteReply>> {
-        let shared = &*self.shared;
+    fn vote<'a>(&'a self, request: &'a Vote, timeout: Duration) -> Call<'a, Reply<VoteReply>> {
         Box::pin(async move {
-            let value = shared.call(&SCRIPTS.vote, within, || shared.sender.vote(vote)).await?;
-            reply::voted(value, vote)
+            reply::vote(
+                self.call(&SCRIPTS.vote, timeout, || self.state.encoder.vote(request)).await?,
+                request,
+            )
         })
     }
 
-    fn unvote<'a>(&'a self, keys: &'a Keys, owner: OwnerId, within: Duration) -> Call<'a, bool> {
+    fn unvote<'a>(&'a self, keys: &'a Keys, owner: OwnerId, timeout: Duration) -> Call<'a, bool> {
         Box::pin(async move {
-            let value = self.shared.call(&SCRIPTS.unvote, within, || request::unvote(keys, owner)).await?;
+            let value = self.call(&SCRIPTS.unvote, timeout, || request::unvote(keys, owner)).await?;
             Ok(value.as_u64() == Some(1))
         })
     }
-}
-
-/// Without a connection each call waits on its own, so that it knows that nothing was sent.
-fn can_batch(shared: &Shared, link: Link) -> bool {
-    shared.links.is_single_process() && shared.links.pick(link).is_some()
-}
-
-/// A look reads: whatever became of it, nothing has changed.
-pub(crate) fn unchanged(fault: BackendError) -> BackendError {
-    BackendError { may_have_run: false, ..fault }
 }

@@ -1,363 +1,318 @@
-//! The push connection: one subscription, kept standing by one task, which is also the only one that
-//! subscribes. fred's own keeper of subscriptions is not used: it shifts replies.
+//! The task that owns the push connection. It connects on demand, and disconnects when idle.
+//!
+//! fred's subscription manager is not used, because it misaligns replies.
 
-use std::future::{Future, pending};
-use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::future::pending;
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use fred::clients::Client;
-use fred::types::{Message, Value};
+use fred::error::{Error, ErrorKind};
+use fred::interfaces::{EventInterface, PubsubInterface, TrackingInterface};
+use fred::types::client::Invalidation;
+use fred::types::{Key, Message};
 use futures_util::FutureExt as _;
+use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
+use tokio::time::{sleep, timeout};
+use tracing::{debug, info, warn};
 
-use super::state::Shared;
-use super::tracking;
-use crate::backend::api::{BackendError, Push, PushHandler};
+use super::push_state::PushStatus;
+use super::state::NodeState;
+use crate::backend::api::{BackendError, BackendErrorKind, Push, PushHandler};
 use crate::backend::redis::codec::message;
-use crate::backend::redis::conn::connection::{self, DRAIN};
+use crate::backend::redis::conn::connection::{self, Connection, Identity, Purpose};
 use crate::backend::redis::conn::links::Link;
-use crate::backend::redis::node::subscription::{Live, Shut, confirm, open};
 use crate::base::metrics;
 use crate::lease::RunId;
-
-/// Why a connection ends that nobody needs.
-const IDLE: &str = "nobody waits";
 
 /// The longest time that a waiter waits for the push connection to open before it starts to poll.
 const OPEN_GRACE: Duration = Duration::from_millis(250);
 
-/// Round trips that opening the push connection takes.
+/// The number of round trips that opening the push connection takes.
 const OPEN_ROUND_TRIPS: u32 = 6;
 
-/// What the push task is asked for. Each holds one wish at most: many calls make one repair.
-#[derive(Default)]
-pub(crate) struct Signals {
-    /// When somebody last waited, or was about to; or until when a renewed hold needs it.
-    needed: Mutex<Option<Instant>>,
-    /// It was needed since the task last looked, and that counts as now: an acquisition reads no clock for it. The price is
-    /// one more probe before an idle connection is closed, or one more try where it is refused.
-    used: AtomicBool,
-    /// A waiter has requested the subscription at least once.
-    pub(crate) subscribed: AtomicBool,
-    /// Somebody wants to listen.
-    pub(crate) want: Notify,
-    /// The server sees no subscriber of ours: build anew, beside the command connection of today.
-    pub(crate) repair: Notify,
-    /// The command connection is new: confirm, then tell that messages may be lost.
-    pub(crate) recheck: Notify,
+/// An open push connection.
+struct Subscription {
+    connection: Connection,
+    /// The server process that sends the messages, if it is known.
+    run_id: Option<RunId>,
+    messages: Receiver<Message>,
+    invalidations: Receiver<Invalidation>,
 }
 
-impl Signals {
-    #[inline]
-    pub(crate) fn need(&self) {
-        self.used.store(true, Ordering::Release);
-    }
+enum OpenError {
+    /// The connection failed for a reason that is not specific to pub/sub.
+    Failed(BackendError),
+    /// The user may not subscribe, or the server or proxy does not support it.
+    Refused(BackendError),
+}
 
-    pub(crate) fn need_for(&self, span: Duration) {
-        let mut needed = self.needed.lock().unwrap_or_else(PoisonError::into_inner);
-        *needed = (*needed).max(Some(Instant::now() + span));
-    }
+/// Why a subscription ends.
+enum End {
+    Idle,
+    Broken(&'static str),
+}
 
-    fn idle_for(&self) -> Duration {
-        if self.used.swap(false, Ordering::AcqRel) {
-            self.need_for(Duration::ZERO);
+/// Runs until the node is closed.
+pub(super) async fn run(state: Arc<NodeState>, handler: PushHandler) {
+    state.closed.run_until_cancelled(Subscriber { state: &state, handler }.maintain()).await;
+}
+
+struct Subscriber<'a> {
+    state: &'a NodeState,
+    handler: PushHandler,
+}
+
+impl Subscriber<'_> {
+    async fn maintain(&self) {
+        let (state, server) = (self.state, self.state.address());
+        if !state.config.push {
+            return self.reporting_reconnects(pending()).await;
         }
-        let needed = *self.needed.lock().unwrap_or_else(PoisonError::into_inner);
-        needed.map_or(Duration::MAX, |at| at.elapsed())
-    }
-}
-
-/// The state of the push connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
-    /// It is closed, or an attempt to open it has just begun.
-    Down,
-    /// An attempt to open it is taking long. Waiters poll meanwhile.
-    Opening,
-    Up,
-    /// It could not be opened. Waiters poll, and attempts continue with backoff.
-    Unavailable,
-    /// The server does not let this client subscribe, or push is disabled. Waiters poll.
-    Refused,
-}
-
-impl Standing {
-    pub(crate) fn polls(self) -> bool {
-        matches!(self, Self::Opening | Self::Unavailable | Self::Refused)
-    }
-}
-
-/// Requests the push connection and waits until its state satisfies `ready`. Concurrent callers share one attempt.
-pub(crate) async fn listen(shared: &Shared, ready: impl Fn(&Standing) -> bool) -> Result<(), BackendError> {
-    shared.signals.need();
-    let mut standing = shared.standing.clone();
-    let requested = |standing: &Standing| {
-        if *standing == Standing::Down {
-            shared.signals.want.notify_one();
-        }
-        ready(standing)
-    };
-    let is_ready = standing.wait_for(requested).await.is_ok();
-    if is_ready && !shared.closed.is_cancelled() { Ok(()) } else { Err(BackendError::closed()) }
-}
-
-/// The push task: spawned by `connect`, ends when the server value is closed or dropped, and with it
-/// the connection. Does nothing until somebody listens.
-pub(crate) struct Keeper {
-    pub(crate) shared: Arc<Shared>,
-    pub(crate) standing: watch::Sender<Standing>,
-    pub(crate) pushes: PushHandler,
-}
-
-impl Keeper {
-    pub(crate) async fn run(self) {
-        tokio::select! {
-            () = self.shared.closed.cancelled() => {}
-            () = self.keep() => {}
-        }
-    }
-
-    async fn keep(&self) {
-        if !self.shared.tuning.push {
-            return self.forwarding_rechecks(pending()).await;
-        }
-        let server = self.shared.address();
-        let mut live = self.open_on_demand().await;
+        let mut subscription = self.open_on_demand().await;
         let mut reopened = false;
         loop {
-            let before = self.standing.send_replace(Standing::Up);
-            if before == Standing::Refused {
-                tracing::info!(server, "the server lets this client subscribe by now");
+            let previous = state.push.status.send_replace(PushStatus::Open);
+            if previous == PushStatus::Refused {
+                info!(server, "the server now allows this client to subscribe");
             }
             // Waiters may have missed a message, or are still registered on the server as polling.
-            if std::mem::replace(&mut reopened, true) || before.polls() {
-                self.pushes.tell(Push::Missed);
+            if std::mem::replace(&mut reopened, true) || previous.polls() {
+                self.handler.tell(Push::Missed);
             }
-            let why = self.attend(&mut live).await;
-            self.standing.send_replace(Standing::Down);
-            self.shared.ear.set(None);
-            if why == IDLE {
-                tracing::debug!(server, "no waiters; closing the push connection");
-                live.connection.close(DRAIN).await;
-                live = self.open_on_demand().await;
-            } else {
-                tracing::debug!(server, why, "reopening the push connection");
-                // Close the old one first, or the server would still count it as a subscriber.
-                drop(live);
-                // Also before the first attempt, so that repeated repairs cause no stream of connections.
-                sleep(self.shared.retry_delay(0)).await;
-                live = match self.open_while_needed().await {
-                    Some(live) => live,
+            let end = self.serve(&mut subscription).await;
+            state.push.status.send_replace(PushStatus::Closed);
+            state.tracking.set(None);
+            if let End::Broken(reason) = end {
+                debug!(server, reason, "reopening the push connection");
+                // Closed first, or the server would still count it as a subscriber.
+                drop(subscription);
+                // Even the first attempt is delayed, so that repeated requests cause no stream of connections.
+                sleep(state.retry_delay(0)).await;
+                subscription = match self.open_while_needed().await {
+                    Some(subscription) => subscription,
                     None => self.open_on_demand().await,
                 };
                 metrics::reconnected("pushes");
+            } else {
+                debug!(server, "no waiters; closing the push connection");
+                subscription.connection.close().await;
+                subscription = self.open_on_demand().await;
             }
         }
     }
 
     /// Waits until the connection is requested, and opens it.
-    async fn open_on_demand(&self) -> Live {
-        let signals = &self.shared.signals;
+    async fn open_on_demand(&self) -> Subscription {
+        let push = &self.state.push;
         loop {
-            self.forwarding_rechecks(async {
+            self.reporting_reconnects(async {
                 tokio::select! {
-                    () = signals.want.notified() => {}
-                    () = signals.repair.notified() => {}
+                    () = push.open.notified() => {}
+                    () = push.reopen.notified() => {}
                 }
             })
             .await;
-            if let Some(live) = self.open_while_needed().await {
-                return live;
+            if let Some(subscription) = self.open_while_needed().await {
+                return subscription;
             }
         }
     }
 
-    /// Tries to open the connection until it succeeds or nothing needs it any more.
-    async fn open_while_needed(&self) -> Option<Live> {
-        let Shared { signals, tuning, .. } = &*self.shared;
+    /// Tries to open the connection until it succeeds or is no longer needed.
+    async fn open_while_needed(&self) -> Option<Subscription> {
+        let NodeState { push, config, .. } = self.state;
         let mut failures = 0;
         loop {
-            let pause = match self.attempt().await {
-                Ok(live) => {
+            let delay = match self.open_or_start_polling().await {
+                Ok(subscription) => {
                     // This attempt has served every request made so far.
-                    let _ =
-                        (signals.want.notified().now_or_never(), signals.repair.notified().now_or_never());
-                    return Some(live);
+                    let _ = (push.open.notified().now_or_never(), push.reopen.notified().now_or_never());
+                    return Some(subscription);
                 }
-                Err(shut) => self.failed(shut, failures),
+                Err(error) => self.note_failure(error, failures),
             };
             failures += 1;
-            self.forwarding_rechecks(sleep(pause)).await;
-            while self.standing() == Standing::Refused && signals.idle_for() >= tuning.idle {
-                self.forwarding_rechecks(sleep(tuning.ask_again)).await;
+            self.reporting_reconnects(sleep(delay)).await;
+            while push.status() == PushStatus::Refused && push.idle_time() >= config.push_idle_timeout {
+                self.reporting_reconnects(sleep(config.resubscribe_delay)).await;
             }
-            if self.standing() != Standing::Refused && self.rest() {
+            if push.status() != PushStatus::Refused && self.mark_closed_if_idle() {
                 return None;
             }
         }
     }
 
     /// Makes one attempt, and lets waiters poll if it takes long.
-    async fn attempt(&self) -> Result<Live, Shut> {
-        let mut attempt = std::pin::pin!(open(&self.shared));
-        if self.standing() == Standing::Down {
-            if self.shared.links.round_trip() * OPEN_ROUND_TRIPS < OPEN_GRACE
-                && let Ok(outcome) = timeout(OPEN_GRACE, &mut attempt).await
+    async fn open_or_start_polling(&self) -> Result<Subscription, OpenError> {
+        let mut attempt = pin!(self.open());
+        if self.state.push.status() == PushStatus::Closed {
+            if self.state.links.round_trip() * OPEN_ROUND_TRIPS < OPEN_GRACE
+                && let Ok(result) = timeout(OPEN_GRACE, &mut attempt).await
             {
-                return outcome;
+                return result;
             }
-            self.start_polling(Standing::Opening);
+            self.start_polling(PushStatus::Opening);
         }
         attempt.await
     }
 
-    /// Records a failed attempt, and returns the pause before the next one.
-    fn failed(&self, shut: Shut, earlier_failures: u32) -> Duration {
-        let server = self.shared.address();
-        match shut {
-            Shut::Refused(fault) | Shut::Failed(fault) if self.standing() == Standing::Refused => {
-                tracing::debug!(server, %fault, "still no pub/sub for this client");
+    async fn open(&self) -> Result<Subscription, OpenError> {
+        let state = self.state;
+        let (connection, handshake) = state.open(Purpose::Push).await.map_err(OpenError::Failed)?;
+        let (messages, invalidations) = (connection.client.message_rx(), connection.client.invalidation_rx());
+        let run_id = handshake.identity.as_ref().and_then(Identity::run_id);
+        state.encoder.set_push_run_id(run_id);
+        if let Err(error) = self.subscribe(&connection.client).await {
+            let decoded = state.errors.command(&error);
+            let refused = is_refusal(decoded.kind, error.details());
+            return Err(if refused { OpenError::Refused(decoded) } else { OpenError::Failed(decoded) });
+        }
+        state.tracking.set(handshake.identity);
+        debug!(server = state.address(), "opened the push connection");
+        Ok(Subscription { connection, run_id, messages, invalidations })
+    }
+
+    /// Subscribes, and waits for the server to confirm it. The connection must be closed after an error.
+    ///
+    /// fred returns as soon as `SUBSCRIBE` is written, so a `PING` serves as the barrier. A refusal arrives as the
+    /// reply to that `PING`, which leaves one reply too many on the connection.
+    async fn subscribe(&self, client: &Client) -> Result<(), Error> {
+        let subscribed =
+            timeout(self.state.command_timeout(), client.subscribe(self.state.encoder.channel()));
+        subscribed.await.map_err(|_| Error::new(ErrorKind::Timeout, ""))??;
+        self.ping(client).await
+    }
+
+    async fn ping(&self, client: &Client) -> Result<(), Error> {
+        connection::send(client, "PING", Vec::new(), Some(self.state.command_timeout())).await.map(drop)
+    }
+
+    /// Records a failed attempt, and returns the delay before the next one.
+    fn note_failure(&self, error: OpenError, earlier_failures: u32) -> Duration {
+        let (state, server) = (self.state, self.state.address());
+        match error {
+            OpenError::Refused(error) | OpenError::Failed(error)
+                if state.push.status() == PushStatus::Refused =>
+            {
+                debug!(server, %error, "this client still cannot subscribe");
             }
-            Shut::Refused(fault) => {
-                tracing::warn!(server, %fault, "no pub/sub for this client: it looks at waited locks at intervals");
-                self.start_polling(Standing::Refused);
+            OpenError::Refused(error) => {
+                warn!(server, %error, "this client cannot subscribe; waiters poll at intervals instead");
+                self.start_polling(PushStatus::Refused);
             }
-            Shut::Failed(fault) => {
-                if earlier_failures == 0 && self.shared.links.pick(Link::Background).is_some() {
-                    tracing::warn!(server, %fault, "cannot open the push connection; waiters poll until it opens");
+            OpenError::Failed(error) => {
+                if earlier_failures == 0 && state.links.pick(Link::Background).is_some() {
+                    warn!(server, %error, "cannot open the push connection; waiters poll until it opens");
                 } else {
-                    tracing::debug!(server, %fault, "cannot open the push connection");
+                    debug!(server, %error, "cannot open the push connection");
                 }
-                self.start_polling(Standing::Unavailable);
-                return self.shared.retry_delay(earlier_failures + 1);
+                self.start_polling(PushStatus::Unavailable);
+                return state.retry_delay(earlier_failures + 1);
             }
         }
-        self.shared.tuning.ask_again
+        state.config.resubscribe_delay
     }
 
-    fn standing(&self) -> Standing {
-        *self.standing.borrow()
-    }
-
-    fn start_polling(&self, standing: Standing) {
-        if !self.standing.send_replace(standing).polls() {
+    fn start_polling(&self, status: PushStatus) {
+        if !self.state.push.status.send_replace(status).polls() {
             // Existing waiters expect a message, and would sleep through their grant.
-            self.pushes.tell(Push::Missed);
+            self.handler.tell(Push::Missed);
         }
     }
 
     /// Runs `work` while there is no push connection, and reports reconnects of a command connection meanwhile.
-    async fn forwarding_rechecks(&self, work: impl Future<Output = ()>) {
-        let mut work = std::pin::pin!(work);
+    async fn reporting_reconnects(&self, work: impl Future<Output = ()>) {
+        let mut work = pin!(work);
         loop {
             tokio::select! {
                 () = &mut work => return,
-                () = self.shared.signals.recheck.notified() => self.pushes.tell(Push::Missed),
+                () = self.state.push.reconnected.notified() => self.handler.tell(Push::Missed),
             }
         }
     }
 
-    /// Hands on what arrives, until the connection has to be built anew; says why.
-    async fn attend(&self, live: &mut Live) -> &'static str {
-        let shared = &*self.shared;
-        let every = shared.tuning.probe_every;
-        let mut probe = interval_at(Instant::now() + every, every);
-        probe.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // A probe beside the dispatch, not in it: a slow answer must not hold up grants.
-        let mut probing: Option<Probe> = None;
+    /// Passes messages to the handler until the subscription ends.
+    async fn serve(&self, subscription: &mut Subscription) -> End {
+        let Subscription { connection: Connection { client, task }, run_id, messages, invalidations } =
+            subscription;
+        let push = &self.state.push;
+        // The pings run concurrently with the loop below, so that a slow reply does not delay grants.
+        let mut monitor = pin!(async {
+            loop {
+                sleep(self.state.config.push_ping_interval).await;
+                if self.mark_closed_if_idle() {
+                    return End::Idle;
+                } else if self.ping(client).await.is_err() {
+                    return End::Broken("no reply to a ping");
+                }
+            }
+        });
         loop {
             tokio::select! {
-                message = live.messages.recv() => match message {
-                    Ok(message) => {
-                        self.dispatch(&message, live.process);
-                        continue;
-                    }
+                message = messages.recv() => match message {
+                    Ok(message) => self.dispatch(&message, *run_id),
                     Err(RecvError::Lagged(lost)) => {
-                        tracing::debug!(server = shared.address(), lost, "pushes overran their buffer");
-                        self.pushes.tell(Push::Missed);
-                        continue;
+                        debug!(server = self.state.address(), lost, "the push buffer overflowed");
+                        self.handler.tell(Push::Missed);
                     }
-                    Err(RecvError::Closed) => return "its stream ended",
+                    Err(RecvError::Closed) => return End::Broken("the message stream ended"),
                 },
-                changed = live.changes.recv() => {
-                    self.pushes.tell(match changed {
-                        Ok(changed) => tracking::changed(changed),
-                        Err(RecvError::Lagged(_)) => Push::Changed(Vec::new()),
-                        Err(RecvError::Closed) => return "its changes ended",
-                    });
-                    continue;
+                invalidation = invalidations.recv() => {
+                    // An empty list, as after a flush, means that any key may have changed.
+                    let keys = match invalidation {
+                        Ok(invalidation) => invalidation.keys,
+                        Err(RecvError::Lagged(_)) => Vec::new(),
+                        Err(RecvError::Closed) => return End::Broken("the invalidation stream ended"),
+                    };
+                    self.handler.tell(Push::Changed(keys.into_iter().filter_map(Key::into_string).collect()));
                 }
-                _ = &mut live.connection.task => return "it ended",
-                () = shared.signals.repair.notified() => return "the server sees no subscriber",
-                () = shared.signals.recheck.notified() => {}
-                _ = probe.tick(), if probing.is_none() => {
-                    if self.rest() {
-                        return IDLE;
+                end = &mut monitor => return end,
+                _ = &mut *task => return End::Broken("the connection ended"),
+                () = push.reopen.notified() => return End::Broken("the server sees no subscriber"),
+                () = push.reconnected.notified() => {
+                    if self.subscribe(client).await.is_err() {
+                        return End::Broken("the subscription was not confirmed");
                     }
-                    probing = Some(ping(&live.connection.client, shared.command_timeout()));
-                    continue;
-                }
-                answered = answer(&mut probing) => {
-                    probing = None;
-                    if answered {
-                        continue;
-                    }
-                    return "it is silent";
+                    self.handler.tell(Push::Missed);
                 }
             }
-            if confirm(shared, &live.connection.client).await.is_err() {
-                return "it was not confirmed";
-            }
-            self.standing.send_replace(Standing::Up);
-            self.pushes.tell(Push::Missed);
         }
     }
 
-    /// Ends the listening if nobody has waited for long. Whoever is about to wait notes that first and
-    /// looks at the standing then, so it either finds the channel shut, or keeps it open.
-    fn rest(&self) -> bool {
-        self.standing.send_if_modified(|standing| {
-            let idle = self.shared.signals.idle_for() >= self.shared.tuning.idle;
+    /// Sets the status to `Closed` if the connection is idle, and returns whether it did.
+    ///
+    /// A new waiter records its need before it reads the status, so it either keeps the connection open or finds
+    /// it closed.
+    fn mark_closed_if_idle(&self) -> bool {
+        self.state.push.status.send_if_modified(|status| {
+            let idle = self.state.push.idle_time() >= self.state.config.push_idle_timeout;
             if idle {
-                *standing = Standing::Down;
+                *status = PushStatus::Closed;
             }
             idle
         })
     }
 
-    fn dispatch(&self, message: &Message, from: Option<RunId>) {
-        let shared = &*self.shared;
-        let text = match &message.value {
-            Value::String(text) => Some(&**text),
-            Value::Bytes(bytes) => std::str::from_utf8(bytes).ok(),
-            _ => None,
-        };
-        if let Some(push) = text.and_then(|text| message::push(text, shared.sender.client, from)) {
+    fn dispatch(&self, message: &Message, sender: Option<RunId>) {
+        let payload = message.value.as_bytes().and_then(|bytes| str::from_utf8(bytes).ok());
+        if let Some(push) =
+            payload.and_then(|payload| message::decode(payload, self.state.encoder.client, sender))
+        {
             tracing::trace!(?push, "push");
-            self.pushes.tell(push);
+            self.handler.tell(push);
         } else {
-            // Whoever may publish to the channel can say anything.
-            tracing::debug!(server = shared.address(), "a push that is not understood is dropped");
+            // Any client with access to the channel can publish to it.
+            debug!(server = self.state.address(), "ignoring a malformed push message");
         }
     }
 }
 
-type Probe = Pin<Box<dyn Future<Output = bool> + Send>>;
-
-fn ping(client: &Client, within: Duration) -> Probe {
-    let client = client.clone();
-    Box::pin(async move { connection::send(&client, "PING", Vec::new(), within).await.is_ok() })
-}
-
-async fn answer(probing: &mut Option<Probe>) -> bool {
-    match probing {
-        Some(probe) => probe.await,
-        None => pending().await,
-    }
+/// Returns `true` if an error shows that `SUBSCRIBE` is denied or unknown.
+fn is_refusal(kind: BackendErrorKind, reply: &str) -> bool {
+    kind == BackendErrorKind::Denied || (kind == BackendErrorKind::Protocol && reply.starts_with("ERR"))
 }
 
 #[cfg(test)]
@@ -365,13 +320,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_watched_hold_needs_the_connection_for_all_of_its_lease() {
-        let signals = Signals::default();
-        signals.need_for(Duration::from_secs(600));
-        signals.need();
-        // It gets its time by this look.
-        signals.idle_for();
-        std::thread::sleep(Duration::from_millis(1));
-        assert_eq!(signals.idle_for(), Duration::ZERO);
+    fn unknown_subscribe_command_is_a_refusal() {
+        assert!(is_refusal(BackendErrorKind::Protocol, "ERR unknown command 'SUBSCRIBE'"));
+        assert!(!is_refusal(BackendErrorKind::Protocol, "invalid frame"));
+        assert!(!is_refusal(BackendErrorKind::Unavailable, "ERR max number of clients reached"));
     }
 }

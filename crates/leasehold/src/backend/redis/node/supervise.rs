@@ -15,22 +15,22 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::DropGuard;
 use tracing::{debug, warn};
 
-use super::state::Shared;
+use super::state::NodeState;
 use crate::backend::api::BackendError;
 use crate::backend::redis::codec::error::is_reply;
-use crate::backend::redis::conn::connection::{self, Connection, DRAIN, Purpose};
+use crate::backend::redis::conn::connection::{self, Connection, Purpose};
 use crate::backend::redis::conn::links::Link;
 use crate::backend::redis::conn::session::Session;
 use crate::base::{clock, metrics};
 
-/// The least time that a ping gets before a replacement is opened.
+/// The minimum time that a ping gets before a replacement is opened.
 const HEAD_START: Duration = Duration::from_millis(50);
 
-/// Replaced connections that may stay open for late replies. While the server pauses writes, every replacement
-/// stalls in turn. The oldest are kept, because a slow server answers them first.
+/// The number of replaced connections that may stay open for late replies. While the server pauses writes, every
+/// replacement stalls in turn. The oldest are kept, because a slow server replies to them first.
 const MAX_DRAINING: usize = 2;
 
-/// Failed attempts after which a missing background connection is reported.
+/// The number of failed attempts after which a missing background connection is reported.
 const WARN_AFTER: u32 = 3;
 
 /// A session and the task that drives it. Dropping it closes the connection.
@@ -41,41 +41,41 @@ struct Established {
 }
 
 /// Runs until the client is closed, or the link's runtime shuts down.
-pub(crate) async fn run(shared: Arc<Shared>, link: Link) {
+pub(super) async fn run(state: Arc<NodeState>, link: Link) {
     let mut current = None;
-    shared.closed.run_until_cancelled(Supervisor { shared: &shared, link }.maintain(&mut current)).await;
+    state.closed.run_until_cancelled(Supervisor { state: &state, link }.maintain(&mut current)).await;
     if let Some(Established { connection, _end, .. }) = current {
-        connection.close(DRAIN).await;
+        connection.close().await;
     }
 }
 
 struct Supervisor<'a> {
-    shared: &'a Arc<Shared>,
+    state: &'a Arc<NodeState>,
     link: Link,
 }
 
 impl Supervisor<'_> {
     async fn maintain(&self, current: &mut Option<Established>) {
-        let shared = self.shared;
+        let state = self.state;
         let mut retiring = JoinSet::new();
         let mut next = self.connect().await;
         let mut was_superseded = false;
         let mut replace_after = Instant::now();
         loop {
             let session = Arc::clone(&next.session);
-            if !shared.links.was_connected() {
+            if !state.links.was_connected() {
                 // The push connection will lead to the same process, once it is opened.
-                shared.sender.channel.lead_to(session.process());
+                state.encoder.set_push_run_id(session.run_id());
             }
-            shared.links.install(self.link, &session, was_superseded);
-            debug!(server = shared.address(), link = ?self.link, "connected");
+            state.links.install(self.link, &session, was_superseded);
+            debug!(server = state.address(), link = ?self.link, "connected");
             if let Some(previous) = current.take() {
                 self.announce_reconnect(&session);
                 while retiring.try_join_next().is_some() {}
                 let drain = retiring.len() < MAX_DRAINING;
-                retiring.spawn(retire(Arc::clone(shared), previous, Arc::clone(&session), drain));
+                retiring.spawn(retire(Arc::clone(state), previous, Arc::clone(&session), drain));
                 // A server that stalls or refuses writes for long must not cause a stream of connections.
-                replace_after = Instant::now() + shared.tuning.retry_cap;
+                replace_after = Instant::now() + state.config.retry_cap;
             }
             let connection = &mut current.insert(next).connection;
             let when_demoted = async {
@@ -96,36 +96,36 @@ impl Supervisor<'_> {
             (next, was_superseded) = if let Some(replacement) = replacement {
                 replacement
             } else {
-                debug!(server = shared.address(), link = ?self.link, "connection lost");
+                debug!(server = state.address(), link = ?self.link, "connection lost");
                 session.ended.cancel();
-                sleep(shared.retry_delay(0)).await;
+                sleep(state.retry_delay(0)).await;
                 (self.connect().await, false)
             };
         }
     }
 
-    /// Replies were lost with the previous connection, and the push connection may lead to another server now.
+    /// Notifies the subscriber that replies may have been lost, and that the server may be a different one now.
     fn announce_reconnect(&self, session: &Session) {
-        let shared = self.shared;
+        let state = self.state;
         metrics::reconnected("commands");
-        shared.signals.recheck.notify_one();
-        if session.identity.as_ref().is_some_and(|identity| !shared.ear.fits(identity)) {
-            shared.signals.repair.notify_one();
+        state.push.reconnected.notify_one();
+        if session.identity.as_ref().is_some_and(|identity| !state.tracking.note_reconnect(identity)) {
+            state.push.reopen.notify_one();
         }
     }
 
     /// Pings the server at intervals and on request. Returns a new connection if one is established before the
     /// reply to an overdue ping arrives.
     async fn replace_when_stalled(&self, session: &Session, not_before: Instant) -> Established {
-        let Shared { links, tuning, .. } = &**self.shared;
+        let NodeState { links, config, .. } = &**self.state;
         loop {
-            let _ = timeout(tuning.keep_alive, session.probe.notified()).await;
+            let _ = timeout(config.keep_alive, session.probe.notified()).await;
             let (sent, expected) = (clock::now(), links.round_trip());
             let head_start = HEAD_START + expected * 2;
             let replacement = async {
                 while session.stalled_since().is_none() {
                     let since = clock::now();
-                    if timeout(self.shared.command_timeout(), session.probe.notified()).await.is_err() {
+                    if timeout(self.state.command_timeout(), session.probe.notified()).await.is_err() {
                         links.note_overdue(session, since);
                     }
                 }
@@ -145,74 +145,74 @@ impl Supervisor<'_> {
         }
     }
 
-    /// Connects, retrying until it succeeds. An attempt that hangs does not delay the next one: a slow link
-    /// needs patience, and a route that has just been repaired needs a new attempt.
+    /// Connects, retrying until it succeeds. An attempt that hangs does not delay the next one: on a slow link
+    /// the old attempt may still succeed, and after a network outage only a new one will.
     async fn connect(&self) -> Established {
-        let shared = self.shared;
+        let state = self.state;
         let mut attempts = FuturesUnordered::from_iter([self.attempt()]);
-        let mut next_attempt = Instant::now() + shared.hung_attempt_after();
+        let mut next_attempt = Instant::now() + state.hung_attempt_after();
         let mut failures = 0;
         loop {
-            let fault = tokio::select! {
+            let error = tokio::select! {
                 biased;
                 Some(attempt) = attempts.next() => match attempt {
                     Ok(established) => return established,
-                    Err(fault) => fault,
+                    Err(error) => error,
                 },
                 () = sleep_until(next_attempt) => {
                     attempts.push(self.attempt());
-                    next_attempt = Instant::now() + shared.hung_attempt_after();
+                    next_attempt = Instant::now() + state.hung_attempt_after();
                     continue;
                 }
             };
-            debug!(server = shared.address(), link = ?self.link, %fault, "connection attempt failed");
+            debug!(server = state.address(), link = ?self.link, %error, "connection attempt failed");
             failures += 1;
             if failures == WARN_AFTER
-                && !shared.links.is_open(Link::Background)
-                && shared.links.is_open(Link::Foreground)
+                && !state.links.is_open(Link::Background)
+                && state.links.is_open(Link::Foreground)
             {
                 warn!(
-                    server = shared.address(), %fault,
+                    server = state.address(), %error,
                     "cannot open the background connection; until it opens, renewals depend on the runtime that \
                      connected the client"
                 );
             }
-            shared.links.note_failed_attempt(self.link, fault);
+            state.links.note_failed_attempt(self.link, error);
             if attempts.is_empty() {
-                next_attempt = Instant::now() + shared.retry_delay(failures);
+                next_attempt = Instant::now() + state.retry_delay(failures);
             }
         }
     }
 
     async fn attempt(&self) -> Result<Established, BackendError> {
-        let shared = self.shared;
-        let (connection, greeting) = shared.open(Purpose::Commands).await?;
-        let session = Arc::new(Session::new(connection.client.clone(), greeting.identity));
-        shared.links.note_probe(self.link, &session, greeting.round_trip);
+        let state = self.state;
+        let (connection, handshake) = state.open(Purpose::Commands).await?;
+        let session = Arc::new(Session::new(connection.client.clone(), handshake.identity));
+        state.links.note_probe(self.link, &session, handshake.round_trip);
         Ok(Established { _end: session.ended.clone().drop_guard(), session, connection })
     }
 }
 
 /// Completes when the server replies to a `PING`, even with an error.
 async fn ping(session: &Session) {
-    if !is_reply(&connection::send_raw(&session.client, "PING", Vec::new(), None).await) {
+    if !is_reply(&connection::send(&session.client, "PING", Vec::new(), None).await) {
         // The connection has ended, which the supervisor sees from its task.
         pending::<()>().await;
     }
 }
 
-/// Closes a replaced connection; with `drain`, only when no call waits for a reply on it. It is closed on the server
-/// too, if the user may do that, so that requests still in the network never run.
-async fn retire(shared: Arc<Shared>, old: Established, successor: Arc<Session>, drain: bool) {
+/// Closes a replaced connection. With `drain`, first waits until no call expects a reply on it. If the user has the
+/// permission, it is also closed on the server, so that requests still in the network never run.
+async fn retire(state: Arc<NodeState>, old: Established, successor: Arc<Session>, drain: bool) {
     while drain && Arc::strong_count(&old.session) > 1 && !old.connection.task.is_finished() {
         sleep(Duration::from_millis(20)).await;
     }
     let identity = old.session.identity.clone();
     drop(old);
     if let (Some(old), Some(new)) = (&identity, &successor.identity)
-        && !shared.kill_denied.load(Ordering::Relaxed)
-        && !connection::kill(&successor.client, old, new, shared.command_timeout()).await
+        && !state.kill_denied.load(Ordering::Relaxed)
+        && !connection::kill(&successor.client, old, new, state.command_timeout()).await
     {
-        shared.kill_denied.store(true, Ordering::Relaxed);
+        state.kill_denied.store(true, Ordering::Relaxed);
     }
 }

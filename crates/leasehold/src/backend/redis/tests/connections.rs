@@ -14,7 +14,7 @@ pub(super) fn quick() -> NodeConfig {
     NodeConfig {
         connect_timeout: Duration::from_millis(500),
         command_timeout: Duration::from_millis(200),
-        probe_every: Duration::from_millis(100),
+        push_ping_interval: Duration::from_millis(100),
         ..NodeConfig::default()
     }
 }
@@ -250,7 +250,7 @@ async fn many_calls_make_one_repair() {
     assert!(matches!(reply.body, AcquireReply::Queued { subscribers: Subscribers::Count(0), .. }));
     b.listen().await;
     for _ in 0..100 {
-        b.server.shared.signals.repair.notify_one();
+        b.server.reopen_push();
     }
     missed(&mut b).await;
     let reply = b.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
@@ -344,5 +344,5 @@ async fn where_nobody_listens_the_error_says_so() {
     let Err(refused) = Client::connect("redis://127.0.0.1:1".to_owned(), "", quick()).await else {
         panic!("connected")
     };
-    assert!(refused.text.starts_with("cannot connect: "), "{refused}");
+    assert!(refused.text.starts_with("cannot connect to 127.0.0.1:1: "), "{refused}");
 }

@@ -10,7 +10,7 @@ use leasehold_testkit::{Direction, Relay, stats};
 use super::refusals::{empty, fill};
 use super::*;
 use crate::backend::api::{BackendErrorKind, Call};
-use crate::backend::redis::node::batch::FEW;
+use crate::backend::redis::node::batch_queue::FEW;
 
 /// Polls each of them once, in their order.
 async fn begin<T>(calls: &mut [Pin<&mut T>])

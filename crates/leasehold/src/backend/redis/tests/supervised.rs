@@ -7,6 +7,7 @@ use leasehold_testkit::{Direction, Relay};
 use super::connections::{PATIENT, SHORT, connections, missed, quick, served};
 use super::*;
 use crate::backend::api::BackendErrorKind;
+use crate::backend::redis::codec::error::ErrorDecoder;
 use crate::backend::redis::conn::connection::{Connection, Purpose, kill};
 
 #[tokio::test]
@@ -14,7 +15,7 @@ async fn trap_f29_case_p5_the_push_connection_is_closed_when_nobody_waits_and_op
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "idle");
-    let tuning = NodeConfig { idle: Duration::from_millis(300), ..quick() };
+    let tuning = NodeConfig { push_idle_timeout: Duration::from_millis(300), ..quick() };
     let mut holder = Client::of(&server).await;
     let mut client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
     for _ in 0..2 {
@@ -40,7 +41,7 @@ async fn the_push_connection_stays_while_somebody_waits() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "busy");
     let mut holder = Client::of(&server).await;
-    let tuning = NodeConfig { idle: IDLE, ..quick() };
+    let tuning = NodeConfig { push_idle_timeout: IDLE, ..quick() };
     let mut client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
     client.listen().await;
     holder.hold(&keys).await;
@@ -97,9 +98,11 @@ async fn only_a_connections_own_predecessor_is_ended() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let config = Endpoint::from_url(&server.url()).unwrap().config().unwrap();
+    let errors =
+        ErrorDecoder { address: server.address().to_owned(), prefix: String::new(), uses_tls: false };
     let open = async || {
         let (connection, greeting) =
-            Connection::open(&config, Purpose::Commands, "a", "", PATIENT).await.unwrap();
+            Connection::open(&config, Purpose::Commands, "a", &errors, PATIENT).await.unwrap();
         (connection, greeting.identity.unwrap())
     };
     let ((_past, old), (stands, now)) = (open().await, open().await);
@@ -107,11 +110,11 @@ async fn only_a_connections_own_predecessor_is_ended() {
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     for old in [&old, &old, &now] {
         assert!(kill(&stands.client, old, &now, PATIENT).await, "also where it has ended by itself");
-        let own = ask(&mut admin, &["CLIENT", "LIST", "ID", &now.number.to_string()]).await.text();
+        let own = ask(&mut admin, &["CLIENT", "LIST", "ID", &now.client_id.to_string()]).await.text();
         assert_ne!(own, "", "it ended itself");
     }
     // Not asked through itself, which would wait for an answer.
-    let left = ask(&mut admin, &["CLIENT", "LIST", "ID", &old.number.to_string()]).await.text();
+    let left = ask(&mut admin, &["CLIENT", "LIST", "ID", &old.client_id.to_string()]).await.text();
     assert_eq!(left, "", "it stands");
 }
 
@@ -141,7 +144,7 @@ async fn case_p8_a_client_polls_for_as_long_as_it_may_not_subscribe() {
     let keys = keys(&server, "may");
     let user = server.user().to_owned();
     ask(&mut admin, &["ACL", "SETUSER", &user, "-subscribe"]).await;
-    let tuning = NodeConfig { ask_again: Duration::from_millis(100), ..NodeConfig::default() };
+    let tuning = NodeConfig { resubscribe_delay: Duration::from_millis(100), ..NodeConfig::default() };
     let mut holder = Client::of(&server).await;
     let mut client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
     client.listen().await;
@@ -168,7 +171,7 @@ async fn a_client_goes_on_polling_when_it_cannot_ask_whether_it_may_subscribe() 
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "-subscribe"]).await;
-    let tuning = NodeConfig { ask_again: Duration::from_millis(50), ..NodeConfig::default() };
+    let tuning = NodeConfig { resubscribe_delay: Duration::from_millis(50), ..NodeConfig::default() };
     let client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
     client.listen().await;
     ask(&mut admin, &["CONFIG", "SET", "maxclients", "2"]).await;

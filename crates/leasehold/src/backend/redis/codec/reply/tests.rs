@@ -1,12 +1,14 @@
-//! Answers that a server seldom gives.
+//! Replies that are hard to provoke from a real server.
 
 use fred::bytes::Bytes;
 
 use super::*;
-use crate::backend::api::BackendErrorKind;
 
-fn words(words: &[&str]) -> Value {
-    Value::Array(words.iter().map(|word| Value::String((*word).into())).collect())
+const OWNER: OwnerId = OwnerId { client: uuid::Uuid::nil(), count: 1 };
+const LEASE: Duration = Duration::from_secs(30);
+
+fn array(fields: &[&str]) -> Value {
+    Value::Array(fields.iter().map(|field| Value::String((*field).into())).collect())
 }
 
 fn keys(kind: Kind) -> Keys {
@@ -14,79 +16,76 @@ fn keys(kind: Kind) -> Keys {
 }
 
 #[test]
-fn a_text_is_a_text_in_whichever_form_it_comes() {
+fn any_scalar_converts_to_a_string() {
     for value in [Value::String("7".into()), Value::Bytes(Bytes::from_static(b"7")), Value::Integer(7)] {
-        assert_eq!(&*text(value).unwrap(), "7");
+        assert_eq!(&*string(value).unwrap(), "7");
     }
-    assert_eq!(&*text(Value::Bytes(Bytes::from_static(b"a\xff"))).unwrap(), "a\u{fffd}");
-    assert_eq!(text(Value::Null).unwrap_err().kind, BackendErrorKind::Protocol);
+    assert_eq!(&*string(Value::Bytes(Bytes::from_static(b"a\xff"))).unwrap(), "a\u{fffd}");
+    assert_eq!(string(Value::Null).unwrap_err().kind, BackendErrorKind::Protocol);
 }
 
 #[test]
-fn who_asks_for_several_locks_or_for_a_change_may_come_too_late() {
-    let void = all_taken(words(&["void", "1"]), &keys(Kind::Lock)).unwrap();
-    assert!(matches!(void.body, AcquireAllReply::Void));
-    let other = all_taken(words(&["kind", "1", "s", "2"]), &keys(Kind::Lock)).unwrap();
-    let AcquireAllReply::Refused(2, other) = other.body else { panic!("{other:?}") };
-    assert_eq!((other.kind, other.may_have_run), (BackendErrorKind::OtherKind, false));
-    assert!(other.text.contains("a semaphore"), "{other}");
-    let gone = changed(words(&["no", "1", "0", ""]), &keys(Kind::Semaphore)).unwrap();
-    assert_eq!(gone.body, ChangeReply::Gone);
+fn decodes_refusals_of_acquire_all_and_change() {
+    let lock = keys(Kind::Lock);
+    let request = AcquireAll { locks: vec![(&lock, OWNER); 3], lease: LEASE, who: "p1@host/" };
+    let decode = |fields: &[&str]| acquire_all(array(fields), &request).map(|reply| reply.body);
+    assert!(matches!(decode(&["void", "1"]), Ok(AcquireAllReply::Void)));
+    assert!(decode(&["held", "1", "7", "250"]).is_err(), "two holds are missing");
+    let refused = decode(&["kind", "1", "s", "2"]);
+    let Ok(AcquireAllReply::Refused(2, error)) = refused else { panic!("{refused:?}") };
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::OtherKind, false));
+    assert!(error.text.contains("a semaphore"), "{error}");
+    let reply = change(array(&["no", "1", "0", ""]), &keys(Kind::Semaphore)).unwrap();
+    assert_eq!(reply.body, ChangeReply::Gone);
 }
 
 #[test]
-fn a_look_changes_nothing_whatever_becomes_of_it() {
-    assert!(!crate::backend::redis::node::backend::unchanged(BackendError::protocol("x")).may_have_run);
-}
-
-#[test]
-fn every_vote_is_understood() {
-    let (client, lease) = (uuid::Uuid::nil(), Duration::from_secs(30));
-    let (born, who) = ("born".into(), "p1@host/".into());
-    let asked =
-        Vote { keys: keys(Kind::Lock), born, owner: OwnerId { client, count: 1 }, lease, who, least: 0 };
-    let vote = |told: &[&str]| voted(words(told), &asked).map(|reply| reply.body);
-    let span = Duration::from_millis(250);
-    let yes = vote(&["yes", "9", "7", "250", "4"]);
+fn decodes_every_vote() {
+    let request = Vote {
+        keys: keys(Kind::Lock),
+        born: "born".into(),
+        owner: OWNER,
+        lease: LEASE,
+        who: "p1@host/".into(),
+        least: 0,
+    };
+    let decode = |fields: &[&str]| vote(array(fields), &request).map(|reply| reply.body);
+    let ttl = Duration::from_millis(250);
+    let yes = decode(&["yes", "9", "7", "250", "4"]);
     let Ok(VoteReply::Yes { token: 7, remaining, age }) = yes else { panic!("{yes:?}") };
-    assert_eq!((remaining, age), (span, Duration::from_micros(5)));
-    let short = voted(Value::String("t7 s9 l30000 b4".into()), &asked).unwrap();
-    let VoteReply::Yes { token: 7, remaining, age } = short.body else { panic!("{short:?}") };
-    assert_eq!((short.at, remaining, age), (ServerTime(9), lease, Duration::from_micros(5)));
-    assert_eq!(
-        voted(Value::String("t7 s9 l30000".into()), &asked).unwrap_err().kind,
-        BackendErrorKind::Protocol
-    );
-    let busy = vote(&["busy", "1", "250", "several", "", "", ""]);
-    let Ok(VoteReply::Busy(seen)) = busy else { panic!("{busy:?}") };
-    assert!(
-        matches!((seen.remaining, seen.holder), (Remaining::For(left), Some(Holder::Several)) if left == span)
-    );
-    assert!(matches!(vote(&["void", "1"]), Ok(VoteReply::Void)));
-    assert_eq!(vote(&["kind", "1", "s"]).unwrap_err().kind, BackendErrorKind::OtherKind);
+    assert_eq!((remaining, age), (ttl, Duration::from_micros(5)));
+
+    let fast = vote("t7 s9 l30000 b4".into(), &request).unwrap();
+    let VoteReply::Yes { token: 7, remaining, age } = fast.body else { panic!("{fast:?}") };
+    assert_eq!((fast.at, remaining, age), (ServerTime(9), LEASE, Duration::from_micros(5)));
+    assert_eq!(vote("t7 s9 l30000".into(), &request).unwrap_err().kind, BackendErrorKind::Protocol);
+
+    let busy = decode(&["busy", "1", "250", "several", "", "", ""]);
+    let Ok(VoteReply::Busy(contention)) = busy else { panic!("{busy:?}") };
+    assert_eq!((contention.remaining, contention.holder), (Remaining::For(ttl), Some(Holder::Several)));
+    assert!(matches!(decode(&["void", "1"]), Ok(VoteReply::Void)));
+    assert_eq!(decode(&["kind", "1", "s"]).unwrap_err().kind, BackendErrorKind::OtherKind);
 }
 
 #[test]
-fn a_fact_is_found_whatever_stands_beside_it() {
-    let word = |text| Facts::word(text, b's');
-    assert_eq!(word("t7 s9 l30000"), Some(9));
-    assert_eq!(word("s0"), Some(0));
-    assert_eq!(word("s18446744073709551615 t1"), Some(u64::MAX));
-    assert_eq!(word("s sx s-1 s+1 s1x  s8"), Some(8), "the first that is a number");
-    for none in ["", " ", "s", "s18446744073709551616", "ts9", "t9", "s9é", "és9"] {
-        assert_eq!(word(none), None, "{none:?}");
+fn metadata_items_are_found_among_malformed_ones() {
+    let since = |metadata| metadata_item(metadata, 's');
+    assert_eq!(since("t7 s9 l30000"), Some(9));
+    assert_eq!(since("s0"), Some(0));
+    assert_eq!(since("s18446744073709551615 t1"), Some(u64::MAX));
+    assert_eq!(since("s sx s-1 s+1 s1x  s8"), Some(8), "the first valid number counts");
+    for metadata in ["", " ", "s", "s18446744073709551616", "ts9", "t9", "s9é", "és9"] {
+        assert_eq!(since(metadata), None, "{metadata:?}");
     }
 }
 
-/// Which hold an answer is about is told by its place alone.
 #[test]
-fn a_batch_with_an_answer_too_few_or_too_many_renews_nothing() {
-    let (owner, lease) = (OwnerId { client: uuid::Uuid::nil(), count: 1 }, Duration::from_secs(30));
-    let batch = [(); 2].map(|()| Renew { keys: keys(Kind::Lock), owner, lease, watch: false });
+fn renewal_with_the_wrong_number_of_results_fails() {
+    let holds = [(); 2].map(|()| Renew { keys: keys(Kind::Lock), owner: OWNER, lease: LEASE, watch: false });
     for count in 1..=3 {
-        let facts = vec!["t7"; count];
-        for value in [words(&facts), Value::String(facts.join("\n").into())] {
-            assert_eq!(renewed(value, &batch, "").is_ok(), count == 2, "{count}");
+        let metadata = vec!["t7"; count];
+        for value in [array(&metadata), metadata.join("\n").into()] {
+            assert_eq!(renew(value, &holds, BackendError::garbled).is_ok(), count == 2, "{count}");
         }
     }
 }

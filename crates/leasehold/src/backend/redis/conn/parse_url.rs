@@ -1,8 +1,8 @@
 //! The URL parser. [`ConnectionInfo`](crate::ConnectionInfo) documents the syntax.
 //!
-//! Whatever a URL specifies is either honoured or refused: two clients that read one URL differently would lock in
-//! different places. Errors contain no part of the URL except the name of a parameter, because any other part may
-//! be a misplaced password.
+//! Every part of a URL is either honoured or refused, because two clients that read one URL differently would
+//! lock in different places. Errors contain no part of the URL except the name of a parameter, because any other
+//! part may be a misplaced password.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use fred::types::config::{Config, ServerConfig};
 use percent_encoding::percent_decode_str;
 use url::{Host, ParseError, Position, Url};
 
-use super::BadEndpoint::{self, Malformed, Parameter, Unsupported};
+use super::endpoint_error::BadEndpoint::{self, Malformed, Parameter, Unsupported};
 
 const DEFAULT_PORT: u16 = 6379;
 
@@ -38,7 +38,8 @@ pub(super) fn parse(input: &str) -> Result<Parsed, BadEndpoint> {
         ParseError::RelativeUrlWithoutBase => Malformed("unknown scheme"),
         _ => Malformed("invalid host"),
     })?;
-    // A lone word may be a password in the wrong variable. As a host, it would reach DNS and the logs.
+    // A value without scheme and port may be a password in the wrong variable.
+    // As a host name, it would reach DNS and the logs.
     if !has_scheme && url.port().is_none() {
         return Err(Malformed("no scheme"));
     }
@@ -209,85 +210,4 @@ fn is_name_char(c: char) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    fn error(url: &str) -> String {
-        parse(url).err().unwrap_or_else(|| panic!("{url} was accepted")).to_string()
-    }
-
-    #[test]
-    fn the_database_comes_from_the_path_or_the_parameter() {
-        for (url, database) in [
-            ("redis://h", None),
-            ("redis://h/?#", None),
-            ("redis://h/3\r\n", Some(3)),
-            ("redis://h?db=3&", Some(3)),
-            ("redis://h/3?db=3&%64b=%33", Some(3)),
-            ("h:7/3?ssl=False&protocol=2", Some(3)),
-        ] {
-            assert_eq!(parse(url).unwrap().config.database, database, "{url}");
-        }
-    }
-
-    #[test]
-    fn tls_comes_from_the_scheme_or_the_parameter() {
-        for url in [
-            "valkeys://h",
-            "redis://h?ssl=True",
-            "redis://h?db=1&tls=1",
-            "rediss://h?ssl=true&ssl_cert_reqs=CERT_REQUIRED&ssl_check_hostname=true",
-        ] {
-            assert!(parse(url).unwrap().tls, "{url}");
-        }
-    }
-
-    #[test]
-    fn a_parameter_that_cannot_be_honoured_is_refused_by_name() {
-        for (url, message) in [
-            ("rediss://h?ssl=false", "`ssl` contradicts"),
-            ("redis://h?ssl=true&tls=false", "`tls` contradicts"),
-            ("redis://h/0?db=1", "`db` contradicts"),
-            ("redis://h?db=256", "`db` must be"),
-            ("redis://h?db=", "`db` must be"),
-            ("redis://h?db=1;ssl=true", "`db` must be"),
-            ("redis://h?ssl", "`ssl` needs a value"),
-            ("redis://h?DB=1", "`DB` is not supported"),
-            ("redis://h?protocol=3", "`protocol`"),
-            ("redis://h?password=a@b", "`password` is not supported"),
-            ("rediss://h?ssl_cert_reqs=none", "`ssl_cert_reqs` cannot"),
-            ("redis://h?ssl_cert_reqs=required", "`ssl_cert_reqs` needs TLS"),
-        ] {
-            assert!(error(url).contains(message), "{url}: {}", error(url));
-        }
-    }
-
-    #[test]
-    fn an_unescaped_password_is_explained_and_not_repeated() {
-        for password in
-            ["a/s3cret", "a?s3cret", "a#s3cret", "1/s3cret", "1?s3cret=x", "1#s3cret", "a@b?s3cret="]
-        {
-            let error = error(&format!("redis://user:{password}@h"));
-            assert!(error.contains("percent-encode") && !error.contains("s3cret"), "{password}: {error}");
-        }
-    }
-
-    proptest! {
-        /// fred's parser is the reference for URLs without parameters.
-        #[test]
-        fn a_url_without_parameters_means_what_it_means_to_fred(
-            url in r"redis://([a-z]{0,3}(:[a-z0-9%:@+ é]{0,6})?@)?([a-zA-Z0-9._-]{1,5}|\[::1\])(:[0-9]{0,5})?(/[0-9]{0,3})?",
-        ) {
-            let parts = |config: Config| (config.server, config.username, config.password, config.database);
-            let ours = parse(&url).ok().map(|parsed| parts(parsed.config));
-            prop_assert_eq!(ours, Config::from_url_centralized(&url).ok().map(parts));
-        }
-
-        #[test]
-        fn no_input_panics(url in r"(redis://|rediss://|unix://|/)?([:/@?#&=%\[\] é1a]|db|ssl){0,12}") {
-            let _ = parse(&url);
-        }
-    }
-}
+mod tests;

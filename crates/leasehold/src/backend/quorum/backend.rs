@@ -1,0 +1,247 @@
+//! Connects a quorum, and implements the backend trait for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::{BoxFuture, join_all};
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::mpsc;
+use tracing::debug;
+
+use super::error::no_majority;
+use super::member::Member;
+use super::state::QuorumState;
+use super::votes::Votes;
+use super::{acquire, inspect, release, renew};
+use crate::backend::api::{
+    Acquire, AcquireReply, Backend, BackendError, Call, Capabilities, Claim, Delivery, LockSnapshot, Mode,
+    Ownership, RaiseToken, Release, ReleaseReply, Renew, Reply, ShardStatus, Target, Timeout, Voter,
+};
+use crate::backend::redis::{Connector, Endpoint};
+use crate::base::key::Keys;
+
+/// How long `close` waits for background releases, which are retried at least once a second.
+const CLEANUP_GRACE: Duration = Duration::from_secs(2);
+
+/// The shortest delay between attempts to reach a server for the first time.
+const MIN_CONNECT_DELAY: Duration = Duration::from_millis(20);
+
+pub(crate) struct Quorum {
+    state: Arc<QuorumState>,
+    /// The addresses of all servers.
+    address: String,
+}
+
+impl Quorum {
+    /// Connects to a majority of the servers. Attempts to reach the others continue in the background.
+    pub(crate) async fn connect(
+        mut endpoints: Vec<Endpoint>,
+        connector: &Connector,
+        settle: Duration,
+    ) -> Result<Arc<dyn Backend>, BackendError> {
+        let mut connector = connector.clone();
+        // Only a majority can decide that a hold is lost, so one server's invalidation is of no use.
+        connector.tuning.watch = false;
+        endpoints.sort_by(|a, b| a.address().cmp(b.address()));
+        let addresses: Vec<_> = endpoints.iter().map(Endpoint::address).collect();
+        let members = addresses.iter().copied().map(Member::new).collect();
+        let state = Arc::new(QuorumState::new(members, connector, settle));
+        // Dropping it, also on an error or a cancellation, stops the tasks.
+        let quorum = Self { state: state.clone(), address: addresses.join(", ") };
+
+        let (report, mut first_attempts) = mpsc::unbounded_channel();
+        for (server, endpoint) in endpoints.into_iter().enumerate() {
+            state.connector.background.spawn(connect_member(state.clone(), server, endpoint, report.clone()));
+        }
+        drop(report);
+        // After this time, servers that hang are waited for only if the majority needs them.
+        let mut deadline = std::pin::pin!(tokio::time::sleep(state.connector.tuning.connect_timeout));
+        let (mut connected, mut failures) = (0, Votes::default());
+        loop {
+            tokio::select! {
+                attempt = first_attempts.recv() => match attempt {
+                    Some((_, Ok(()))) => connected += 1,
+                    Some((server, Err(error))) => failures.record_error(server, error),
+                    None => break,
+                },
+                () = &mut deadline, if connected >= state.majority => break,
+            }
+        }
+        if connected < state.majority {
+            return Err(no_majority(&state.members, &failures).without_effect());
+        }
+        Ok(Arc::new(quorum))
+    }
+
+    fn backends(&self, servers: impl IntoIterator<Item = usize>) -> impl Iterator<Item = &Arc<dyn Voter>> {
+        servers.into_iter().filter_map(|server| self.state.members[server].backend())
+    }
+}
+
+/// Connects to one server, retrying until it succeeds or the quorum is closed. Reports the first attempt's result.
+async fn connect_member(
+    quorum: Arc<QuorumState>,
+    server: usize,
+    endpoint: Endpoint,
+    report: mpsc::UnboundedSender<(usize, Result<(), BackendError>)>,
+) {
+    let (member, connector) = (&quorum.members[server], &quorum.connector);
+    let attempts = async {
+        let (mut report, mut failures) = (Some(report), 0_u32);
+        loop {
+            let result = connector.connect(&endpoint).await.map(|node| member.note_connected(node));
+            if let Some(report) = report.take() {
+                let _ = report.send((server, result.clone()));
+            }
+            let Err(error) = result else { return };
+            debug!(server = member.address, %error, "cannot connect to a server of the quorum yet");
+            member.note_connect_failure(error);
+            failures = failures.saturating_add(1);
+            tokio::time::sleep(
+                connector.tuning.backoff().delay(failures, &quorum.rng).max(MIN_CONNECT_DELAY),
+            )
+            .await;
+        }
+    };
+    quorum.closed.run_until_cancelled(attempts).await;
+    if let Some(backend) = member.backend().filter(|_| quorum.closed.is_cancelled()) {
+        backend.close(Duration::ZERO).await;
+    }
+}
+
+impl Drop for Quorum {
+    fn drop(&mut self) {
+        self.state.closed.cancel();
+    }
+}
+
+impl Backend for Quorum {
+    fn acquire<'a>(&'a self, request: Acquire<'a>, timeout: Duration) -> Call<'a, Reply<AcquireReply>> {
+        match request.mode {
+            Mode::Try => Box::pin(acquire::try_acquire(&self.state, request, timeout)),
+            Mode::Wait(_) => Box::pin(acquire::enqueue(&self.state, request, timeout)),
+        }
+    }
+
+    fn claim<'a>(&'a self, request: Claim<'a>, timeout: Timeout) -> Call<'a, Reply<Ownership>> {
+        Box::pin(acquire::claim(&self.state, request, timeout))
+    }
+
+    fn renew<'a>(
+        &'a self,
+        batch: &'a [Renew],
+        timeout: Timeout,
+    ) -> Call<'a, Vec<Result<Ownership, BackendError>>> {
+        let round_trip = batch.first().map(|hold| self.status(&hold.keys).round_trip).unwrap_or_default();
+        Box::pin(async move { Ok(renew::renew(&self.state, batch, timeout, round_trip).await) })
+    }
+
+    fn release<'a>(&'a self, request: Release<'a>, timeout: Duration) -> Call<'a, Reply<ReleaseReply>> {
+        match request.target {
+            Target::Own(owner) => Box::pin(release::release(&self.state, request, owner, timeout)),
+            Target::Seen { owner, .. } => {
+                Box::pin(release::force_release(&self.state, request.keys, owner, timeout))
+            }
+            Target::Foreign { .. } => Box::pin(std::future::ready(Err(BackendError::unsupported()))),
+        }
+    }
+
+    fn raise_token<'a>(&'a self, request: RaiseToken<'a>, timeout: Duration) -> Call<'a, Reply<Ownership>> {
+        Box::pin(renew::raise_token(&self.state, request, timeout))
+    }
+
+    fn inspect<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Call<'a, LockSnapshot> {
+        Box::pin(inspect::inspect(&self.state, keys, timeout))
+    }
+
+    /// A quorum is ready when a majority is.
+    fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
+        let QuorumState { members, majority, .. } = &*self.state;
+        let (mut ready, mut reconnecting) = (0, FuturesUnordered::new());
+        for (server, member) in members.iter().enumerate() {
+            match member.backend().map(|backend| backend.ready(keys, timeout)) {
+                Some(None) => ready += 1,
+                Some(Some(call)) => reconnecting.push(async move { (server, call.await) }),
+                None => {}
+            }
+        }
+        if ready >= *majority {
+            return None;
+        }
+        Some(Box::pin(async move {
+            let mut failures = Votes::default();
+            while ready < *majority {
+                match reconnecting.next().await {
+                    Some((_, Ok(()))) => ready += 1,
+                    Some((server, Err(error))) => failures.record_error(server, error),
+                    None => return Err(no_majority(members, &failures).without_effect()),
+                }
+            }
+            Ok(())
+        }))
+    }
+
+    /// Subscribes on the first server that accepts, because that server will be the leader.
+    fn subscribe<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
+        if self.backends(self.state.available()).any(|backend| backend.subscribe(keys, timeout).is_none()) {
+            return None;
+        }
+        Some(Box::pin(async move {
+            let mut failures = Votes::default();
+            for server in self.state.available() {
+                match acquire::subscribe_on(&self.state, server, keys, timeout).await {
+                    Ok(()) => return Ok(()),
+                    Err(error) => failures.record_error(server, error),
+                }
+            }
+            Err(no_majority(&self.state.members, &failures).without_effect())
+        }))
+    }
+
+    fn status(&self, keys: &Keys) -> ShardStatus {
+        let mut all: Vec<_> = self.backends(self.state.all()).map(|backend| backend.status(keys)).collect();
+        all.sort_unstable_by_key(|status| status.round_trip);
+        // A server that has never been the leader has no subscription yet, and reports `Push`.
+        let mut available = self.backends(self.state.available());
+        let delivery = if available.all(|backend| backend.status(keys).delivery == Delivery::Push) {
+            Delivery::Push
+        } else if all.iter().any(|status| status.delivery == Delivery::Subscribing) {
+            Delivery::Subscribing
+        } else {
+            Delivery::Polling
+        };
+        ShardStatus {
+            delivery,
+            tracks_changes: false,
+            run_id: None,
+            // The time in which a majority replies.
+            round_trip: all
+                .iter()
+                .take(self.state.majority)
+                .map(|status| status.round_trip)
+                .max()
+                .unwrap_or_default(),
+            can_mix_hash_tags: all.iter().all(|status| status.can_mix_hash_tags),
+        }
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities { lost_holds_need_release: true, failed_attempts_end_owner: true }
+    }
+
+    fn address(&self) -> &str {
+        &self.address
+    }
+
+    fn close(&self, timeout: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if !timeout.is_zero() {
+                // Otherwise a slow server would keep a hold for its lease, or a queue entry for a minute.
+                let _ = tokio::time::timeout(CLEANUP_GRACE, self.state.cleanups.closed()).await;
+            }
+            self.state.closed.cancel();
+            join_all(self.backends(self.state.all()).map(|backend| backend.close(timeout))).await;
+        })
+    }
+}

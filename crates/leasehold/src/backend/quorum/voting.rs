@@ -1,0 +1,164 @@
+//! The steps of a vote: collect the votes, agree on a token, or withdraw.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::cleanup::MemberCleanup;
+use super::error::no_majority;
+use super::fan_out::{Replies, fan_out};
+use super::state::QuorumState;
+use super::votes::{Dissent, Votes};
+use crate::backend::api::{BackendError, BackendErrorKind, Ownership, RaiseToken, Reply, Vote, VoteReply};
+use crate::base::clock;
+use crate::base::key::Keys;
+use crate::base::owner::OwnerId;
+
+/// The delays in milliseconds before busy servers are asked again. The previous holder's release may not have
+/// reached them yet, or a rival with a minority may be about to withdraw.
+const BUSY_RETRY_DELAYS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
+
+/// Requests votes from `servers`, until a majority is reached or out of reach. Returns the outstanding replies.
+///
+/// If `leader` is given, its reply is always awaited, and its refusal ends the vote once a majority has voted.
+pub(super) async fn collect(
+    quorum: &Arc<QuorumState>,
+    votes: &mut Votes,
+    request: &Arc<Vote>,
+    servers: &[usize],
+    leader: Option<usize>,
+    timeout: Duration,
+) -> Replies<Reply<VoteReply>> {
+    quorum.owners.update(request.owner, |state| {
+        for server in servers {
+            state.note_vote_sent(*server);
+        }
+        (state.holder_info, state.lease) = (Some(request.who.clone()), request.lease);
+    });
+    let sent = clock::now();
+    let mut replies = fan_out(quorum, servers.iter().copied(), |server, backend| {
+        let (quorum, request) = (quorum.clone(), request.clone());
+        async move {
+            let reply = backend.vote(&request, timeout).await?;
+            quorum.owners.update_live(request.owner, |state| state.note_vote_answered(server));
+            Ok(reply)
+        }
+    });
+    while let Some((server, result)) = replies.next().await {
+        match result {
+            Ok(reply) => {
+                votes.at = reply.at;
+                quorum.members[server].note_clock(reply.at, sent);
+                votes.record(server, reply.body, quorum.settle);
+            }
+            Err(error) => {
+                if error.may_have_run {
+                    quorum.owners.update(request.owner, |state| state.barred.insert(server));
+                }
+                votes.record_error(server, error);
+            }
+        }
+        let won = votes.yes.len() >= quorum.majority;
+        let cannot_win = votes.yes.len() + replies.outstanding() < quorum.majority;
+        let lost =
+            votes.cast() >= quorum.majority && (cannot_win || leader.is_some_and(|at| votes.is_busy(at)));
+        if (won || lost) && leader.is_none_or(|leader| votes.has_result(leader)) {
+            break;
+        }
+    }
+    replies
+}
+
+/// Returns the token of a hold that won a majority: the highest one, once a majority will issue none below it.
+pub(super) async fn agree_on_token(
+    quorum: &Arc<QuorumState>,
+    votes: &Votes,
+    keys: &Keys,
+    owner: OwnerId,
+    timeout: Duration,
+) -> Result<u64, BackendError> {
+    let token = votes.highest_token();
+    let lagging = || votes.yes.iter().filter(|yes| yes.token < token).map(|yes| yes.server);
+    let mut agreed = votes.yes.len() - lagging().count();
+    if agreed >= quorum.majority {
+        return Ok(token);
+    }
+    let mut replies = fan_out(quorum, lagging(), |_, backend| {
+        let keys = keys.clone();
+        async move { backend.raise_token(RaiseToken { keys: &keys, owner, past: token - 1 }, timeout).await }
+    });
+    let mut votes = votes.clone();
+    while let Some((server, result)) = replies.next().await {
+        match result.map(|reply| reply.body) {
+            Ok(Ownership::Yes { .. }) => agreed += 1,
+            Ok(Ownership::No(_)) => votes.record_dissent(server, Dissent::NotHeld),
+            Err(error) => votes.record_error(server, error),
+        }
+        if agreed >= quorum.majority {
+            return Ok(token);
+        }
+    }
+    Err(BackendError { kind: BackendErrorKind::Unavailable, ..no_majority(&quorum.members, &votes) })
+}
+
+/// Gets a majority for an owner that holds the lock on the leader. Returns the token and the remaining lease.
+///
+/// The leader votes too: a server that has lost its data still grants the lock from its queue, but has no vote.
+pub(super) async fn complete(
+    quorum: &Arc<QuorumState>,
+    votes: &mut Votes,
+    request: &Arc<Vote>,
+    leader: usize,
+    timeout: Duration,
+) -> Result<(u64, Duration), BackendError> {
+    let mut delays = BUSY_RETRY_DELAYS.into_iter().map(Duration::from_millis);
+    let mut servers = quorum.voters(request.owner);
+    servers.retain(|server| !votes.has_result(*server));
+    loop {
+        // A claim usually has its majority already. But a server that granted the lock from its own queue reports
+        // only the short claim lease, and more votes are needed then.
+        if votes.yes.len() < quorum.majority || votes.remaining(quorum.majority) < request.lease / 2 {
+            collect(quorum, votes, request, &servers, None, timeout).await;
+        }
+        if votes.yes.len() >= quorum.majority {
+            let token = agree_on_token(quorum, votes, &request.keys, request.owner, timeout).await?;
+            return Ok((token, votes.remaining(quorum.majority)));
+        }
+        let Some(delay) = delays.next().filter(|_| !votes.busy.is_empty()) else { break };
+        servers = votes.busy.drain(..).map(|(server, _)| server).collect();
+        tokio::time::sleep(delay).await;
+    }
+    // Two owners with a minority each would block each other. Only the one with the earlier leader keeps its turn.
+    let has_priority = votes.busy.iter().all(|(busy, _)| *busy > leader);
+    withdraw(quorum, votes, request, has_priority.then_some(leader), timeout).await;
+    Err(no_majority(&quorum.members, votes))
+}
+
+/// Withdraws the votes of an owner that did not win, except on the server `keep`. The owner may try again.
+pub(super) async fn withdraw(
+    quorum: &Arc<QuorumState>,
+    votes: &Votes,
+    request: &Vote,
+    keep: Option<usize>,
+    timeout: Duration,
+) {
+    let owner = request.owner;
+    let cleanup = MemberCleanup { owner_continues: true, ..MemberCleanup::new(quorum, &request.keys, owner) };
+    let holding: Vec<_> = votes.holding().filter(|server| Some(*server) != keep).collect();
+    let mut replies = fan_out(quorum, holding.iter().copied(), |server, backend| {
+        cleanup.clone().run(server, backend, timeout)
+    });
+    while let Some((server, result)) = replies.next().await {
+        quorum.owners.update(owner, |state| match result {
+            Ok(_) if state.unconfirmed.contains(server) => {}
+            Ok(_) => state.contacted.remove(server),
+            Err(_) => state.barred.insert(server),
+        });
+    }
+    // The remaining servers failed or have not replied, so they may still record a vote.
+    for server in quorum.owners.get(owner).contacted.iter() {
+        if Some(server) != keep && !votes.is_busy(server) && !holding.contains(&server) {
+            quorum.owners.update(owner, |state| state.barred.insert(server));
+            cleanup.clone().run_in_background(server);
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Reads the fields of a script's reply.
+
+use std::time::Duration;
+
+use fred::bytes_utils::Str;
+use fred::types::Value;
+
+use crate::backend::api::{BackendError, Found, Holder, Ownership, Remaining, ServerTime};
+
+/// The remaining fields of an array reply.
+pub(super) struct Fields(std::vec::IntoIter<Value>);
+
+impl Fields {
+    pub(super) fn new(reply: Value) -> Result<Self, BackendError> {
+        match reply {
+            Value::Array(fields) => Ok(Self(fields.into_iter())),
+            _ => Err(BackendError::garbled("expected an array")),
+        }
+    }
+
+    /// Reads the tag and the server time with which most replies start.
+    pub(super) fn tagged(reply: Value) -> Result<(Str, ServerTime, Self), BackendError> {
+        let mut fields = Self::new(reply)?;
+        Ok((fields.string()?, ServerTime(fields.number()?), fields))
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn next(&mut self) -> Result<Value, BackendError> {
+        self.0.next().ok_or_else(|| BackendError::garbled("too few fields"))
+    }
+
+    pub(super) fn string(&mut self) -> Result<Str, BackendError> {
+        string(self.next()?)
+    }
+
+    pub(super) fn number<T: TryFrom<i64>>(&mut self) -> Result<T, BackendError> {
+        let number = match self.next()? {
+            Value::Integer(number) => Some(number),
+            Value::String(digits) => digits.parse().ok(),
+            _ => None,
+        };
+        let number = number.and_then(|number| T::try_from(number).ok());
+        number.ok_or_else(|| BackendError::garbled("invalid number"))
+    }
+
+    pub(super) fn flag(&mut self) -> Result<bool, BackendError> {
+        Ok(self.number::<u64>()? != 0)
+    }
+
+    /// Reads milliseconds. A negative value means that the expiry was removed; no time is guaranteed then.
+    pub(super) fn duration(&mut self) -> Result<Duration, BackendError> {
+        Ok(Duration::from_millis(u64::try_from(self.number::<i64>()?).unwrap_or(0)))
+    }
+
+    pub(super) fn remaining(&mut self) -> Result<Remaining, BackendError> {
+        Ok(match self.number::<i64>()? {
+            -1 => Remaining::NoExpiry,
+            ..-1 => Remaining::Undecided,
+            millis => Remaining::For(Duration::from_millis(millis.unsigned_abs())),
+        })
+    }
+
+    /// Reads a record's type and the three fields that describe it. For a foreign value, they start with the
+    /// preview and the fingerprint if `inspected` is set.
+    pub(super) fn holder(&mut self, inspected: bool) -> Result<Option<Holder>, BackendError> {
+        let (kind, first, second, third) = (self.string()?, self.string()?, self.string()?, self.string()?);
+        let if_inspected = |field: &str| if inspected { field.to_owned() } else { String::new() };
+        Ok(match &*kind {
+            "" => None,
+            "ours" | "resting" => Some(holder(&first, &second, &third, kind == "resting")),
+            "several" => Some(Holder::Several),
+            kind => Some(Holder::Foreign {
+                kind: kind.to_owned(),
+                shown: if_inspected(&first),
+                print: if_inspected(&second),
+            }),
+        })
+    }
+
+    pub(super) fn ownership(&mut self, tag: &str) -> Result<Ownership, BackendError> {
+        match tag {
+            "yes" => Ok(Ownership::Yes { token: token(&self.string()?), remaining: self.duration()? }),
+            "no" => Ok(Ownership::No(self.found()?)),
+            _ => Err(unknown(tag)),
+        }
+    }
+
+    pub(super) fn found(&mut self) -> Result<Found, BackendError> {
+        match &*self.string()? {
+            "absent" => Ok(Found::Absent),
+            "other" => Ok(Found::Other),
+            "foreign" => Ok(Found::Foreign),
+            found => Err(unknown(found)),
+        }
+    }
+}
+
+pub(super) fn holder(owner: &str, metadata: &str, holder_info: &str, min_hold_pending: bool) -> Holder {
+    Holder::Ours {
+        owner: owner.to_owned(),
+        token: token(metadata),
+        since: metadata_item(metadata, 's').map(ServerTime),
+        lease: metadata_item(metadata, 'l').map(Duration::from_millis),
+        who: holder_info.to_owned(),
+        resting: min_hold_pending,
+    }
+}
+
+/// Reads one item of a hold's metadata, which is a list of numbers with a letter before each: `t7 s9 l30000`.
+pub(super) fn metadata_item(metadata: &str, letter: char) -> Option<u64> {
+    let items = metadata.split(' ').filter_map(|item| item.strip_prefix(letter));
+    items.filter(|digits| !digits.starts_with('+')).find_map(|digits| digits.parse().ok())
+}
+
+/// Reads the token from a hold's metadata. A missing or damaged token is 0, which is below every issued token.
+pub(super) fn token(metadata: &str) -> u64 {
+    metadata_item(metadata, 't').unwrap_or(0)
+}
+
+/// Converts a scalar to a string. Invalid UTF-8, which foreign values can contain, is replaced.
+pub(super) fn string(value: Value) -> Result<Str, BackendError> {
+    match value {
+        Value::String(string) => Ok(string),
+        Value::Bytes(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned().into()),
+        Value::Integer(number) => Ok(number.to_string().into()),
+        _ => Err(BackendError::garbled("expected a string")),
+    }
+}
+
+pub(super) fn unknown(value: &str) -> BackendError {
+    let excerpt: String = value.chars().take(32).collect();
+    BackendError::garbled(&format!("unknown value {excerpt:?}"))
+}

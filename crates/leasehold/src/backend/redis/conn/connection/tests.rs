@@ -1,0 +1,47 @@
+use super::*;
+
+#[test]
+fn malformed_run_id_is_ignored() {
+    let run_id = |id: &str| Identity { server: id.into(), client_id: 1, standalone: true }.run_id();
+    assert_eq!(run_id("00000000000000ff0123456789abcdef01234567"), Some(RunId(255)));
+    for malformed in ["", "12", "not a number at all", "0000000000000000000"] {
+        assert_eq!(run_id(malformed), None, "{malformed:?}");
+    }
+}
+
+#[test]
+fn old_servers_are_rejected_and_unknown_versions_accepted() {
+    let reason =
+        |version| unsupported_reason(&format!("redis_version:{version}\r\nredis_mode:standalone\r\n"));
+    assert!(reason("6.2.14").unwrap().contains("6.2.14"));
+    for version in ["7.0.15", "8.2.1", "", "unstable"] {
+        assert_eq!(reason(version), None, "{version:?}");
+    }
+    assert_eq!(unsupported_reason(""), None);
+    for mode in ["redis_mode:cluster", "server_mode:cluster", "server_mode:sentinel"] {
+        assert!(unsupported_reason(mode).is_some(), "{mode}");
+    }
+}
+
+#[test]
+fn identity_needs_a_run_id_and_a_client_id() {
+    let info = "redis_mode:standalone\r\nrun_id:abc\r\n";
+    assert!(Identity::new(info, Some(1)).unwrap().standalone);
+    assert!(!Identity::new("run_id:abc\r\n", Some(1)).unwrap().standalone);
+    assert_eq!(Identity::new(info, None), None);
+    assert_eq!(Identity::new("redis_mode:standalone\r\nrun_id:\r\n", Some(1)), None);
+}
+
+/// fred's defaults differ, and the guarantees depend on these settings.
+#[test]
+fn fred_neither_resends_nor_reconnects() {
+    let config = crate::backend::Endpoint::from_url("redis://u:a%20b@h").unwrap().config().unwrap();
+    let client = build_client(&config, Purpose::Push, Duration::from_secs(1)).unwrap();
+    assert!(!client.has_reconnect_policy());
+    assert_eq!(client.client_config().password.as_deref(), Some("a b"));
+    let connection = client.connection_config();
+    assert_eq!(connection.max_command_attempts, 1);
+    assert!(connection.reconnect_on_auth_error && connection.disable_cluster_health_check);
+    assert!(connection.tcp.nodelay == Some(true) && connection.tcp.keepalive.is_some());
+    assert_eq!(client.perf_config().broadcast_channel_capacity, PUSH_BUFFER, "a burst must fit");
+}

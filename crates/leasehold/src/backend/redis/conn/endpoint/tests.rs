@@ -1,0 +1,106 @@
+use super::*;
+
+#[test]
+fn parses_standalone_urls() {
+    for (url, address) in [
+        ("redis://h", "h:6379"),
+        ("valkey://h:7000/3", "h:7000"),
+        ("redis://user:pa%2Fss@h:1", "h:1"),
+        ("redis://[::1]:7000", "[::1]:7000"),
+    ] {
+        assert_eq!(Endpoint::from_url(url).unwrap().address, address, "{url}");
+    }
+    let endpoint = Endpoint::from_url("redis://user:pa%2Fss@h:1/2").unwrap();
+    assert_eq!(endpoint.config.password.as_deref(), Some("pa/ss"));
+    assert_eq!(endpoint.config.database, Some(2));
+    assert_eq!(Endpoint::from_url("redis://h?db=3").unwrap().config.database, Some(3));
+    assert!(matches!(Endpoint::from_url("redis://h?timeout=3"), Err(BadEndpoint::Parameter { .. })));
+    let endpoint = endpoint.with_credentials(None, "other".to_owned());
+    assert_eq!((endpoint.config.username, endpoint.config.password.as_deref()), (None, Some("other")));
+}
+
+#[test]
+fn cluster_and_sentinel_urls_are_unsupported() {
+    assert_eq!(Endpoint::from_url("redis-cluster://h").unwrap_err(), BadEndpoint::Unsupported("cluster"));
+    assert_eq!(
+        Endpoint::from_url("valkeys-sentinel://h?sentinelServiceName=x").unwrap_err(),
+        BadEndpoint::Unsupported("Sentinel")
+    );
+    assert!(matches!(Endpoint::from_url("rediss+unix:///run/r.sock"), Err(BadEndpoint::Malformed(_))));
+}
+
+#[test]
+fn errors_and_debug_output_omit_the_password() {
+    let bad = [
+        "redis://u:s3cret@h:port",
+        "redis://u:s3cret@",
+        "redis://u:s3cret@h/x",
+        "http://u:s3cret@h",
+        "s3cret",
+    ];
+    for url in bad {
+        let error = Endpoint::from_url(url).unwrap_err();
+        assert!(!format!("{error} {error:?}").contains("s3cret"), "{url}");
+    }
+    let debug = format!("{:?}", Endpoint::from_url("redis://u:s3cret@h").unwrap());
+    assert!(debug.contains("h:6379") && !debug.contains("s3cret"), "{debug}");
+}
+
+#[cfg(not(feature = "tls"))]
+#[test]
+fn tls_names_its_feature() {
+    for url in ["rediss://h", "redis://h?ssl=true"] {
+        let error = Endpoint::from_url(url).unwrap_err().to_string();
+        assert!(error.contains("feature `tls`"), "{error}");
+    }
+}
+
+#[cfg(feature = "tls")]
+#[test]
+fn a_pem_without_certificates_is_refused() {
+    let endpoint = Endpoint::from_url("valkeys://u:p@h:7/1").unwrap();
+    assert!(endpoint.tls.is_some() && endpoint.config.database == Some(1));
+    assert!(matches!(endpoint.with_ca(b"nothing"), Err(BadEndpoint::Tls(_))));
+    let plain = Endpoint::from_url("redis://h").unwrap();
+    assert!(matches!(plain.with_ca(b""), Err(BadEndpoint::Tls(message)) if message.contains("rediss://")));
+}
+
+#[test]
+fn unix_sockets_by_url_or_path() {
+    for url in ["redis+unix:///run/r.sock", "unix:///run/r.sock", "/run/r.sock"] {
+        match Endpoint::from_url(url) {
+            Ok(endpoint) => assert_eq!(endpoint.address, "/run/r.sock", "{url}"),
+            Err(error) => {
+                assert!(matches!(error, BadEndpoint::NeedsFeature { feature: "unix-sockets", .. }));
+            }
+        }
+    }
+}
+
+#[cfg(feature = "unix-sockets")]
+#[test]
+fn socket_path_and_database_are_decoded() {
+    for (url, path, database) in [
+        ("/run/my locks#1/r%20.sock", "/run/my locks#1/r%20.sock", None),
+        ("redis+unix:///run/my%20locks/r.sock?db=3", "/run/my locks/r.sock", Some(3)),
+        ("unix:///run/%C3%A4.sock", "/run/\u{e4}.sock", None),
+        ("unix:///run/100%.sock", "/run/100%.sock", None),
+        ("redis+unix://u:p@placeholder/run/redis@main.sock", "/run/redis@main.sock", None),
+    ] {
+        let endpoint = Endpoint::from_url(url).unwrap();
+        assert_eq!((endpoint.address.as_str(), endpoint.config.database), (path, database), "{url}");
+    }
+    for bad in ["unix:///r.sock?db=x", "unix:///r.sock?pool=3", "unix:///r.sock?ssl=true", "/r.sock?db=1"] {
+        assert!(Endpoint::from_url(bad).is_err(), "{bad}");
+    }
+}
+
+#[test]
+fn reads_the_configuration_of_a_fred_client() {
+    let config = Config::from_url("redis://u:p@h:7").unwrap();
+    let client = fred::types::Builder::from_config(config).build().unwrap();
+    assert_eq!(Endpoint::from_client(&client).unwrap().address, "h:7");
+    let config = Config::from_url("redis-cluster://h:7").unwrap();
+    let client = fred::types::Builder::from_config(config).build().unwrap();
+    assert_eq!(Endpoint::from_client(&client).unwrap_err(), BadEndpoint::Unsupported("cluster"));
+}

@@ -1,0 +1,26 @@
+//! The error for an unusable URL or certificate.
+
+/// Why an endpoint cannot be used. Never repeats the URL, which may contain a password.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+// RENAME: EndpointError
+pub(crate) enum BadEndpoint {
+    #[error(
+        "the URL is not understood ({0}); use redis://[user:password@]host[:port][/database], \
+         rediss:// for TLS, or redis+unix:///path/to/socket"
+    )]
+    Malformed(&'static str),
+    #[error(
+        "the URL is not understood (invalid port, or a special character in the password); percent-encode \
+         `/` as %2F, `?` as %3F, `#` as %23 and `@` as %40"
+    )]
+    Unescaped,
+    #[error("the URL parameter `{name}` {problem}")]
+    Parameter { name: String, problem: &'static str },
+    #[error("{0} servers are not supported yet; use the address of a standalone primary")]
+    Unsupported(&'static str),
+    #[error("this build does not support {what}; enable the feature `{feature}` of `leasehold`")]
+    NeedsFeature { what: &'static str, feature: &'static str },
+    #[cfg(feature = "tls")]
+    #[error("{0}")]
+    Tls(String),
+}

@@ -1,0 +1,110 @@
+//! The operations that are waiting for the next batch on one link.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+
+use crate::backend::api::{BackendError, ServerTime};
+use crate::backend::redis::codec::request::BatchOp;
+use crate::base::key::Keys;
+
+/// An operation is batched only if at least this many others are in flight.
+// RENAME: BATCH_THRESHOLD
+pub(crate) const FEW: usize = 8;
+
+/// The server's time if the batch applied the operation, or `None` if it must be sent individually.
+pub(super) type BatchResult = Result<Option<ServerTime>, BackendError>;
+
+pub(super) struct QueuedOp {
+    pub(super) op: BatchOp,
+    pub(super) timeout: Duration,
+    pub(super) result: oneshot::Sender<BatchResult>,
+}
+
+#[derive(Default)]
+pub(super) struct BatchQueue {
+    /// The acquisitions and releases in flight on the link, batched or not.
+    pub(super) in_flight: AtomicUsize,
+    pub(super) ops: Mutex<Vec<QueuedOp>>,
+    /// Notified when `ops` gets its first entry.
+    pub(super) not_empty: Notify,
+    /// Held from the moment a batch's operations are selected until the batch is in fred's queue.
+    pub(super) sending: Mutex<()>,
+    pub(super) contended: ContendedLocks,
+}
+
+impl BatchQueue {
+    /// Counts an operation as in flight until the returned value is dropped.
+    pub(super) fn start_op(&self) -> InFlight<'_> {
+        InFlight { queue: self, under_load: self.in_flight.fetch_add(1, Ordering::Relaxed) >= FEW }
+    }
+}
+
+pub(super) struct InFlight<'a> {
+    queue: &'a BatchQueue,
+    /// Enough other operations were in flight for batching to pay off.
+    pub(super) under_load: bool,
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.queue.in_flight.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The receiver of a queued operation's result.
+///
+/// If it is dropped early, the operation is either in fred's queue when the drop returns, or is never sent. A later
+/// request of the same owner therefore cannot overtake it.
+pub(super) struct PendingResult<'a> {
+    pub(super) queue: &'a BatchQueue,
+    pub(super) receiver: oneshot::Receiver<BatchResult>,
+}
+
+impl Drop for PendingResult<'_> {
+    fn drop(&mut self) {
+        if !self.receiver.is_terminated() {
+            self.receiver.close();
+            drop(self.queue.sending.lock());
+        }
+    }
+}
+
+const HASH_BITS: u32 = 12;
+
+/// The locks that recently had a holder or waiters, and so are not worth batching.
+///
+/// Names are hashed to flags. A collision only causes an operation to be sent individually.
+pub(super) struct ContendedLocks {
+    hasher: RandomState,
+    flags: Box<[AtomicBool; 1 << HASH_BITS]>,
+}
+
+impl Default for ContendedLocks {
+    fn default() -> Self {
+        Self {
+            hasher: RandomState::new(),
+            flags: Box::new([const { AtomicBool::new(false) }; 1 << HASH_BITS]),
+        }
+    }
+}
+
+impl ContendedLocks {
+    pub(super) fn contains(&self, keys: &Keys) -> bool {
+        self.flag(keys).load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set(&self, keys: &Keys, contended: bool) {
+        self.flag(keys).store(contended, Ordering::Relaxed);
+    }
+
+    fn flag(&self, keys: &Keys) -> &AtomicBool {
+        &self.flags[(self.hasher.hash_one(keys.name()) >> (u64::BITS - HASH_BITS)) as usize]
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,35 @@
+use super::*;
+
+#[test]
+fn contended_locks_rarely_collide_with_others() {
+    let locks: Vec<_> = (0..4_000).map(|n| Keys::new("", &n.to_string()).unwrap()).collect();
+    let (busy, idle) = locks.split_at(40);
+    let contended = ContendedLocks::default();
+    for keys in busy {
+        contended.set(keys, true);
+    }
+    assert!(busy.iter().all(|keys| contended.contains(keys)));
+    let collisions = idle.iter().filter(|keys| contended.contains(keys)).count();
+    assert!(collisions < 200, "{collisions} collisions; about 40 are expected");
+    for keys in busy {
+        contended.set(keys, false);
+    }
+    assert!(!locks.iter().any(|keys| contended.contains(keys)));
+}
+
+/// Another thread may have selected the acquisition without having queued it yet. A release would overtake it.
+#[test]
+fn cancelling_waits_until_the_current_batch_is_queued() {
+    let queue = BatchQueue::default();
+    let (sender, receiver) = oneshot::channel();
+    let pending = PendingResult { queue: &queue, receiver };
+    std::thread::scope(|threads| {
+        let _sending = queue.sending.lock();
+        let cancelling = threads.spawn(|| drop(pending));
+        while !sender.is_closed() {
+            std::thread::yield_now();
+        }
+        std::thread::sleep(Duration::from_millis(100));
+        assert!(!cancelling.is_finished());
+    });
+}
