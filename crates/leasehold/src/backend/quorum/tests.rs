@@ -1,4 +1,4 @@
-//! What the callers above the seam cannot time: which servers have answered.
+//! Tests that control which servers have replied, which the public API cannot do.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +16,11 @@ use crate::base::key::Keys;
 use crate::base::owner::OwnerId;
 
 const LEASE: Duration = Duration::from_secs(300);
-/// Longer than anything here takes.
-const WITHIN: Duration = Duration::from_secs(60);
+/// Longer than any step takes.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-struct Scene {
-    /// By address: the first has the queue.
+struct Fixture {
+    /// Sorted by address, so the first is the leader.
     servers: Vec<TestServer>,
     quorum: Arc<dyn Backend>,
     keys: Keys,
@@ -28,7 +28,7 @@ struct Scene {
     pushes: PushHandler,
 }
 
-impl Scene {
+impl Fixture {
     async fn new() -> Self {
         let mut servers = Vec::new();
         for _ in 0..3 {
@@ -37,8 +37,8 @@ impl Scene {
         servers.sort_by_key(|server| server.address().to_owned());
         let (client, prefix) = (Uuid::new_v4(), servers[0].prefix());
         let endpoints = servers.iter().map(|server| Endpoint::from_url(&server.url()).unwrap()).collect();
-        let (tuning, pushes) = (NodeConfig::default(), PushHandler::default());
-        let connector = Connector::for_test(tuning, client, prefix, pushes.clone());
+        let (config, pushes) = (NodeConfig::default(), PushHandler::default());
+        let connector = Connector::for_test(config, client, prefix, pushes.clone());
         let quorum = Quorum::connect(endpoints, &connector, Duration::ZERO);
         let (quorum, keys) = (quorum.await.unwrap(), Keys::new(prefix, "a").unwrap());
         Self { servers, quorum, keys, client, pushes }
@@ -48,12 +48,12 @@ impl Scene {
         OwnerId { client: self.client, count }
     }
 
-    async fn attempt(&self, owner: OwnerId) -> Result<AcquireReply, BackendError> {
-        self.take(owner, Mode::Try).await
+    async fn try_acquire(&self, owner: OwnerId) -> Result<AcquireReply, BackendError> {
+        self.acquire(owner, Mode::Try).await
     }
 
-    async fn take(&self, owner: OwnerId, mode: Mode) -> Result<AcquireReply, BackendError> {
-        let take = Acquire {
+    async fn acquire(&self, owner: OwnerId, mode: Mode) -> Result<AcquireReply, BackendError> {
+        let request = Acquire {
             keys: &self.keys,
             share: Share::LOCK,
             owner,
@@ -64,47 +64,50 @@ impl Scene {
             max_waiters: 0,
             who: "wtest",
         };
-        self.quorum.acquire(take, WITHIN).await.map(|reply| reply.body)
+        self.quorum.acquire(request, TIMEOUT).await.map(|reply| reply.body)
     }
 
-    async fn pass(&self, owner: OwnerId, within: Duration) -> Result<ReleaseReply, BackendError> {
+    async fn release(&self, owner: OwnerId, timeout: Duration) -> Result<ReleaseReply, BackendError> {
         let target = Target::Own(owner);
-        let pass = Release { keys: &self.keys, target, tombstone: None, min_hold: Duration::ZERO };
-        self.quorum.release(pass, within).await.map(|reply| reply.body)
+        let request = Release { keys: &self.keys, target, tombstone: None, min_hold: Duration::ZERO };
+        self.quorum.release(request, timeout).await.map(|reply| reply.body)
     }
 }
 
-/// Two of three refuse for a moment. What takes the try back there is sent until they do it.
+/// Two of three servers refuse writes briefly, so the withdrawal is retried in the background.
 #[tokio::test]
-async fn an_owner_that_is_being_ended_somewhere_tries_no_more() {
-    let scene = Scene::new().await;
-    let writes = async |replicas| {
-        for server in &scene.servers[..2] {
-            let words = ["CONFIG", "SET", "min-replicas-to-write", replicas];
-            assert_eq!(server.admin().await.call(&words).await.error(), None);
+async fn owner_cannot_retry_while_its_votes_are_withdrawn() {
+    let fixture = Fixture::new().await;
+    let require_replicas = async |replicas| {
+        for server in &fixture.servers[..2] {
+            let command = ["CONFIG", "SET", "min-replicas-to-write", replicas];
+            assert_eq!(server.admin().await.call(&command).await.error(), None);
         }
     };
-    writes("1").await;
-    let first = scene.owner(1);
-    assert!(scene.attempt(first).await.unwrap_err().is_temporary());
-    writes("0").await;
-    let again = scene.attempt(first).await;
-    assert!(matches!(again, Ok(AcquireReply::Void)), "its tombstones may come behind its votes: {again:?}");
-    let next = scene.attempt(scene.owner(2)).await;
+    require_replicas("1").await;
+    let first = fixture.owner(1);
+    assert!(fixture.try_acquire(first).await.unwrap_err().is_temporary());
+    require_replicas("0").await;
+    let again = fixture.try_acquire(first).await;
+    assert!(
+        matches!(again, Ok(AcquireReply::Void)),
+        "its tombstones could arrive after new votes: {again:?}"
+    );
+    let next = fixture.try_acquire(fixture.owner(2)).await;
     assert!(matches!(next, Ok(AcquireReply::Held { .. })), "{next:?}");
 }
 
 #[tokio::test]
 async fn a_release_that_fails_repeatedly_leaves_one_background_retry_per_server() {
-    let scene = Scene::new().await;
-    let owner = scene.owner(1);
-    assert!(matches!(scene.attempt(owner).await, Ok(AcquireReply::Held { .. })));
-    let mut admins = [scene.servers[0].admin().await, scene.servers[1].admin().await];
+    let fixture = Fixture::new().await;
+    let owner = fixture.owner(1);
+    assert!(matches!(fixture.try_acquire(owner).await, Ok(AcquireReply::Held { .. })));
+    let mut admins = [fixture.servers[0].admin().await, fixture.servers[1].admin().await];
     for admin in &mut admins {
         admin.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
     }
     for _ in 0..20 {
-        assert!(scene.pass(owner, WITHIN).await.unwrap_err().is_temporary());
+        assert!(fixture.release(owner, TIMEOUT).await.unwrap_err().is_temporary());
     }
     // The longest pause between retries is one second.
     let before = stats(&mut admins[0]).await;
@@ -116,137 +119,140 @@ async fn a_release_that_fails_repeatedly_leaves_one_background_retry_per_server(
 
     for admin in &mut admins {
         admin.call(&["CONFIG", "SET", "min-replicas-to-write", "0"]).await;
-        let key = scene.keys.name();
-        eventually("the retry succeeds", WITHIN, async || admin.call(&["EXISTS", key]).await.int() == 0)
+        let key = fixture.keys.name();
+        eventually("the retry succeeds", TIMEOUT, async || admin.call(&["EXISTS", key]).await.int() == 0)
             .await;
     }
 }
 
 #[tokio::test]
-async fn a_claim_does_not_wait_for_the_slowest() {
-    let scene = Scene::new().await;
-    let owner = scene.owner(1);
-    assert!(matches!(scene.attempt(owner).await, Ok(AcquireReply::Held { .. })));
-    // As after a hand-over: the first server keeps it for the time of a claim.
-    let first = &scene.servers[0];
-    assert_eq!(first.admin().await.call(&["PEXPIRE", scene.keys.name(), "5000"]).await.error(), None);
-    scene.servers[2].pause().await;
-    let claim = Claim { keys: &scene.keys, owner, lease: LEASE, fixed: false, who: "wtest" };
-    let claimed = tokio::time::timeout(WITHIN / 2, scene.quorum.claim(claim, WITHIN.into())).await;
-    let claimed = claimed.expect("two of three have answered").unwrap();
+async fn claim_does_not_wait_for_the_slowest_server() {
+    let fixture = Fixture::new().await;
+    let owner = fixture.owner(1);
+    assert!(matches!(fixture.try_acquire(owner).await, Ok(AcquireReply::Held { .. })));
+    // As after a hand-over, the leader has only the claim lease.
+    let first = &fixture.servers[0];
+    assert_eq!(first.admin().await.call(&["PEXPIRE", fixture.keys.name(), "5000"]).await.error(), None);
+    fixture.servers[2].pause().await;
+    let claim = Claim { keys: &fixture.keys, owner, lease: LEASE, fixed: false, who: "wtest" };
+    let claimed = tokio::time::timeout(TIMEOUT / 2, fixture.quorum.claim(claim, TIMEOUT.into())).await;
+    let claimed = claimed.expect("two of three servers have replied").unwrap();
     let Ownership::Yes { remaining, .. } = claimed.body else { panic!("{claimed:?}") };
-    assert!(remaining > LEASE / 2, "also where the claim came behind the vote: {remaining:?}");
+    assert!(remaining > LEASE / 2, "even if the claim ran after the vote: {remaining:?}");
 }
 
-/// What it said no for ends behind the vote, as when the last holder's release is late there.
+/// The record that blocks the vote disappears right after it, as when the previous holder's release is late.
 #[tokio::test]
-async fn whoever_says_no_behind_a_majority_is_asked_once_more() {
-    let scene = Scene::new().await;
-    let (slow, key) = (&scene.servers[2], scene.keys.name());
+async fn late_busy_server_is_asked_again() {
+    let fixture = Fixture::new().await;
+    let (slow, key) = (&fixture.servers[2], fixture.keys.name());
     let mut admin = slow.admin().await;
-    // It knows the script from then on, and does it when it is asked first.
-    assert!(matches!(scene.attempt(scene.owner(1)).await, Ok(AcquireReply::Held { .. })));
-    eventually("it has voted", WITHIN / 2, async || admin.call(&["EXISTS", key]).await.int() == 1).await;
-    for server in &scene.servers {
+    // Loads the vote script, so that the next vote runs without a `NOSCRIPT` round trip.
+    assert!(matches!(fixture.try_acquire(fixture.owner(1)).await, Ok(AcquireReply::Held { .. })));
+    eventually("the slow server has voted", TIMEOUT / 2, async || {
+        admin.call(&["EXISTS", key]).await.int() == 1
+    })
+    .await;
+    for server in &fixture.servers {
         assert_eq!(server.admin().await.call(&["DEL", key]).await.error(), None);
     }
     assert_eq!(admin.call(&["SET", key, "taken"]).await.error(), None);
     slow.pause().await;
-    let owner = scene.owner(2);
-    assert!(matches!(scene.attempt(owner).await, Ok(AcquireReply::Held { .. })));
+    let owner = fixture.owner(2);
+    assert!(matches!(fixture.try_acquire(owner).await, Ok(AcquireReply::Held { .. })));
     let free = ["DEL", key];
     let (freed, ()) = tokio::join!(admin.call(&free), slow.resume());
     assert_eq!(freed.int(), 1);
     let owner = owner.to_string();
-    eventually("it votes for the holder", WITHIN / 2, async || {
+    eventually("the slow server votes for the holder", TIMEOUT / 2, async || {
         admin.call(&["HEXISTS", key, &owner]).await.int() == 1
     })
     .await;
 }
 
-/// The first two queues were left to it when a server came back: each hands over for the time of a claim.
+/// After a change of leader, the owner was queued on two servers. Each grants only the claim lease.
 #[tokio::test]
-async fn a_claim_asks_on_where_a_vote_tells_of_a_short_time() {
-    let scene = Scene::new().await;
-    let owner = scene.owner(1);
-    assert!(matches!(scene.attempt(owner).await, Ok(AcquireReply::Held { .. })));
-    for server in &scene.servers[..2] {
-        let short = ["PEXPIRE", scene.keys.name(), "5000"];
+async fn claim_collects_more_votes_if_one_has_a_short_lease() {
+    let fixture = Fixture::new().await;
+    let owner = fixture.owner(1);
+    assert!(matches!(fixture.try_acquire(owner).await, Ok(AcquireReply::Held { .. })));
+    for server in &fixture.servers[..2] {
+        let short = ["PEXPIRE", fixture.keys.name(), "5000"];
         assert_eq!(server.admin().await.call(&short).await.error(), None);
     }
-    let slow = &scene.servers[2];
+    let slow = &fixture.servers[2];
     slow.pause().await;
-    let claim = Claim { keys: &scene.keys, owner, lease: LEASE, fixed: false, who: "wtest" };
+    let claim = Claim { keys: &fixture.keys, owner, lease: LEASE, fixed: false, who: "wtest" };
     let soon = async {
         tokio::time::sleep(Duration::from_millis(200)).await;
         slow.resume().await;
     };
-    let (claimed, ()) = tokio::join!(scene.quorum.claim(claim, WITHIN.into()), soon);
-    let Ownership::Yes { remaining, .. } = claimed.unwrap().body else { panic!("it is held") };
+    let (claimed, ()) = tokio::join!(fixture.quorum.claim(claim, TIMEOUT.into()), soon);
+    let Ownership::Yes { remaining, .. } = claimed.unwrap().body else { panic!("the claim failed") };
     assert!(remaining > LEASE / 2, "{remaining:?}");
 }
 
-/// The server that has the queue does not answer in time, and no push names waiters of the client that asks.
+/// The leader replies late, and the server pushes no grants to the releasing client's own waiters.
 #[tokio::test]
-async fn a_release_that_is_sent_again_tells_the_next_waiter_here() {
-    let scene = Scene::new().await;
-    let (told, mut grants) = tokio::sync::mpsc::unbounded_channel();
-    scene.pushes.go_to(move |push| {
+async fn retried_release_notifies_the_next_local_waiter() {
+    let fixture = Fixture::new().await;
+    let (sender, mut grants) = tokio::sync::mpsc::unbounded_channel();
+    fixture.pushes.go_to(move |push| {
         if let Push::Grants(all) = push {
             for grant in all {
-                let _nobody_listens = told.send(grant.owner);
+                let _ = sender.send(grant.owner);
             }
         }
     });
-    let (holder, waiter) = (scene.owner(1), scene.owner(2));
-    assert!(matches!(scene.attempt(holder).await, Ok(AcquireReply::Held { .. })));
-    let queued = scene.take(waiter, Mode::Wait(None)).await;
+    let (holder, waiter) = (fixture.owner(1), fixture.owner(2));
+    assert!(matches!(fixture.try_acquire(holder).await, Ok(AcquireReply::Held { .. })));
+    let queued = fixture.acquire(waiter, Mode::Wait(None)).await;
     assert!(matches!(queued, Ok(AcquireReply::Queued { .. })), "{queued:?}");
-    scene.servers[0].pause().await;
-    let _in_the_background = scene.pass(holder, Duration::from_millis(300)).await;
-    scene.servers[0].resume().await;
-    let next = tokio::time::timeout(WITHIN / 2, grants.recv()).await;
-    assert_eq!(next.expect("it is told"), Some(waiter));
+    fixture.servers[0].pause().await;
+    let _in_the_background = fixture.release(holder, Duration::from_millis(300)).await;
+    fixture.servers[0].resume().await;
+    let next = tokio::time::timeout(TIMEOUT / 2, grants.recv()).await;
+    assert_eq!(next.expect("the waiter is notified"), Some(waiter));
 }
 
-/// One server has lost it, one says that it had it, and nobody knows of the third.
+/// One server has lost the hold, one releases it, and the third does not reply.
 #[tokio::test]
-async fn a_release_that_too_few_answer_does_not_say_that_it_was_lost() {
-    let scene = Scene::new().await;
-    let (owner, key) = (scene.owner(1), scene.keys.name());
-    assert!(matches!(scene.attempt(owner).await, Ok(AcquireReply::Held { .. })));
-    let mut last = scene.servers[2].admin().await;
-    eventually("all have voted", WITHIN / 2, async || last.call(&["EXISTS", key]).await.int() == 1).await;
+async fn release_with_too_few_replies_does_not_report_a_loss() {
+    let fixture = Fixture::new().await;
+    let (owner, key) = (fixture.owner(1), fixture.keys.name());
+    assert!(matches!(fixture.try_acquire(owner).await, Ok(AcquireReply::Held { .. })));
+    let mut last = fixture.servers[2].admin().await;
+    eventually("all have voted", TIMEOUT / 2, async || last.call(&["EXISTS", key]).await.int() == 1).await;
     assert_eq!(last.call(&["DEL", key]).await.int(), 1);
-    scene.servers[0].pause().await;
-    let released = scene.pass(owner, Duration::from_secs(1)).await;
-    scene.servers[0].resume().await;
+    fixture.servers[0].pause().await;
+    let released = fixture.release(owner, Duration::from_secs(1)).await;
+    fixture.servers[0].resume().await;
     assert!(released.as_ref().is_err_and(BackendError::is_temporary), "{released:?}");
 }
 
-/// Somebody who tried at the same moment had the others, and gives them back.
+/// A concurrent attempt has won the other servers, and withdraws shortly afterwards.
 #[tokio::test]
-async fn of_several_tries_that_of_the_first_server_gets_the_lock() {
-    let scene = Scene::new().await;
-    for server in &scene.servers[1..] {
-        let taken = ["SET", scene.keys.name(), "for a moment", "PX", "20"];
+async fn attempt_that_wins_the_leader_wins_a_split_vote() {
+    let fixture = Fixture::new().await;
+    for server in &fixture.servers[1..] {
+        let taken = ["SET", fixture.keys.name(), "for a moment", "PX", "20"];
         assert_eq!(server.admin().await.call(&taken).await.error(), None);
     }
-    let tried = scene.attempt(scene.owner(1)).await;
+    let tried = fixture.try_acquire(fixture.owner(1)).await;
     assert!(matches!(tried, Ok(AcquireReply::Held { .. })), "{tried:?}");
 }
 
-/// The holder gets its place there back with its next renewal, if nobody has it.
+/// The holder's next renewal can restore the record only if the server is free.
 #[tokio::test]
-async fn a_waiter_takes_nothing_of_a_server_that_alone_has_lost_the_lock() {
-    let scene = Scene::new().await;
-    assert!(matches!(scene.attempt(scene.owner(1)).await, Ok(AcquireReply::Held { .. })));
-    let mut first = scene.servers[0].admin().await;
-    let mut last = scene.servers[2].admin().await;
-    let key = scene.keys.name();
-    eventually("all have voted", WITHIN / 2, async || last.call(&["EXISTS", key]).await.int() == 1).await;
+async fn waiter_leaves_a_server_that_lost_the_record_free() {
+    let fixture = Fixture::new().await;
+    assert!(matches!(fixture.try_acquire(fixture.owner(1)).await, Ok(AcquireReply::Held { .. })));
+    let mut first = fixture.servers[0].admin().await;
+    let mut last = fixture.servers[2].admin().await;
+    let key = fixture.keys.name();
+    eventually("all have voted", TIMEOUT / 2, async || last.call(&["EXISTS", key]).await.int() == 1).await;
     assert_eq!(first.call(&["DEL", key]).await.int(), 1);
-    let waits = scene.take(scene.owner(2), Mode::Wait(None)).await;
+    let waits = fixture.acquire(fixture.owner(2), Mode::Wait(None)).await;
     assert!(matches!(waits, Ok(AcquireReply::Queued { .. })), "{waits:?}");
     assert_eq!(first.call(&["EXISTS", key]).await.int(), 0);
 }

@@ -29,8 +29,7 @@ const SERVER_ERRORS: [(&str, BackendErrorKind, bool, &str); 25] = [
     ("ERR max number of clients", Unavailable, false, "{server} has too many connections; raise its maxclients"),
     ("OOM", Full, false, "{server} is out of memory (OOM); free some memory or raise its maxmemory"),
     ("NOPERM", Denied, false, MISSING_PERMISSION),
-    ("NOAUTH", Denied, false, "{server} requires a password; put it in the URL or supply it separately \
-        (`ClientBuilder::credentials`, or `leasehold --password-file`)"),
+    ("NOAUTH", Denied, false, "{server} requires a password; put it in the URL or use `ClientBuilder::credentials`"),
     ("WRONGPASS", Denied, false, "{server} rejected the user name or password; check both, and that the user is enabled"),
     ("ERR AUTH", Denied, false, "{server} has no password, but one was given; remove it or add a user name"),
     ("DENIED", Denied, false, "{server} is in protected mode and accepts only local clients; set a password on it"),
@@ -48,7 +47,7 @@ const SERVER_ERRORS: [(&str, BackendErrorKind, bool, &str); 25] = [
 ];
 
 const UNTRUSTED: &str = "the certificate of {server} is not trusted; supply the certificate of its CA \
-    (`ClientBuilder::authorities`, or `leasehold --ca`)";
+    with `ClientBuilder::authorities`";
 const UNRESOLVED: &str =
     "cannot connect to {server}: the host name cannot be resolved; check the URL and DNS";
 

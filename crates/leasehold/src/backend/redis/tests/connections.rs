@@ -1,4 +1,4 @@
-//! What connections do when they break, fall silent, or end.
+//! Connections that break, stall or are closed.
 
 use std::pin::Pin;
 use std::task::{Context, Waker};
@@ -9,8 +9,8 @@ use leasehold_testkit::{Direction, Relay};
 use super::*;
 use crate::backend::api::{BackendErrorKind, Subscribers};
 
-/// How often the connections look after themselves in these tests.
-pub(super) fn quick() -> NodeConfig {
+/// Returns a configuration with short timeouts and frequent pings.
+pub(super) fn fast_config() -> NodeConfig {
     NodeConfig {
         connect_timeout: Duration::from_millis(500),
         command_timeout: Duration::from_millis(200),
@@ -20,15 +20,15 @@ pub(super) fn quick() -> NodeConfig {
 }
 
 pub(super) const SHORT: Duration = Duration::from_millis(150);
-pub(super) const PATIENT: Duration = Duration::from_secs(30);
+pub(super) const SOON: Duration = Duration::from_secs(30);
 
-/// First polls, in order; nothing is awaited.
+/// Polls a call once, which sends its request.
 fn start<F: Future + ?Sized>(call: &mut Pin<Box<F>>) {
     let mut context = Context::from_waker(Waker::noop());
     assert!(call.as_mut().poll(&mut context).is_pending());
 }
 
-pub(super) async fn missed(client: &mut Client) {
+pub(super) async fn wait_for_missed(client: &mut Client) {
     loop {
         if matches!(client.pushed().await, Push::Missed) {
             return;
@@ -36,12 +36,12 @@ pub(super) async fn missed(client: &mut Client) {
     }
 }
 
-pub(super) async fn served(client: &Client, keys: &Keys, owner: OwnerId) {
-    eventually("calls are served again", PATIENT, async || client.renew(keys, owner, LEASE).await.is_ok())
+pub(super) async fn wait_until_renewable(client: &Client, keys: &Keys, owner: OwnerId) {
+    eventually("a renewal succeeds again", SOON, async || client.renew(keys, owner, LEASE).await.is_ok())
         .await;
 }
 
-/// What the server knows of this library's connections.
+/// Counts this library's connections on the server.
 pub(super) async fn connections(admin: &mut Admin) -> usize {
     ask(admin, &["CLIENT", "LIST"]).await.text().matches(" name=leasehold-").count()
 }
@@ -56,21 +56,21 @@ async fn calls_run_in_the_order_of_their_first_poll() {
     let mut calls: Vec<_> = owners
         .iter()
         .map(|owner| {
-            let take = asks(&keys, *owner, Mode::Wait(None));
-            b.server.acquire(take, WITHIN)
+            let request = asks(&keys, *owner, Mode::Wait(None));
+            b.server.acquire(request, WITHIN)
         })
         .collect();
     calls.iter_mut().for_each(start);
-    for (nth, call) in calls.into_iter().enumerate() {
+    for (index, call) in calls.into_iter().enumerate() {
         let AcquireReply::Queued { place, .. } = call.await.unwrap().body else { panic!() };
-        assert_eq!(place, nth as u64);
+        assert_eq!(place, index as u64);
     }
 }
 
-/// The life of a hold relies on it: an acquire that was dropped is undone by the pass behind it,
-/// also where the server's cache lacks one of the two scripts.
+/// The engine undoes a dropped acquire request with a release. That must also work if the server's script cache
+/// lacks one of the two scripts.
 #[tokio::test]
-async fn a_pass_behind_a_dropped_take_comes_last() {
+async fn release_runs_after_a_dropped_acquire() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "undo");
@@ -80,8 +80,8 @@ async fn a_pass_behind_a_dropped_take_comes_last() {
         if flush {
             ask(&mut admin, &["SCRIPT", "FLUSH"]).await;
         }
-        let take = asks(&keys, owner, Mode::Try);
-        let mut call = client.server.acquire(take, WITHIN);
+        let request = asks(&keys, owner, Mode::Try);
+        let mut call = client.server.acquire(request, WITHIN);
         start(&mut call);
         drop(call);
         client.pass(&keys, Target::Own(owner), Some(LEASE)).await.unwrap();
@@ -91,7 +91,7 @@ async fn a_pass_behind_a_dropped_take_comes_last() {
 }
 
 #[tokio::test]
-async fn nothing_is_left_behind_a_close_or_a_drop() {
+async fn close_and_drop_end_all_connections() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "close");
@@ -110,18 +110,18 @@ async fn nothing_is_left_behind_a_close_or_a_drop() {
             );
             assert_eq!(client.subscribe().unwrap().await.unwrap_err().kind, BackendErrorKind::Closed);
             assert!(started.elapsed() < Duration::from_millis(100));
-            // The tasks let go of what sends pushes: the stream ends.
+            // The tasks drop the push handler, which ends the stream.
             let ended = async { while client.pushes.recv().await.is_some() {} };
-            tokio::time::timeout(PATIENT, ended).await.expect("the stream of pushes goes on");
+            tokio::time::timeout(SOON, ended).await.expect("the push handler was not dropped");
             client.server.close(WITHIN).await;
         }
         drop(client);
-        eventually("both connections are gone", PATIENT, async || connections(&mut admin).await == 0).await;
+        eventually("both connections are gone", SOON, async || connections(&mut admin).await == 0).await;
     }
 }
 
 #[tokio::test]
-async fn a_frozen_server_does_not_hold_up_a_close() {
+async fn frozen_server_does_not_block_close() {
     let server = TestServer::own().await;
     let mut client = Client::of(&server).await;
     let keys = keys(&server, "frozen");
@@ -133,14 +133,14 @@ async fn a_frozen_server_does_not_hold_up_a_close() {
     let mut call = client.server.renew(&batch, WITHIN.into());
     start(&mut call);
     client.server.close(WITHIN).await;
-    let fault = call.await.unwrap_err();
-    assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::Closed, true));
+    let error = call.await.unwrap_err();
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Closed, true));
     assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
     server.resume().await;
 }
 
 #[tokio::test]
-async fn fault_f19_a_killed_command_connection_comes_back_and_pushes_are_checked() {
+async fn fault_f19_killed_command_connection_reconnects_and_reports_missed_pushes() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "killed");
@@ -148,13 +148,14 @@ async fn fault_f19_a_killed_command_connection_comes_back_and_pushes_are_checked
     client.listen().await;
     let (owner, _) = client.hold(&keys).await;
     ask(&mut admin, &["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
-    missed(&mut client).await;
-    served(&client, &keys, owner).await;
-    eventually("both are named again", PATIENT, async || connections(&mut admin).await == 2).await;
+    wait_for_missed(&mut client).await;
+    wait_until_renewable(&client, &keys, owner).await;
+    eventually("both connections have their name again", SOON, async || connections(&mut admin).await == 2)
+        .await;
 }
 
 #[tokio::test]
-async fn fault_f20_a_killed_push_connection_is_subscribed_again() {
+async fn fault_f20_killed_push_connection_resubscribes() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "pubsub");
@@ -162,7 +163,7 @@ async fn fault_f20_a_killed_push_connection_is_subscribed_again() {
     b.listen().await;
     for _ in 0..3 {
         ask(&mut admin, &["CLIENT", "KILL", "TYPE", "pubsub"]).await;
-        missed(&mut b).await;
+        wait_for_missed(&mut b).await;
         let (owner, _) = a.hold(&keys).await;
         let (waiter, _) = b.wait(&keys).await;
         a.release(&keys, owner).await;
@@ -172,65 +173,64 @@ async fn fault_f20_a_killed_push_connection_is_subscribed_again() {
 }
 
 #[tokio::test]
-async fn fault_f1_a_restarted_server_is_found_again() {
+async fn fault_f1_reconnects_to_a_restarted_server() {
     let server = TestServer::own().await;
     let keys = keys(&server, "restart");
-    let mut client = Client::connect(server.url(), server.prefix(), quick()).await.unwrap();
+    let mut client = Client::connect(server.url(), server.prefix(), fast_config()).await.unwrap();
     client.listen().await;
     let (owner, token) = client.hold(&keys).await;
     server.kill().await;
-    let fault = client.renew(&keys, owner, LEASE).await.unwrap_err();
-    assert!(matches!(fault.kind, BackendErrorKind::Unavailable | BackendErrorKind::TimedOut), "{fault}");
+    let error = client.renew(&keys, owner, LEASE).await.unwrap_err();
+    assert!(matches!(error.kind, BackendErrorKind::Unavailable | BackendErrorKind::TimedOut), "{error}");
     server.restart().await;
-    missed(&mut client).await;
-    served(&client, &keys, owner).await;
+    wait_for_missed(&mut client).await;
+    wait_until_renewable(&client, &keys, owner).await;
     assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::No(Found::Absent))));
-    assert!(client.hold(&keys).await.1 > token, "the counter is lost, and yet no token comes back");
+    assert!(client.hold(&keys).await.1 > token, "tokens must increase although the counter was lost");
     client.listen().await;
 }
 
 #[tokio::test]
-async fn a_command_connection_that_falls_silent_is_replaced() {
+async fn unresponsive_command_connection_is_replaced() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "silent");
-    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let mut client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
     relay.conn(0).hold(Direction::Both);
     let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, watch: true }];
-    let fault = client.server.renew(&batch, SHORT.into()).await.unwrap_err();
-    assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::TimedOut, true));
-    served(&client, &keys, owner).await;
+    let error = client.server.renew(&batch, SHORT.into()).await.unwrap_err();
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::TimedOut, true));
+    wait_until_renewable(&client, &keys, owner).await;
     assert!(relay.accepted() >= 2);
 }
 
-/// More is sent than all buffers on the way have room for, so that the client library stands still in the middle of a
-/// command.
+/// Sends more than the socket buffers can hold, so that fred blocks in the middle of a command.
 #[tokio::test]
-async fn a_command_connection_that_takes_nothing_any_more_is_replaced() {
+async fn command_connection_with_full_buffers_is_replaced() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "stuck");
-    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let mut client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
     relay.conn(0).hold(Direction::Both);
     let long = super::keys(&server, &"n".repeat(400));
-    let one = |keys: &Keys| Renew { keys: keys.clone(), owner, lease: LEASE, watch: true };
-    let batch: Vec<Renew> = (0..1_000).map(|_| one(&long)).collect();
+    let renewal = |keys: &Keys| Renew { keys: keys.clone(), owner, lease: LEASE, watch: true };
+    let batch: Vec<Renew> = (0..1_000).map(|_| renewal(&long)).collect();
     futures_util::future::join_all((0..60).map(|_| client.server.renew(&batch, SHORT.into()))).await;
-    served(&client, &keys, owner).await;
+    wait_until_renewable(&client, &keys, owner).await;
 }
 
 #[tokio::test]
-async fn a_push_connection_that_falls_silent_is_replaced() {
+async fn unresponsive_push_connection_is_replaced() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
-    let keys = keys(&server, "deaf");
+    let keys = keys(&server, "unresponsive");
     let mut a = Client::of(&server).await;
-    let mut b = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let mut b = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     b.listen().await;
     relay.conn(1).hold(Direction::Both);
-    missed(&mut b).await;
+    wait_for_missed(&mut b).await;
     let (owner, _) = a.hold(&keys).await;
     let (waiter, _) = b.wait(&keys).await;
     a.release(&keys, owner).await;
@@ -238,7 +238,7 @@ async fn a_push_connection_that_falls_silent_is_replaced() {
 }
 
 #[tokio::test]
-async fn many_calls_make_one_repair() {
+async fn repeated_requests_reopen_the_push_connection_once() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "repair");
@@ -252,18 +252,18 @@ async fn many_calls_make_one_repair() {
     for _ in 0..100 {
         b.server.reopen_push();
     }
-    missed(&mut b).await;
+    wait_for_missed(&mut b).await;
     let reply = b.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { subscribers: Subscribers::Count(1), .. }));
-    assert_eq!(relay.accepted(), 3, "for commands, for pushes, for pushes again");
+    assert_eq!(relay.accepted(), 3, "expected one command connection and two push connections");
 }
 
 #[tokio::test]
-async fn callers_share_one_attempt_to_listen() {
+async fn callers_share_one_attempt_to_subscribe() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let client = Client::connect(relay.url(), server.prefix(), NodeConfig::default()).await.unwrap();
-    assert_eq!(relay.accepted(), 1, "no push connection before somebody waits");
+    assert_eq!(relay.accepted(), 1, "the push connection opens only on demand");
     let mut calls: Vec<_> = (0..50).map(|_| client.subscribe().unwrap()).collect();
     calls.iter_mut().for_each(start);
     for call in calls {
@@ -277,16 +277,16 @@ async fn callers_share_one_attempt_to_listen() {
 async fn a_client_polls_until_the_push_connection_is_accepted() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
-    let client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     relay.refuse();
     client.listen().await;
     assert!(client.polls());
     relay.accept();
-    eventually("it subscribes", PATIENT, async || !client.polls()).await;
+    eventually("the client subscribes", SOON, async || !client.polls()).await;
 }
 
 #[tokio::test]
-async fn trap_f35_a_burst_is_either_whole_or_missed() {
+async fn push_burst_is_delivered_or_reported_as_missed() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let mut client = Client::of(&server).await;
@@ -303,9 +303,9 @@ async fn trap_f35_a_burst_is_either_whole_or_missed() {
             other => panic!("{other:?}"),
         }
     }
-    // What is hostile is dropped, and what follows it arrives.
-    for hostile in ["", "g", "nonsense", "g x 1 1 1 99 a", "\u{fffd}"] {
-        admin.call(&["PUBLISH", &channel, hostile]).await;
+    // Malformed messages are dropped, and later ones still arrive.
+    for malformed in ["", "g", "nonsense", "g x 1 1 1 99 a", "\u{fffd}"] {
+        admin.call(&["PUBLISH", &channel, malformed]).await;
     }
     admin.call(&["PUBLISH", &channel, &format!("e {}:9 7 7 0 1 a", client.id)]).await;
     loop {
@@ -317,19 +317,19 @@ async fn trap_f35_a_burst_is_either_whole_or_missed() {
 }
 
 #[tokio::test]
-async fn connecting_says_why_it_failed_and_shows_no_password() {
+async fn connect_errors_have_a_kind_and_omit_the_password() {
     let server = TestServer::start().await;
-    let refused = Client::connect("redis://127.0.0.1:1".to_owned(), "t:", quick()).await;
+    let refused = Client::connect("redis://127.0.0.1:1".to_owned(), "t:", fast_config()).await;
     assert_eq!(refused.err().unwrap().kind, BackendErrorKind::Unavailable);
     let url = format!("redis://nobody:s3cret@{}", server.address());
-    let fault = Client::connect(url, "t:", quick()).await.err().unwrap();
-    assert_eq!(fault.kind, BackendErrorKind::Denied, "{fault}");
-    assert!(!fault.may_have_run && !format!("{fault:?}").contains("s3cret"), "{fault:?}");
+    let error = Client::connect(url, "t:", fast_config()).await.err().unwrap();
+    assert_eq!(error.kind, BackendErrorKind::Denied, "{error}");
+    assert!(!error.may_have_run && !format!("{error:?}").contains("s3cret"), "{error:?}");
 }
 
 #[cfg(feature = "unix-sockets")]
 #[tokio::test]
-async fn a_unix_socket_carries_it_all() {
+async fn unix_socket_carries_commands_and_pushes() {
     let server = TestServer::builder().unix().start().await;
     let keys = keys(&server, "socket");
     let mut client = Client::of(&server).await;
@@ -340,9 +340,19 @@ async fn a_unix_socket_carries_it_all() {
 }
 
 #[tokio::test]
-async fn where_nobody_listens_the_error_says_so() {
-    let Err(refused) = Client::connect("redis://127.0.0.1:1".to_owned(), "", quick()).await else {
+async fn closed_port_is_reported_with_its_address() {
+    let Err(refused) = Client::connect("redis://127.0.0.1:1".to_owned(), "", fast_config()).await else {
         panic!("connected")
     };
     assert!(refused.text.starts_with("cannot connect to 127.0.0.1:1: "), "{refused}");
+}
+
+#[tokio::test]
+async fn failed_inspection_reports_no_effect() {
+    let server = TestServer::start().await;
+    let relay = Relay::to(&server);
+    let client = Client::connect(relay.url(), server.prefix(), NodeConfig::default()).await.unwrap();
+    relay.hold(Direction::Both);
+    let error = client.server.inspect(&keys(&server, "a"), SHORT).await.unwrap_err();
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::TimedOut, false));
 }

@@ -1,31 +1,31 @@
-//! Connections that are closed when nobody needs them, ended on the server, and left when they lead nowhere.
+//! When the background tasks open, close and replace connections.
 
 use std::time::Instant;
 
 use leasehold_testkit::{Direction, Relay};
 
-use super::connections::{PATIENT, SHORT, connections, missed, quick, served};
+use super::connections::{SHORT, SOON, connections, fast_config, wait_for_missed, wait_until_renewable};
 use super::*;
 use crate::backend::api::BackendErrorKind;
 use crate::backend::redis::codec::error::ErrorDecoder;
 use crate::backend::redis::conn::connection::{Connection, Purpose, kill};
 
 #[tokio::test]
-async fn trap_f29_case_p5_the_push_connection_is_closed_when_nobody_waits_and_opened_by_the_next_who_does() {
+async fn idle_push_connection_closes_and_reopens_on_demand() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "idle");
-    let tuning = NodeConfig { push_idle_timeout: Duration::from_millis(300), ..quick() };
+    let config = NodeConfig { push_idle_timeout: Duration::from_millis(300), ..fast_config() };
     let mut holder = Client::of(&server).await;
-    let mut client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
+    let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     for _ in 0..2 {
         client.listen().await;
-        eventually("nobody listens any more", PATIENT, async || {
+        eventually("the subscription has ended", SOON, async || {
             ask(&mut admin, &["PUBSUB", "CHANNELS"]).await.array().is_empty()
         })
         .await;
-        eventually("the connection is gone", PATIENT, async || connections(&mut admin).await == 2).await;
-        assert!(!client.subscribe().is_none(), "whoever waits next has to open it");
+        eventually("the connection is gone", SOON, async || connections(&mut admin).await == 2).await;
+        assert!(client.subscribe().is_some(), "the next waiter must reopen it");
     }
     client.listen().await;
     let (owner, _) = holder.hold(&keys).await;
@@ -35,21 +35,21 @@ async fn trap_f29_case_p5_the_push_connection_is_closed_when_nobody_waits_and_op
 }
 
 #[tokio::test]
-async fn the_push_connection_stays_while_somebody_waits() {
+async fn push_connection_stays_open_for_a_waiter() {
     const IDLE: Duration = Duration::from_secs(1);
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "busy");
     let mut holder = Client::of(&server).await;
-    let tuning = NodeConfig { push_idle_timeout: IDLE, ..quick() };
-    let mut client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
+    let config = NodeConfig { push_idle_timeout: IDLE, ..fast_config() };
+    let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     client.listen().await;
     holder.hold(&keys).await;
     let (waiter, _) = client.wait(&keys).await;
-    let (mut began, mut asked) = (Instant::now(), Instant::now());
+    let (mut began, mut last_request) = (Instant::now(), Instant::now());
     while began.elapsed() < IDLE * 2 {
-        let late = asked.elapsed() > IDLE / 2;
-        asked = Instant::now();
+        let late = last_request.elapsed() > IDLE / 2;
+        last_request = Instant::now();
         client.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
         if late {
             // The machine is busy, and the client may have looked idle.
@@ -61,122 +61,122 @@ async fn the_push_connection_stays_while_somebody_waits() {
     }
 }
 
-/// The path holds the request back; the client goes on over another connection, and gives the lock up.
-/// Without a tombstone, so that only the end of the old connection can keep the late request out.
+/// The network delays a request, and the client continues on a new connection. There is no tombstone, so only
+/// closing the old connection on the server can stop the request.
 #[tokio::test]
-async fn trap_f19_what_is_stuck_on_an_old_connection_never_runs() {
+async fn request_delayed_on_a_replaced_connection_never_runs() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     let relay = Relay::to(&server);
     let (stuck, other) = (keys(&server, "stuck"), keys(&server, "other"));
-    let tuning = NodeConfig { push: false, ..NodeConfig::default() };
-    let half = tuning.command_timeout / 2;
-    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
+    let config = NodeConfig { push: false, ..NodeConfig::default() };
+    let half = config.command_timeout / 2;
+    let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
     let (owner, _) = client.hold(&other).await;
-    // Twice: having ended one connection says nothing against ending the next.
+    // Twice, to check that the first `CLIENT KILL` does not disable later ones.
     for _ in 0..2 {
         let old = relay.conns().pop().unwrap();
         old.hold(Direction::ToServer);
         let late = client.owner();
         let call = client.server.acquire(asks(&stuck, late, Mode::Try), half).await;
         assert_eq!(call.unwrap_err().kind, BackendErrorKind::TimedOut);
-        served(&client, &other, owner).await;
+        wait_until_renewable(&client, &other, owner).await;
         let addr = old.server_side().unwrap().to_string();
-        eventually("the old connection is ended on the server", PATIENT, async || {
+        eventually("the old connection is closed on the server", SOON, async || {
             !ask(&mut admin, &["CLIENT", "LIST"]).await.text().contains(&format!(" addr={addr} "))
         })
         .await;
         old.let_go();
-        eventually("the relay has passed on what it had", PATIENT, async || !old.is_open()).await;
-        assert_eq!(ask(&mut admin, &["EXISTS", stuck.name()]).await.int(), 0, "a lock of nobody");
+        eventually("the relay has forwarded the delayed request", SOON, async || !old.is_open()).await;
+        assert_eq!(ask(&mut admin, &["EXISTS", stuck.name()]).await.int(), 0, "the delayed request ran");
     }
 }
 
 #[tokio::test]
-async fn only_a_connections_own_predecessor_is_ended() {
+async fn kill_closes_only_the_previous_connection() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let config = Endpoint::from_url(&server.url()).unwrap().config().unwrap();
     let errors =
         ErrorDecoder { address: server.address().to_owned(), prefix: String::new(), uses_tls: false };
     let open = async || {
-        let (connection, greeting) =
-            Connection::open(&config, Purpose::Commands, "a", &errors, PATIENT).await.unwrap();
-        (connection, greeting.identity.unwrap())
+        let (connection, handshake) =
+            Connection::open(&config, Purpose::Commands, "a", &errors, SOON).await.unwrap();
+        (connection, handshake.identity.unwrap())
     };
-    let ((_past, old), (stands, now)) = (open().await, open().await);
-    assert!(!kill(&stands.client, &old, &now, PATIENT).await, "it may not");
+    let ((_previous, old), (connection, current)) = (open().await, open().await);
+    assert!(!kill(&connection.client, &old, &current, SOON).await, "the user lacks the permission");
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
-    for old in [&old, &old, &now] {
-        assert!(kill(&stands.client, old, &now, PATIENT).await, "also where it has ended by itself");
-        let own = ask(&mut admin, &["CLIENT", "LIST", "ID", &now.client_id.to_string()]).await.text();
-        assert_ne!(own, "", "it ended itself");
+    for old in [&old, &old, &current] {
+        assert!(kill(&connection.client, old, &current, SOON).await, "an unknown connection is not an error");
+        let own = ask(&mut admin, &["CLIENT", "LIST", "ID", &current.client_id.to_string()]).await.text();
+        assert_ne!(own, "", "the current connection was closed");
     }
-    // Not asked through itself, which would wait for an answer.
+    // Checked as the administrator, because a request on the closed connection would hang.
     let left = ask(&mut admin, &["CLIENT", "LIST", "ID", &old.client_id.to_string()]).await.text();
-    assert_eq!(left, "", "it stands");
+    assert_eq!(left, "", "the previous connection is still open");
 }
 
-/// It keeps its connections, and would be asked for ever; the address may lead to another server by now.
+/// A demoted server keeps its connections open, but its address may now lead to the new primary.
 #[tokio::test]
-async fn fault_f7_a_client_connects_again_when_its_server_takes_no_writes() {
+async fn fault_f7_reconnects_when_the_server_becomes_a_replica() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "demoted");
-    let mut client = Client::connect(relay.url(), server.prefix(), quick()).await.unwrap();
+    let mut client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
     ask(&mut admin, &["REPLICAOF", "127.0.0.1", "1"]).await;
-    let fault = client.renew(&keys, owner, LEASE).await.unwrap_err();
-    assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::Refusing, false), "{fault}");
-    eventually("it connects again", PATIENT, async || relay.accepted() == 2).await;
+    let error = client.renew(&keys, owner, LEASE).await.unwrap_err();
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Refusing, false), "{error}");
+    eventually("the client reconnects", SOON, async || relay.accepted() == 2).await;
     ask(&mut admin, &["REPLICAOF", "NO", "ONE"]).await;
-    served(&client, &keys, owner).await;
+    wait_until_renewable(&client, &keys, owner).await;
 }
 
-/// Permissions are given and taken while clients live.
+/// Permissions can change while a client is connected.
 #[tokio::test]
-async fn case_p8_a_client_polls_for_as_long_as_it_may_not_subscribe() {
+async fn polls_while_subscribing_is_denied() {
     const LONG: Duration = Duration::from_secs(30);
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "may");
     let user = server.user().to_owned();
     ask(&mut admin, &["ACL", "SETUSER", &user, "-subscribe"]).await;
-    let tuning = NodeConfig { resubscribe_delay: Duration::from_millis(100), ..NodeConfig::default() };
+    let config = NodeConfig { resubscribe_delay: Duration::from_millis(100), ..NodeConfig::default() };
     let mut holder = Client::of(&server).await;
-    let mut client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
+    let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     client.listen().await;
     assert!(client.polls() && client.subscribe().is_none());
     let (owner, _) = holder.hold(&keys).await;
     let (waiter, ticket) = client.wait(&keys).await;
 
     ask(&mut admin, &["ACL", "SETUSER", &user, "+subscribe"]).await;
-    missed(&mut client).await;
-    eventually("it subscribes", LONG, async || !client.polls()).await;
-    missed(&mut client).await;
+    wait_for_missed(&mut client).await;
+    eventually("the client subscribes", LONG, async || !client.polls()).await;
+    wait_for_missed(&mut client).await;
     client.take(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap();
     holder.release(&keys, owner).await;
-    assert_eq!(client.granted().await.owner, waiter, "it is told again");
+    assert_eq!(client.granted().await.owner, waiter, "grants are pushed again");
 
     // The server ends the connections of a user who loses a channel.
     ask(&mut admin, &["ACL", "SETUSER", &user, "resetchannels"]).await;
-    eventually("it polls again", LONG, async || client.polls()).await;
-    missed(&mut client).await;
+    eventually("the client polls again", LONG, async || client.polls()).await;
+    wait_for_missed(&mut client).await;
 }
 
 #[tokio::test]
-async fn a_client_goes_on_polling_when_it_cannot_ask_whether_it_may_subscribe() {
+async fn keeps_polling_when_a_resubscribe_attempt_cannot_connect() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "-subscribe"]).await;
-    let tuning = NodeConfig { resubscribe_delay: Duration::from_millis(50), ..NodeConfig::default() };
-    let client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
+    let config = NodeConfig { resubscribe_delay: Duration::from_millis(50), ..NodeConfig::default() };
+    let client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     client.listen().await;
     ask(&mut admin, &["CONFIG", "SET", "maxclients", "2"]).await;
-    // Behind the second attempt, the first is known to have been dealt with.
-    eventually("it was turned away twice", PATIENT, async || {
+    // A second attempt shows that the client has handled the first failure.
+    eventually("two connections were rejected", SOON, async || {
         let stats = ask(&mut admin, &["INFO", "stats"]).await.text();
         let rejected = stats.lines().find_map(|line| line.strip_prefix("rejected_connections:"));
         rejected.unwrap().parse::<u32>().unwrap() >= 2
@@ -195,33 +195,33 @@ async fn a_client_polls_while_the_push_connection_cannot_log_in() {
     client.listen().await;
     assert!(client.polls());
     ask(&mut admin, &["ACL", "SETUSER", server.user(), "on"]).await;
-    eventually("it subscribes", PATIENT, async || !client.polls()).await;
+    eventually("the client subscribes", SOON, async || !client.polls()).await;
 }
 
 #[tokio::test]
-async fn a_server_that_refuses_is_not_taken_for_a_silent_one() {
+async fn error_replies_do_not_stall_the_connection() {
     let server = TestServer::own().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "refused");
-    let tuning = NodeConfig { connect_timeout: WITHIN, ..quick() };
-    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
+    let config = NodeConfig { connect_timeout: WITHIN, ..fast_config() };
+    let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
     ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-evalsha"]).await;
     let (owner, began) = (client.owner(), Instant::now());
-    while began.elapsed() < quick().command_timeout * 2 {
+    while began.elapsed() < fast_config().command_timeout * 2 {
         assert_eq!(client.take(&keys, owner, Mode::Try).await.unwrap_err().kind, BackendErrorKind::Denied);
     }
     assert_eq!(relay.accepted(), 1);
 }
 
 #[tokio::test]
-async fn a_client_that_may_not_have_its_holds_watched_stops_asking_for_it() {
+async fn tracking_stops_when_it_is_denied() {
     let server = TestServer::own().await;
     ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-client|tracking"]).await;
     let keys = keys(&server, "unwatched");
     let mut client = Client::of(&server).await;
     let (owner, _) = client.hold(&keys).await;
     assert!(client.status().tracks_changes);
-    eventually("it gives up", PATIENT, async || {
+    eventually("the client stops tracking", SOON, async || {
         client.renew(&keys, owner, LEASE).await.unwrap();
         !client.status().tracks_changes
     })
@@ -229,36 +229,38 @@ async fn a_client_that_may_not_have_its_holds_watched_stops_asking_for_it() {
 }
 
 #[tokio::test]
-async fn in_a_long_outage_a_call_knows_that_it_was_not_sent() {
+async fn calls_during_an_outage_report_that_nothing_was_sent() {
     let server = TestServer::own().await;
     let relay = Relay::to(&server);
-    let keys = keys(&server, "away");
-    let tuning = NodeConfig { connect_timeout: WITHIN, ..quick() };
-    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
+    let keys = keys(&server, "outage");
+    let config = NodeConfig { connect_timeout: WITHIN, ..fast_config() };
+    let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
     assert!(client.server.ready(any_key(), SHORT).is_none());
     relay.refuse();
     relay.cut();
-    eventually("calls are kept back", PATIENT, async || client.server.ready(any_key(), SHORT).is_some())
-        .await;
-    for within in [SHORT, quick().command_timeout] {
-        let fault = client.server.acquire(asks(&keys, owner, Mode::Try), within).await.unwrap_err();
-        assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::Unavailable, false), "{fault}");
+    eventually("the client has noticed the outage", SOON, async || {
+        client.server.ready(any_key(), SHORT).is_some()
+    })
+    .await;
+    for timeout in [SHORT, fast_config().command_timeout] {
+        let error = client.server.acquire(asks(&keys, owner, Mode::Try), timeout).await.unwrap_err();
+        assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Unavailable, false), "{error}");
     }
     relay.accept();
-    served(&client, &keys, owner).await;
+    wait_until_renewable(&client, &keys, owner).await;
 }
 
-/// With the number of the old one, every hand-over would have to be claimed first.
+/// With a stale run ID, every grant would have to be claimed before use.
 #[tokio::test]
-async fn a_client_learns_that_its_server_is_another_process() {
+async fn run_id_follows_a_server_restart() {
     let server = TestServer::own().await;
     let client = Client::of(&server).await;
     let old = client.status().run_id;
     server.restart().await;
     let expected = Client::of(&server).await.status().run_id;
     assert!(expected.is_some() && expected != old);
-    eventually("it knows the new one", PATIENT, async || client.status().run_id == expected).await;
+    eventually("the client has the new run ID", SOON, async || client.status().run_id == expected).await;
 }
 
 #[tokio::test]
@@ -266,12 +268,12 @@ async fn the_push_connection_outlives_a_command_connection_to_the_same_server() 
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
-    let tuning = NodeConfig { connect_timeout: PATIENT, command_timeout: PATIENT, ..NodeConfig::default() };
-    let mut client = Client::connect(relay.url(), server.prefix(), tuning).await.unwrap();
+    let config = NodeConfig { connect_timeout: SOON, command_timeout: SOON, ..NodeConfig::default() };
+    let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
     client.listen().await;
     ask(&mut admin, &["CLIENT", "KILL", "TYPE", "normal", "USER", server.user()]).await;
-    missed(&mut client).await;
-    eventually("the new one has its name, which it gets last", PATIENT, async || {
+    wait_for_missed(&mut client).await;
+    eventually("the new connection has finished its handshake", SOON, async || {
         ask(&mut admin, &["CLIENT", "LIST", "TYPE", "normal"]).await.text().contains("name=leasehold-")
     })
     .await;
