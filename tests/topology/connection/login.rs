@@ -235,11 +235,11 @@ async fn cluster_node_and_missing_database_are_rejected() {
     let server = Server::builder().arg("cluster-enabled", "yes").start().await;
     let error = options(&server).connect().await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::Invalid, Some(Phase::Connect)), "{error}");
-    assert!(error.to_string().contains("a cluster's node"), "{error}");
+    assert!(error.to_string().contains("is a Cluster node"), "{error}");
     assert!(!error.may_have_changed_server());
 
     let server = Server::start().await;
     let error = Client::connect(&format!("{}/77", server.url())).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
-    assert!(error.to_string().contains("DB index"), "{error}");
+    assert!(error.to_string().contains("no database with that number"), "{error}");
 }

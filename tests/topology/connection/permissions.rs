@@ -96,7 +96,7 @@ async fn acl_rule_in_the_error_permits_every_operation() {
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
     let message = error.to_string();
     let (_, rule) = message.split_once("the user needs: ").expect("the error has no ACL rule");
-    let (rule, _) = rule.split_once(", after ").unwrap_or((rule, ""));
+    let (rule, _) = rule.split_once("; ").unwrap_or((rule, ""));
     let documented = RULE.replace("<prefix>", server.prefix());
     let split = |rule: &str| rule.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(

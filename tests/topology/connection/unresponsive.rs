@@ -16,9 +16,8 @@ fn assert_error(error: &Error, kind: ErrorKind, phase: Phase, address: &str, min
     assert_eq!(error.address(), Some(address), "{error}");
     assert!(error.elapsed().unwrap() >= min_elapsed && error.elapsed().unwrap() < SOON, "{error}");
     let message = error.to_string();
-    assert!(message.contains(address) && message.contains(&format!("phase: {phase}")), "{message}");
-    let effect = if error.may_have_changed_server() { "may have changed" } else { "has not changed" };
-    assert!(message.contains(effect), "{message}");
+    assert!(message.contains(address), "{message}");
+    assert_eq!(message.contains("may have been applied"), error.may_have_changed_server(), "{message}");
 }
 
 #[tokio::test]
@@ -200,7 +199,7 @@ async fn cancelling_during_an_outage_leaves_nothing_to_clean_up() {
     relay.refuse();
     relay.cut();
     eventually("the client has noticed the disconnect", SOON, async || {
-        first.try_acquire().await.is_err_and(|error| error.to_string().contains("no connection"))
+        first.try_acquire().await.is_err_and(|error| error.to_string().contains("cannot connect"))
     })
     .await;
     let both = client.all(["b", "c"]).unwrap();

@@ -5,5 +5,5 @@ mod late_vote;
 mod order;
 mod outages;
 mod repair;
-mod support;
+pub(crate) mod support;
 mod votes;

@@ -7,7 +7,7 @@ use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 
 /// Much longer than any step takes.
-pub(super) const SOON: Duration = Duration::from_secs(30);
+pub(crate) const SOON: Duration = Duration::from_secs(30);
 
 /// Longer than any test waits, so that expiry cannot hide a leftover hold.
 pub(super) const LONG_LEASE: Duration = Duration::from_secs(300);
@@ -22,14 +22,14 @@ pub(super) async fn servers(count: usize) -> Vec<Server> {
 }
 
 /// Starts `count` servers and sorts them by address, as clients do. Waiters queue on the first one.
-pub(super) async fn sorted_servers(count: usize) -> Vec<Server> {
+pub(crate) async fn sorted_servers(count: usize) -> Vec<Server> {
     let mut servers = servers(count).await;
     servers.sort_by(|a, b| a.address().cmp(b.address()));
     servers
 }
 
 /// Returns a builder for a client of `servers`. It has no settle time, since the servers have just started.
-pub(super) fn builder(servers: &[Server]) -> ClientBuilder<QuorumClient> {
+pub(crate) fn builder(servers: &[Server]) -> ClientBuilder<QuorumClient> {
     QuorumClient::builder(servers.iter().map(Server::url))
         .prefix(servers[0].prefix())
         .settle(Duration::ZERO)

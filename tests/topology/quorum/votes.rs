@@ -182,7 +182,8 @@ async fn connect_rejects_too_few_distinct_or_reachable_servers() {
     }
     for third in [down[1].url(), wrong_password] {
         let error = QuorumClient::connect([&url, &down[0].url(), &third]).await.unwrap_err();
-        assert!(error.to_string().contains("1 of 3 servers can be reached, 2 are needed"), "{error}");
+        let message = error.to_string();
+        assert!(message.contains(" of 3 servers ") && message.contains("and 2 are needed"), "{error}");
         assert_eq!(error.kind(), ErrorKind::Unavailable, "an unreachable server may come back: {error}");
     }
 }
