@@ -108,7 +108,7 @@ impl MemberCleanup {
         loop {
             match self.quorum.members[server].throttle(self.release(backend, RETRY_TIMEOUT)).await {
                 Err(error) if error.is_temporary() => {
-                    sleep(RETRY_BACKOFF.delay(failures, &self.quorum.rng)).await
+                    sleep(RETRY_BACKOFF.delay(failures, &self.quorum.rng)).await;
                 }
                 result => return result.map(drop),
             }

@@ -46,7 +46,7 @@ impl Votes {
                 self.yes.push(Yes { server, token, remaining });
             }
             VoteReply::Yes { age, .. } => {
-                self.record_dissent(server, Dissent::Settling(settle.saturating_sub(age)))
+                self.record_dissent(server, Dissent::Settling(settle.saturating_sub(age)));
             }
             VoteReply::Busy(contention) => self.busy.push((server, contention)),
             VoteReply::Void => self.record_dissent(server, Dissent::OwnerEnded),

@@ -74,7 +74,11 @@ fn client_config(
     roots: Arc<RootCertStore>,
     identity: Option<&Identity>,
 ) -> Result<ClientConfig, BadEndpoint> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    // rustls 0.23.48 deprecated ring because it has no post-quantum algorithms. Switching to aws-lc would make the
+    // build much heavier. To use another provider, pass a configured fred client.
+    #[allow(deprecated, reason = "ring is chosen deliberately")]
+    let provider = ring::default_provider();
+    let builder = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| BadEndpoint::Tls(format!("cannot set up TLS: {error}")))?
         .with_root_certificates(roots);

@@ -57,7 +57,8 @@ enum End {
 
 /// Runs until the node is closed.
 pub(super) async fn run(state: Arc<NodeState>, handler: PushHandler) {
-    state.closed.run_until_cancelled(Subscriber { state: &state, handler }.maintain()).await;
+    let subscriber = Subscriber { state: &state, handler };
+    state.closed.run_until_cancelled(Box::pin(subscriber.maintain())).await;
 }
 
 struct Subscriber<'a> {
