@@ -202,9 +202,9 @@ pub(crate) fn foreign_data_error(contention: &Contention) -> Option<&'static str
         (Some(Holder::Foreign { kind, .. }), _) if kind != "hash" => Some(
             "the key holds a value that is not a leasehold or Redisson lock; use another name or delete the key",
         ),
-        (Some(Holder::Foreign { .. }), Remaining::NoExpiry) => Some(
-            "the key holds another library's record, which never expires; use another name or delete the key",
-        ),
+        (Some(Holder::Foreign { .. }), Remaining::NoExpiry) => {
+            Some("the key holds another library's record with no expiry; use another name or delete the key")
+        }
         _ => None,
     }
 }

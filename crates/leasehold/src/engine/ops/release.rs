@@ -76,7 +76,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         ReleaseReply::Released { .. } => {}
         ReleaseReply::NotHeld { queued: true, .. } => trace!(lock = keys.name(), %owner, "left the queue"),
         body @ ReleaseReply::NotHeld { .. } => {
-            trace!(lock = keys.name(), %owner, ?body, "nothing to release")
+            trace!(lock = keys.name(), %owner, ?body, "nothing to release");
         }
     }
     grant::handle_reply_grants(context, keys, &reply, sent);

@@ -272,6 +272,8 @@ impl Record {
             // Created before the check, so that a loss in between is not missed.
             let lost = self.observers().lost.notified();
             if let Some(reason) = self.lost_reason() {
+                // The thread that ended the hold may not have updated the other observers yet.
+                self.publish_end();
                 return reason;
             }
             lost.await;
@@ -308,7 +310,7 @@ impl Record {
         });
     }
 
-    /// Notifies the observers that the hold has ended. Called once, by the code that ended it.
+    /// Notifies the observers that the hold has ended. Repeating this has no effect.
     pub(crate) fn publish_end(&self) {
         self.publish(Moment::default());
         if let Some(observers) = self.observers.get()

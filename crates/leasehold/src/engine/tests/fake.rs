@@ -63,7 +63,7 @@ impl Request {
         match self {
             Self::Acquire(_, _, responder) => responder.fail(error),
             Self::Claim(_, responder) | Self::RaiseToken(_, responder) | Self::Adopt(responder) => {
-                responder.fail(error)
+                responder.fail(error);
             }
             Self::Release(_, responder) => responder.fail(error),
             Self::AcquireAll(responder) => responder.fail(error),

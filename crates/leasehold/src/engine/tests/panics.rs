@@ -138,7 +138,7 @@ fn subscriber_panic_while_logging_a_panic_is_contained() {
         panic!("injected panic");
     });
     tracing::subscriber::with_default(subscriber, || {
-        assert!(contain::<()>("test", || panic!("first")).is_none())
+        assert!(contain::<()>("test", || panic!("first")).is_none());
     });
     assert_eq!(EVENTS.load(Ordering::Relaxed), 1);
 }

@@ -111,7 +111,7 @@ async fn nearly_expired_lease_is_released_and_attempted_three_times() {
             responder.send(acquired(TOO_LITTLE));
         }
         Request::AcquireAll(responder) => {
-            responder.send(reply(AcquireAllReply::Held(vec![(7, LEASE), (8, TOO_LITTLE)])))
+            responder.send(reply(AcquireAllReply::Held(vec![(7, LEASE), (8, TOO_LITTLE)])));
         }
         Request::Adopt(responder) => responder.send(owned(8, TOO_LITTLE)),
         other => panic!("{other:?}"),
@@ -125,7 +125,7 @@ async fn nearly_expired_lease_is_released_and_attempted_three_times() {
     harness.expect_no_holds().await;
 }
 
-/// In the other order, the client would find the lock held by itself.
+/// In the other order, the retry would find the lock held by its own client.
 #[tokio::test]
 async fn nearly_expired_lease_is_released_before_the_retry() {
     let harness = Harness::new();

@@ -2,6 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use super::tracked::MAX_TRACKED;
 use super::*;
 use crate::lease::Schedule;
 
@@ -116,7 +117,7 @@ fn restart_keeps_hand_offs_scheduled() {
 #[test]
 fn hold_is_tracked_once_there_is_room() {
     let mut table = Table::default();
-    (0..).find(|owner| !table.tracked.insert("other", *owner));
+    assert!((0..MAX_TRACKED as u64).all(|owner| table.tracked.insert("other", owner)));
     insert(&mut table, 1);
     assert!(!due_at(&mut table, 1_000).renewals[0].watch, "the limit is reached");
     table.update_hold(1, |hold| hold.schedule.succeeded(at(1_000), at(3_600)));
