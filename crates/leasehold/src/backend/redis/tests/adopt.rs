@@ -1,8 +1,10 @@
+//! Adopting a hold that was handed off.
+
 use super::*;
 use crate::backend::api::{BackendErrorKind, Holder};
 
 #[tokio::test]
-async fn a_hold_gets_a_new_owner_a_new_token_and_its_lease_and_keeps_its_age() {
+async fn replaces_owner_token_and_lease_but_keeps_the_start_time() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "given");
@@ -13,32 +15,34 @@ async fn a_hold_gets_a_new_owner_a_new_token_and_its_lease_and_keeps_its_age() {
     let Ok(Ownership::Yes { token, remaining }) = b.adopt(&keys, giver, given, owner).await else { panic!() };
     assert!(token > given);
     assert_eq!(remaining, LEASE);
-    let looked = b.server.inspect(&keys, WITHIN).await.unwrap().holder;
-    let Some(Holder::Ours { owner: now, since: Some(since), who, .. }) = looked else { panic!("{looked:?}") };
+    let snapshot = b.server.inspect(&keys, WITHIN).await.unwrap().holder;
+    let Some(Holder::Ours { owner: now, since: Some(since), who, .. }) = snapshot else {
+        panic!("{snapshot:?}")
+    };
     assert_eq!(
         (now, since.0, who.as_str()),
         (owner.to_string(), given, "wadopted"),
-        "held since the giver got it"
+        "the start time is that of the giver's hold"
     );
-    assert_eq!(ask(&mut admin, &["HLEN", keys.name()]).await.int(), 4, "the giver is gone from the record");
+    assert_eq!(ask(&mut admin, &["HLEN", keys.name()]).await.int(), 4, "the giver's field is removed");
     assert_eq!(a.renew(&keys, giver, LEASE).await.unwrap(), Ownership::No(Found::Other));
 
-    // Sent twice: the same hold, lengthened again.
+    // A repeated request returns the same hold and extends it again.
     ask(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
     let again = b.adopt(&keys, giver, given, owner).await.unwrap();
     assert_eq!(again, Ownership::Yes { token, remaining: LEASE });
-    // Never shortened.
+    // The lease is never shortened.
     ask(&mut admin, &["PEXPIRE", keys.name(), "60000"]).await;
     let again = b.adopt(&keys, giver, given, owner).await.unwrap();
     assert!(matches!(again, Ownership::Yes { remaining, .. } if remaining > LEASE), "{again:?}");
-    // An end that somebody took away is put back.
+    // A removed expiry is restored.
     ask(&mut admin, &["PERSIST", keys.name()]).await;
     b.adopt(&keys, giver, given, owner).await.unwrap();
     assert_all_expire(&server).await;
 }
 
 #[tokio::test]
-async fn only_the_hold_that_was_given_is_taken_over_and_only_once() {
+async fn adopts_only_the_given_hold_and_only_once() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "once");
@@ -57,24 +61,28 @@ async fn only_the_hold_that_was_given_is_taken_over_and_only_once() {
         "another owner"
     );
     assert!(matches!(b.adopt(&keys, giver, given, owner).await, Ok(Ownership::Yes { .. })));
-    assert_eq!(b.adopt(&keys, giver, given, other).await.unwrap(), Ownership::No(Found::Other), "too late");
+    assert_eq!(
+        b.adopt(&keys, giver, given, other).await.unwrap(),
+        Ownership::No(Found::Other),
+        "already adopted"
+    );
     b.release(&keys, owner).await;
     assert_eq!(b.adopt(&keys, giver, given, other).await.unwrap(), Ownership::No(Found::Absent));
     ask(&mut admin, &["SET", keys.name(), "x"]).await;
     assert_eq!(b.adopt(&keys, giver, given, other).await.unwrap(), Ownership::No(Found::Foreign));
 }
 
-/// Requests of owners that have ended may still arrive.
+/// Requests from owners that have ended may still arrive.
 #[tokio::test]
-async fn trap_f19_neither_a_late_take_of_the_giver_nor_a_late_adoption_wins() {
+async fn tombstones_reject_delayed_acquire_and_adoption() {
     let server = TestServer::start().await;
     let keys = keys(&server, "late");
     let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
     let (giver, given) = a.hold(&keys).await;
-    let (gone, owner) = (b.owner(), b.owner());
-    // Given up before its adoption arrives.
-    b.pass(&keys, Target::Own(gone), Some(LEASE)).await.unwrap();
-    assert_eq!(b.adopt(&keys, giver, given, gone).await.unwrap(), Ownership::No(Found::Other));
+    let (cancelled, owner) = (b.owner(), b.owner());
+    // The adopter cancels before its request arrives.
+    b.pass(&keys, Target::Own(cancelled), Some(LEASE)).await.unwrap();
+    assert_eq!(b.adopt(&keys, giver, given, cancelled).await.unwrap(), Ownership::No(Found::Other));
     assert!(matches!(b.adopt(&keys, giver, given, owner).await, Ok(Ownership::Yes { .. })));
     b.release(&keys, owner).await;
     assert!(matches!(a.take(&keys, giver, Mode::Try).await.unwrap().body, AcquireReply::Void));
@@ -82,20 +90,20 @@ async fn trap_f19_neither_a_late_take_of_the_giver_nor_a_late_adoption_wins() {
 }
 
 #[tokio::test]
-async fn a_broken_side_key_leaves_the_hold_to_be_adopted_later() {
+async fn can_be_retried_after_a_broken_side_key_is_fixed() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "broken");
     let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
     let (giver, given) = a.hold(&keys).await;
     let owner = b.owner();
-    for (side, why) in [
+    for (side, kind) in [
         (keys.fence().concat(), BackendErrorKind::Counter),
         (keys.waiters().concat(), BackendErrorKind::WrongType),
     ] {
         ask(&mut admin, &["SET", &side, "x"]).await;
-        let fault = b.adopt(&keys, giver, given, owner).await.unwrap_err();
-        assert!(fault.kind == why && fault.text.contains(&side), "{fault}");
+        let error = b.adopt(&keys, giver, given, owner).await.unwrap_err();
+        assert!(error.kind == kind && error.text.contains(&side), "{error}");
         ask(&mut admin, &["DEL", &side]).await;
         assert!(
             matches!(a.renew(&keys, giver, LEASE).await, Ok(Ownership::Yes { token, .. }) if token == given)
@@ -104,9 +112,9 @@ async fn a_broken_side_key_leaves_the_hold_to_be_adopted_later() {
     assert!(matches!(b.adopt(&keys, giver, given, owner).await, Ok(Ownership::Yes { .. })));
 }
 
-/// Each adoption leaves a tombstone; a script that renews by adopting must not pile them up.
+/// Each adoption leaves a tombstone, and a shell script may renew its hold by adopting it repeatedly.
 #[tokio::test]
-async fn a_long_chain_of_adoptions_leaves_few_traces() {
+async fn repeated_adoption_does_not_accumulate_tombstones() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "chain");
@@ -134,9 +142,9 @@ async fn a_long_chain_of_adoptions_leaves_few_traces() {
     assert!(left <= 66, "{left} fields");
 }
 
-/// The store was ahead of the giver, which did not have its new token yet when it handed off.
+/// The server raised the token, but the giver handed off before it received the new one.
 #[tokio::test]
-async fn a_hold_that_was_given_a_new_token_meanwhile_is_adopted_by_the_old_one() {
+async fn accepts_the_token_from_before_a_raise() {
     let server = TestServer::start().await;
     let keys = keys(&server, "raised");
     let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);

@@ -1,19 +1,20 @@
-//! The scripts and the connections against a real server.
+//! Tests of the Lua scripts and the connections against a real server.
 
+mod acquire;
+mod acquire_all;
 mod adopt;
+mod batch;
 mod connections;
-mod gather;
+mod fast_path;
 mod hand_over;
-mod pass;
-mod programs;
-mod raise;
-mod refusals;
+mod model_based;
+mod raise_token;
+mod rejections;
+mod release;
 mod renew;
-mod shares;
+mod shared;
 mod smoke;
 mod supervised;
-mod take;
-mod take_all;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,43 +35,47 @@ use crate::backend::api::{
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 
-/// Longer than any test waits on purpose.
+/// Long enough that no lease expires during a test.
 const LEASE: Duration = Duration::from_secs(30);
 const CLAIM: Duration = Duration::from_secs(5);
+// RENAME: TIMEOUT
 const WITHIN: Duration = Duration::from_secs(5);
 
-/// One client of the library: its server value, its pushes, its owners.
+/// A connected backend, the pushes that it receives, and a source of owner IDs.
 struct Client {
     server: Arc<super::RedisServer>,
     pushes: UnboundedReceiver<Push>,
     id: Uuid,
-    next: u64,
+    last_owner: u64,
 }
 
 impl Client {
+    // RENAME: new
     async fn of(server: &TestServer) -> Self {
         Self::connect(server.url(), server.prefix(), NodeConfig::default()).await.unwrap()
     }
 
-    /// Where it is told, once it listens.
+    /// The client's push channel. Valid once the client has subscribed.
     fn channel(&self, server: &TestServer) -> String {
         Channel::new(server.prefix(), self.id).name(self.status().run_id)
     }
 
-    async fn connect(url: String, prefix: &str, tuning: NodeConfig) -> Result<Self, BackendError> {
+    async fn connect(url: String, prefix: &str, config: NodeConfig) -> Result<Self, BackendError> {
         let id = Uuid::new_v4();
         let endpoint = Endpoint::from_url(&url).unwrap();
         let (pushes, (sender, received)) = (PushHandler::default(), unbounded_channel());
         pushes.go_to(move |push| drop(sender.send(push)));
-        let server = Connector::for_test(tuning, id, prefix, pushes).connect(&endpoint).await?;
-        Ok(Self { server, pushes: received, id, next: 0 })
+        let server = Connector::for_test(config, id, prefix, pushes).connect(&endpoint).await?;
+        Ok(Self { server, pushes: received, id, last_owner: 0 })
     }
 
+    // RENAME: new_owner
     fn owner(&mut self) -> OwnerId {
-        self.next += 1;
-        OwnerId { client: self.id, count: self.next }
+        self.last_owner += 1;
+        OwnerId { client: self.id, count: self.last_owner }
     }
 
+    // RENAME: acquire
     async fn take(
         &self,
         keys: &Keys,
@@ -80,7 +85,7 @@ impl Client {
         self.server.acquire(asks(keys, owner, mode), WITHIN).await
     }
 
-    /// Takes a free lock.
+    /// Acquires a free lock for a new owner. Returns the owner and its token.
     async fn hold(&mut self, keys: &Keys) -> (OwnerId, u64) {
         let owner = self.owner();
         let reply = self.take(keys, owner, Mode::Try).await.unwrap();
@@ -90,7 +95,8 @@ impl Client {
         }
     }
 
-    /// Queues a new owner for a lock that somebody holds.
+    /// Queues a new owner for a lock that is held.
+    // RENAME: enqueue
     async fn wait(&mut self, keys: &Keys) -> (OwnerId, Ticket) {
         let owner = self.owner();
         let reply = self.take(keys, owner, Mode::Wait(None)).await.unwrap();
@@ -100,6 +106,7 @@ impl Client {
         }
     }
 
+    // RENAME: release_target
     async fn pass(
         &self,
         keys: &Keys,
@@ -118,7 +125,7 @@ impl Client {
         self.server.claim(claim, WITHIN.into()).await.unwrap().body
     }
 
-    /// Takes over what `giver` handed off.
+    /// Adopts the hold that `giver` handed off.
     async fn adopt(
         &self,
         keys: &Keys,
@@ -139,6 +146,7 @@ impl Client {
         self.server.raise_token(RaiseToken { keys, owner, past }, WITHIN).await.map(|reply| reply.body)
     }
 
+    // RENAME: ensure_subscribed
     async fn listen(&self) {
         if let Some(subscribed) = self.subscribe() {
             subscribed.await.unwrap();
@@ -157,21 +165,27 @@ impl Client {
         self.status().delivery != Delivery::Push
     }
 
+    // RENAME: next_push
     async fn pushed(&mut self) -> Push {
-        tokio::time::timeout(WITHIN, self.pushes.recv()).await.expect("nothing was pushed").expect("closed")
+        tokio::time::timeout(WITHIN, self.pushes.recv())
+            .await
+            .expect("no push arrived")
+            .expect("the push channel closed")
     }
 
+    // RENAME: next_grant
     async fn granted(&mut self) -> Grant {
         loop {
             match self.pushed().await {
                 Push::Grants(mut grants) => return grants.remove(0),
                 Push::Missed => {}
-                other => panic!("no grant: {other:?}"),
+                other => panic!("expected a grant: {other:?}"),
             }
         }
     }
 }
 
+// RENAME: acquire_request
 fn asks(keys: &Keys, owner: OwnerId, mode: Mode) -> Acquire<'_> {
     Acquire {
         keys,
@@ -190,14 +204,15 @@ fn keys(server: &TestServer, name: &str) -> Keys {
     Keys::new(server.prefix(), name).unwrap()
 }
 
-/// One command of the administrator, which must not be an error.
-async fn ask(admin: &mut Admin, words: &[&str]) -> leasehold_testkit::Reply {
-    let reply = admin.call(words).await;
-    assert!(reply.error().is_none(), "{words:?}: {reply:?}");
+/// Runs a command as the administrator and asserts that it succeeds.
+// RENAME: admin_call
+async fn ask(admin: &mut Admin, args: &[&str]) -> leasehold_testkit::Reply {
+    let reply = admin.call(args).await;
+    assert!(reply.error().is_none(), "{args:?}: {reply:?}");
     reply
 }
 
-/// Every key under the prefix ends by itself.
+/// Asserts that every key under the prefix has an expiry.
 async fn assert_all_expire(server: &TestServer) {
     let mut admin = server.admin().await;
     for key in leasehold_testkit::keys(&mut admin).await {
@@ -206,15 +221,15 @@ async fn assert_all_expire(server: &TestServer) {
     }
 }
 
-fn held(reply: &Reply<AcquireReply>) -> (u64, Duration, bool) {
+fn expect_held(reply: &Reply<AcquireReply>) -> (u64, Duration, bool) {
     match &reply.body {
         AcquireReply::Held { token, remaining, unclaimed } => (*token, *remaining, *unclaimed),
         other => panic!("not held: {other:?}"),
     }
 }
 
-/// The one grant that a reply told of.
-fn told<T>(reply: Reply<T>) -> Option<Grant> {
+/// Returns the grant in a reply, if any, and asserts that there is at most one.
+fn single_grant<T>(reply: Reply<T>) -> Option<Grant> {
     assert!(reply.grants.len() <= 1, "{:?}", reply.grants);
     reply.grants.into_iter().next()
 }

@@ -1,7 +1,9 @@
+//! Renewing a hold and claiming a grant.
+
 use super::*;
 
 #[tokio::test]
-async fn one_bad_name_does_not_fail_its_neighbours() {
+async fn bad_key_does_not_fail_the_rest_of_the_batch() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let mut client = Client::of(&server).await;
@@ -17,28 +19,28 @@ async fn one_bad_name_does_not_fail_its_neighbours() {
         .into_iter()
         .map(|keys| Renew { keys: keys.clone(), owner, lease, watch: true })
         .collect();
-    let answers: Vec<Ownership> =
+    let replies: Vec<Ownership> =
         client.server.renew(&batch, WITHIN.into()).await.unwrap().into_iter().map(Result::unwrap).collect();
-    let yes = Ownership::Yes { token, remaining: lease };
-    assert_eq!(answers[0], Ownership::No(Found::Foreign));
-    assert_eq!(answers[1], yes);
-    assert_eq!(answers[2], Ownership::No(Found::Other));
-    assert_eq!(answers[3], Ownership::No(Found::Absent));
-    assert_eq!(answers[4], Ownership::No(Found::Foreign));
-    assert!(matches!(answers[5], Ownership::Yes { remaining, .. } if remaining <= lease));
+    let renewed = Ownership::Yes { token, remaining: lease };
+    assert_eq!(replies[0], Ownership::No(Found::Foreign));
+    assert_eq!(replies[1], renewed);
+    assert_eq!(replies[2], Ownership::No(Found::Other));
+    assert_eq!(replies[3], Ownership::No(Found::Absent));
+    assert_eq!(replies[4], Ownership::No(Found::Foreign));
+    assert!(matches!(replies[5], Ownership::Yes { remaining, .. } if remaining <= lease));
     assert!(client.server.renew(&[], WITHIN.into()).await.unwrap().is_empty());
     assert_eq!(ask(&mut admin, &["PTTL", string.name()]).await.int(), -1, "a foreign key is not touched");
 }
 
 #[tokio::test]
-async fn trap_small_it_never_shortens_and_puts_a_missing_end_back() {
+async fn never_shortens_the_lease_and_restores_a_missing_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "end");
     let mut client = Client::of(&server).await;
     let (owner, _) = client.hold(&keys).await;
-    let answer = client.renew(&keys, owner, Duration::from_secs(1)).await;
-    assert!(matches!(answer, Ok(Ownership::Yes { remaining, .. }) if remaining > Duration::from_secs(20)));
+    let reply = client.renew(&keys, owner, Duration::from_secs(1)).await;
+    assert!(matches!(reply, Ok(Ownership::Yes { remaining, .. }) if remaining > Duration::from_secs(20)));
     ask(&mut admin, &["PERSIST", keys.name()]).await;
     assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Yes { remaining: LEASE, .. })));
     ask(&mut admin, &["PERSIST", keys.name()]).await;
@@ -47,7 +49,7 @@ async fn trap_small_it_never_shortens_and_puts_a_missing_end_back() {
 }
 
 #[tokio::test]
-async fn a_fixed_hold_ends_at_its_grant_plus_lease() {
+async fn fixed_lease_counts_from_the_grant() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "fixed");
@@ -60,12 +62,12 @@ async fn a_fixed_hold_ends_at_its_grant_plus_lease() {
     assert!(remaining <= Duration::from_secs(20) && remaining > Duration::from_secs(15), "{remaining:?}");
     let who = ask(&mut admin, &["HGET", keys.name(), "who"]).await.text();
     assert_eq!(who, "wclaimed");
-    // Long over: what is left is not shortened, and the key not deleted.
+    // If the fixed lease has already ended, the claim neither shortens the remaining time nor deletes the key.
     ask(&mut admin, &["HSET", keys.name(), "f", &format!("t{token} s1 l30000")]).await;
     assert!(
         matches!(client.claim(&keys, owner, true).await, Ownership::Yes { remaining, .. } if remaining > Duration::from_secs(9))
     );
-    // Nor is it where somebody took its end away.
+    // If the expiry was removed as well, the key gets the shortest possible one.
     ask(&mut admin, &["PERSIST", keys.name()]).await;
     let shortest = Duration::from_millis(1);
     assert!(
@@ -73,7 +75,7 @@ async fn a_fixed_hold_ends_at_its_grant_plus_lease() {
     );
     client.release(&keys, owner).await;
     let (owner, _) = client.hold(&keys).await;
-    // No claim for others, and none that acquires.
+    // Only the holder can claim, and a claim never acquires the lock.
     let stranger = client.owner();
     assert_eq!(client.claim(&keys, stranger, false).await, Ownership::No(Found::Other));
     client.release(&keys, owner).await;

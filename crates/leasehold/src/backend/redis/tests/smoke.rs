@@ -1,7 +1,7 @@
 use super::*;
 
 #[tokio::test]
-async fn a_lock_goes_from_hand_to_hand() {
+async fn acquire_hand_over_renew_and_release() {
     let server = TestServer::start().await;
     let keys = keys(&server, "smoke");
     let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);

@@ -1,30 +1,30 @@
-//! What stands at the name, and how it ends.
+//! The stored record of shared holds, and how holds end.
 
 use super::*;
 use crate::backend::api::{BackendErrorKind, Contention, Holder, Remaining};
 
 #[tokio::test]
-async fn trap_f10_every_hold_has_its_facts_and_its_own_end() {
+async fn each_hold_has_its_own_metadata_and_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "facts");
     let mut client = Client::of(&server).await;
-    let (one, first) = client.have(&keys, Share::READER).await;
-    let (two, second) = client.have(&keys, Share::READER).await;
+    let (one, first) = client.hold_share(&keys, Share::READER).await;
+    let (two, second) = client.hold_share(&keys, Share::READER).await;
     assert!(first < second);
     let mut hash = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     hash.sort();
-    let fact = |name: &str| hash.iter().find(|(field, _)| field == name).unwrap().1.clone();
+    let value_of = |name: &str| hash.iter().find(|(field, _)| field == name).unwrap().1.clone();
     let end = first + 30_000_000;
     assert_eq!(hash.len(), 5);
-    assert_eq!(fact("kind"), "leasehold:r");
-    assert_eq!(fact("used"), "u2");
-    assert_eq!(fact("first"), format!("e{end}"));
-    assert_eq!(fact(&one.to_string()), format!("h1 e{end} t{first} s{first} l30000 wtest"));
+    assert_eq!(value_of("kind"), "leasehold:r");
+    assert_eq!(value_of("used"), "u2");
+    assert_eq!(value_of("first"), format!("e{end}"));
+    assert_eq!(value_of(&one.to_string()), format!("h1 e{end} t{first} s{first} l30000 wtest"));
     // A repeated request changes nothing.
     for mode in [Mode::Try, Mode::Wait(None), Mode::Wait(Some(Ticket(7)))] {
         let (same, remaining, unclaimed) =
-            held(&client.ask_for(&keys, one, Share::READER, mode).await.unwrap());
+            expect_held(&client.acquire_share(&keys, one, Share::READER, mode).await.unwrap());
         assert!((same, unclaimed) == (first, false) && remaining <= LEASE);
     }
     let mut again = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
@@ -32,8 +32,8 @@ async fn trap_f10_every_hold_has_its_facts_and_its_own_end() {
     assert_eq!(again, hash);
     assert_all_expire(&server).await;
 
-    // One ends, and the other does not.
-    run_out(&mut admin, &keys, one).await;
+    // One hold expires and the other remains.
+    expire_hold(&mut admin, &keys, one).await;
     assert!(matches!(client.renew(&keys, one, LEASE).await, Ok(Ownership::No(Found::Absent))));
     assert!(matches!(client.claim(&keys, one, false).await, Ownership::No(Found::Absent)));
     assert!(matches!(client.raise(&keys, one, 1).await, Ok(Ownership::No(Found::Absent))));
@@ -45,7 +45,7 @@ async fn trap_f10_every_hold_has_its_facts_and_its_own_end() {
     assert!(
         matches!(client.renew(&keys, two, LEASE).await, Ok(Ownership::Yes { remaining, .. }) if remaining > LEASE)
     );
-    let seen = client.shares(&keys).await;
+    let seen = client.snapshot(&keys).await;
     assert_eq!((seen.used, seen.holds.len(), seen.waiters), (1, 1, 0));
     assert!(matches!(client.release(&keys, one).await.body, ReleaseReply::NotHeld { .. }));
     assert!(matches!(client.release(&keys, two).await.body, ReleaseReply::Released { broken: None, .. }));
@@ -53,32 +53,32 @@ async fn trap_f10_every_hold_has_its_facts_and_its_own_end() {
 }
 
 #[tokio::test]
-async fn a_fixed_hold_ends_when_its_grant_would_have() {
+async fn fixed_lease_counts_from_the_grant() {
     let server = TestServer::start().await;
     let keys = rw(&server, "fixed");
     let mut client = Client::of(&server).await;
-    let (writer, _) = client.have(&keys, Share::WRITER).await;
-    let (reader, _) = client.want(&keys, Share::READER).await;
+    let (writer, _) = client.hold_share(&keys, Share::WRITER).await;
+    let (reader, _) = client.enqueue_share(&keys, Share::READER).await;
     client.release(&keys, writer).await;
     tokio::time::sleep(Duration::from_millis(20)).await;
     let Ownership::Yes { remaining, .. } = client.claim(&keys, reader, true).await else {
-        panic!("not ours")
+        panic!("not held")
     };
     assert!(remaining > CLAIM && remaining + Duration::from_millis(19) <= LEASE, "{remaining:?}");
 }
 
-/// With renewed holds the earliest end lies in the past sooner or later. Who looks then writes the next one, or
-/// every script would read all holds from then on.
+/// Renewals leave the cached earliest expiry in the past. The script that notices must update it, or every later script
+/// would read all holds.
 #[tokio::test]
-async fn whoever_counts_the_holds_does_it_for_those_behind() {
+async fn scan_updates_the_earliest_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "first");
     let mut client = Client::of(&server).await;
-    let (_, token) = client.have(&keys, Share::READER).await;
+    let (_, token) = client.hold_share(&keys, Share::READER).await;
     ask(&mut admin, &["HSET", keys.name(), "first", "e1"]).await;
     let writer = client.owner();
-    let reply = client.ask_for(&keys, writer, Share::WRITER, Mode::Try).await.unwrap();
+    let reply = client.acquire_share(&keys, writer, Share::WRITER, Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)));
     assert_eq!(
         ask(&mut admin, &["HGET", keys.name(), "first"]).await.text(),
@@ -87,70 +87,71 @@ async fn whoever_counts_the_holds_does_it_for_those_behind() {
 }
 
 #[tokio::test]
-async fn it_names_the_holder_whose_lease_ends_first_while_there_are_few() {
+async fn busy_reply_names_the_first_holder_to_expire_if_there_are_few() {
     let server = TestServer::start().await;
     let keys = keys(&server, "room").of_kind(Kind::Semaphore);
     let mut client = Client::of(&server).await;
     let mut holders = Vec::new();
     for _ in 0..20 {
-        holders.push(client.have(&keys, permits(1, 20)).await);
+        holders.push(client.hold_share(&keys, permits(1, 20)).await);
     }
     let mut other = Client::of(&server).await;
     let owner = other.owner();
-    let reply = other.ask_for(&keys, owner, permits(3, 20), Mode::Try).await.unwrap();
+    let reply = other.acquire_share(&keys, owner, permits(3, 20), Mode::Try).await.unwrap();
     let AcquireReply::Busy(Contention { remaining: Remaining::For(left), holder: Some(Holder::Several) }) =
         reply.body
     else {
         panic!("{:?}", reply.body)
     };
-    assert!(left <= LEASE && left > LEASE / 2, "until the first of them ends: {left:?}");
+    assert!(left <= LEASE && left > LEASE / 2, "time until the first expiry: {left:?}");
     for (owner, _) in holders.drain(..6) {
         client.release(&keys, owner).await;
     }
-    let reply = other.ask_for(&keys, owner, permits(9, 20), Mode::Try).await.unwrap();
+    let reply = other.acquire_share(&keys, owner, permits(9, 20), Mode::Try).await.unwrap();
     let AcquireReply::Busy(Contention { holder: Some(Holder::Ours { token, .. }), .. }) = reply.body else {
         panic!("{:?}", reply.body)
     };
-    assert_eq!(token, holders[0].1, "that is when to look again");
+    assert_eq!(token, holders[0].1, "the hold that expires first");
 }
 
 #[tokio::test]
-async fn a_name_in_use_by_another_kind_is_refused_with_nothing_written() {
+async fn name_used_by_another_kind_is_rejected_without_writes() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let mut client = Client::of(&server).await;
     let plain = keys(&server, "taken");
     let (kinds, share) = ([Kind::RwLock, Kind::Semaphore, Kind::Latch, Kind::Barrier], permits(0, 2));
-    // By a waiter alone: a semaphore of which there is nothing.
+    // The name is in use only by a waiter, on a semaphore of size zero.
     let paused = plain.clone().of_kind(Kind::Semaphore);
-    let boss = client.owner();
-    client.change(&paused, boss, ChangeOp::Size(Some(0))).await.unwrap();
-    let (waiter, _) = client.want(&paused, permits(1, 2)).await;
-    assert_all_expire_but(&server, &[&paused.size().concat()]).await;
+    let resizer = client.owner();
+    client.change(&paused, resizer, ChangeOp::Size(Some(0))).await.unwrap();
+    let (waiter, _) = client.enqueue_share(&paused, permits(1, 2)).await;
+    assert_all_expire_except(&server, &[&paused.size().concat()]).await;
     let before = leasehold_testkit::keys(&mut admin).await;
     let owner = client.owner();
     for mode in [Mode::Try, Mode::Wait(None)] {
         assert_eq!(client.take(&plain, owner, mode).await.unwrap_err().kind, BackendErrorKind::OtherKind);
         for kind in kinds.into_iter().filter(|kind| *kind != Kind::Semaphore) {
             let keys = plain.clone().of_kind(kind);
-            let fault = client.ask_for(&keys, owner, share, mode).await.unwrap_err();
-            assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::OtherKind, false), "{fault}");
-            assert!(fault.text.contains("a semaphore") && fault.text.contains(kind.noun()), "{fault}");
+            let error = client.acquire_share(&keys, owner, share, mode).await.unwrap_err();
+            assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::OtherKind, false), "{error}");
+            assert!(error.text.contains("a semaphore") && error.text.contains(kind.noun()), "{error}");
         }
     }
     assert_eq!(leasehold_testkit::keys(&mut admin).await, before);
     client.release(&paused, waiter).await;
     ask(&mut admin, &["DEL", &paused.size().concat()]).await;
-    // By a value of somebody else's.
-    for (words, word) in [(["SET", plain.name(), "x"], "a string"), (["RPUSH", plain.name(), "x"], "a list")]
+    // The name is in use by a foreign value.
+    for (args, expected) in
+        [(["SET", plain.name(), "x"], "a string"), (["RPUSH", plain.name(), "x"], "a list")]
     {
         ask(&mut admin, &["DEL", plain.name()]).await;
-        ask(&mut admin, &words).await;
+        ask(&mut admin, &args).await;
         for kind in kinds {
             let keys = plain.clone().of_kind(kind);
-            let fault = client.ask_for(&keys, owner, share, Mode::Wait(None)).await.unwrap_err();
-            assert_eq!(fault.kind, BackendErrorKind::Foreign, "{fault}");
-            assert!(fault.text.contains(word), "{fault}");
+            let error = client.acquire_share(&keys, owner, share, Mode::Wait(None)).await.unwrap_err();
+            assert_eq!(error.kind, BackendErrorKind::Foreign, "{error}");
+            assert!(error.text.contains(expected), "{error}");
             assert!(matches!(client.claim(&keys, owner, false).await, Ownership::No(Found::Foreign)));
             assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::No(Found::Foreign))));
             let left = client.release(&keys, owner).await.body;
@@ -160,31 +161,31 @@ async fn a_name_in_use_by_another_kind_is_refused_with_nothing_written() {
     assert_eq!(ask(&mut admin, &["EXISTS", &plain.queue().concat()]).await.int(), 0);
 }
 
-/// What was set for everyone stays until it is unset.
-async fn assert_all_expire_but(server: &TestServer, stay: &[&str]) {
+/// Asserts that every key expires except `persistent`. A semaphore's stored size persists until it is unset.
+async fn assert_all_expire_except(server: &TestServer, persistent: &[&str]) {
     let mut admin = server.admin().await;
     for key in leasehold_testkit::keys(&mut admin).await {
         let left = ask(&mut admin, &["PTTL", &key]).await.int();
-        assert!(left > 0 || left == -2 || stay.contains(&&*key), "{key} has PTTL {left}");
+        assert!(left > 0 || left == -2 || persistent.contains(&&*key), "{key} has PTTL {left}");
     }
 }
 
 #[tokio::test]
-async fn force_ends_the_hold_that_was_seen_and_no_other() {
+async fn force_releases_only_the_inspected_hold() {
     let server = TestServer::start().await;
     let keys = rw(&server, "force");
     let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
     a.listen().await;
     b.listen().await;
-    let (reader, token) = a.have(&keys, Share::READER).await;
-    let (other, _) = a.have(&keys, Share::READER).await;
-    let (writer, _) = b.want(&keys, Share::WRITER).await;
-    let text = reader.to_string();
-    for (owner, token) in [(&*text, token + 1), ("nobody:1", token)] {
+    let (reader, token) = a.hold_share(&keys, Share::READER).await;
+    let (other, _) = a.hold_share(&keys, Share::READER).await;
+    let (writer, _) = b.enqueue_share(&keys, Share::WRITER).await;
+    let owner_id = reader.to_string();
+    for (owner, token) in [(&*owner_id, token + 1), ("nobody:1", token)] {
         let reply = b.pass(&keys, Target::Seen { owner, token }, None).await.unwrap();
         assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: false, .. }));
     }
-    let seen = Target::Seen { owner: &text, token };
+    let seen = Target::Seen { owner: &owner_id, token };
     assert!(matches!(b.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::Released { .. }));
     let evicted = loop {
         match a.pushed().await {
@@ -192,22 +193,24 @@ async fn force_ends_the_hold_that_was_seen_and_no_other() {
             push => break push,
         }
     };
-    assert!(matches!(evicted, Push::Evicted { owner, token: told, .. } if owner == reader && told == token));
-    // Repeated, it finds nothing.
+    assert!(
+        matches!(evicted, Push::Evicted { owner, token: actual, .. } if owner == reader && actual == token)
+    );
+    // A repeated request finds nothing.
     assert!(matches!(b.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
     assert!(matches!(a.renew(&keys, other, LEASE).await, Ok(Ownership::Yes { .. })));
     a.release(&keys, other).await;
-    assert_eq!(owners(&b.all_granted().await), [writer]);
+    assert_eq!(owners(&b.next_grants().await), [writer]);
 }
 
-/// A mark that a store has seen is above the writer's token.
+/// A store has seen a higher token than the writer's.
 #[tokio::test]
-async fn a_raised_token_is_written_in_place() {
+async fn raised_token_is_written_in_place() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "raise");
     let mut client = Client::of(&server).await;
-    let (writer, token) = client.have(&keys, Share::WRITER).await;
+    let (writer, token) = client.hold_share(&keys, Share::WRITER).await;
     assert!(
         matches!(client.raise(&keys, writer, token - 1).await, Ok(Ownership::Yes { token: same, .. }) if same == token)
     );

@@ -1,46 +1,46 @@
-//! A copy of a request that was held up on an old connection, and comes when much has changed.
+//! Duplicates of a request that were delayed on an old connection and arrive after the state has changed.
 
 use super::*;
 
 #[tokio::test]
-async fn a_late_copy_of_a_downgrade_lets_no_reader_in_beside_a_writer() {
+async fn delayed_downgrade_does_not_undo_an_upgrade() {
     let server = TestServer::start().await;
     let keys = rw(&server, "late");
     let (mut client, mut other) = (Client::of(&server).await, Client::of(&server).await);
-    let (writer, token) = client.have(&keys, Share::WRITER).await;
+    let (writer, token) = client.hold_share(&keys, Share::WRITER).await;
     let (down, up) = (ChangeOp::Share(Share::READER, 2), ChangeOp::Share(Share::WRITER, 3));
     for change in [down, down, up, up] {
         assert!(matches!(client.change(&keys, writer, change).await.unwrap().body, ChangeReply::Yes(_)));
     }
-    // What else is written about the hold keeps the number.
+    // Renewing and raising the token preserve the hold's change sequence number.
     assert!(matches!(client.renew(&keys, writer, LEASE * 2).await, Ok(Ownership::Yes { .. })));
     assert!(matches!(client.raise(&keys, writer, token + 1).await, Ok(Ownership::Yes { .. })));
     assert_eq!(client.change(&keys, writer, down).await.unwrap().body, ChangeReply::Busy);
-    assert_eq!(client.shares(&keys).await.used, Share::WRITER.count);
+    assert_eq!(client.snapshot(&keys).await.used, Share::WRITER.count);
     let reader = other.owner();
-    let reply = other.ask_for(&keys, reader, Share::READER, Mode::Try).await.unwrap();
+    let reply = other.acquire_share(&keys, reader, Share::READER, Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)));
 }
 
-/// Nobody would know of the writer, and all would wait for it.
+/// The client would not know that it holds the write lock, and all others would wait for it.
 #[tokio::test]
-async fn a_late_copy_of_an_upgrade_that_was_refused_makes_no_writer() {
+async fn rejected_upgrade_stays_rejected() {
     let server = TestServer::start().await;
     let keys = rw(&server, "refused");
     let mut client = Client::of(&server).await;
-    let (one, _) = client.have(&keys, Share::READER).await;
-    let (two, _) = client.have(&keys, Share::READER).await;
+    let (one, _) = client.hold_share(&keys, Share::READER).await;
+    let (two, _) = client.hold_share(&keys, Share::READER).await;
     let up = ChangeOp::Share(Share::WRITER, 3);
     assert_eq!(client.change(&keys, one, up).await.unwrap().body, ChangeReply::Busy);
     client.release(&keys, two).await;
     assert_eq!(client.change(&keys, one, up).await.unwrap().body, ChangeReply::Busy);
-    assert_eq!(client.shares(&keys).await.used, 1);
-    let anew = client.change(&keys, one, ChangeOp::Share(Share::WRITER, 4)).await.unwrap();
-    assert!(matches!(anew.body, ChangeReply::Yes(_)));
+    assert_eq!(client.snapshot(&keys).await.used, 1);
+    let retried = client.change(&keys, one, ChangeOp::Share(Share::WRITER, 4)).await.unwrap();
+    assert!(matches!(retried.body, ChangeReply::Yes(_)));
 }
 
 #[tokio::test]
-async fn a_late_copy_sets_no_size_and_closes_no_latch_again() {
+async fn delayed_resize_and_latch_close_have_no_effect() {
     let server = TestServer::start().await;
     let pool = keys(&server, "pool").of_kind(Kind::Semaphore);
     let latch = keys(&server, "latch").of_kind(Kind::Latch);
@@ -49,7 +49,7 @@ async fn a_late_copy_sets_no_size_and_closes_no_latch_again() {
     client.change(&pool, pause, ChangeOp::Size(Some(0))).await.unwrap();
     client.change(&pool, resume, ChangeOp::Size(None)).await.unwrap();
     assert_eq!(client.change(&pool, pause, ChangeOp::Size(Some(0))).await.unwrap().body, ChangeReply::Yes(0));
-    assert_eq!(client.shares(&pool).await.set, None);
+    assert_eq!(client.snapshot(&pool).await.set, None);
 
     client.change(&latch, first, ChangeOp::Close(1, None)).await.unwrap();
     assert_eq!(
@@ -61,6 +61,6 @@ async fn a_late_copy_sets_no_size_and_closes_no_latch_again() {
         client.change(&latch, second, ChangeOp::Close(2, None)).await.unwrap().body,
         ChangeReply::Busy
     );
-    assert_eq!(client.shares(&latch).await.used, 0);
+    assert_eq!(client.snapshot(&latch).await.used, 0);
     assert_all_expire(&server).await;
 }

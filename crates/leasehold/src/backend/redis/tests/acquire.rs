@@ -1,25 +1,27 @@
+//! Acquiring an exclusive lock and joining its queue.
+
 use super::*;
 use crate::backend::api::{Contention, Holder, Remaining, Subscribers};
 
 #[tokio::test]
-async fn trap_f10_a_free_lock_is_written_with_its_facts_and_an_end() {
+async fn writes_metadata_and_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "free");
     let mut client = Client::of(&server).await;
     let owner = client.owner();
     let reply = client.take(&keys, owner, Mode::Try).await.unwrap();
-    let (token, remaining, unclaimed) = held(&reply);
+    let (token, remaining, unclaimed) = expect_held(&reply);
     assert_eq!((remaining, unclaimed), (LEASE, false));
-    assert_eq!(token, reply.at.0, "a first token is the server's clock");
+    assert_eq!(token, reply.at.0, "the first token is the server time");
 
     let hash = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
-    let fact = |name: &str| hash.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone());
+    let value_of = |name: &str| hash.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone());
     assert_eq!(hash.len(), 4);
-    assert_eq!(fact(&owner.to_string()).as_deref(), Some("1"), "Redisson's record");
-    assert_eq!(fact("owner"), Some(format!("o{owner}")));
-    assert_eq!(fact("f"), Some(format!("t{token} s{token} l30000")));
-    assert_eq!(fact("who").as_deref(), Some("wtest"));
+    assert_eq!(value_of(&owner.to_string()).as_deref(), Some("1"), "the field that Redisson uses");
+    assert_eq!(value_of("owner"), Some(format!("o{owner}")));
+    assert_eq!(value_of("f"), Some(format!("t{token} s{token} l30000")));
+    assert_eq!(value_of("who").as_deref(), Some("wtest"));
     for (field, value) in hash.iter().filter(|(field, _)| !field.contains(':')) {
         assert!(
             value.starts_with(|c: char| c.is_ascii_alphabetic()) && value.len() <= 64,
@@ -32,7 +34,7 @@ async fn trap_f10_a_free_lock_is_written_with_its_facts_and_an_end() {
 }
 
 #[tokio::test]
-async fn trap_f3_a_repeated_take_extends_nothing() {
+async fn repeated_acquire_does_not_extend_the_lease() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "again");
@@ -40,7 +42,7 @@ async fn trap_f3_a_repeated_take_extends_nothing() {
     let (owner, token) = client.hold(&keys).await;
     ask(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
     for mode in [Mode::Try, Mode::Wait(None), Mode::Wait(Some(Ticket(7)))] {
-        let (same, remaining, unclaimed) = held(&client.take(&keys, owner, mode).await.unwrap());
+        let (same, remaining, unclaimed) = expect_held(&client.take(&keys, owner, mode).await.unwrap());
         assert_eq!((same, unclaimed), (token, false));
         assert!(remaining <= Duration::from_secs(5));
     }
@@ -48,7 +50,7 @@ async fn trap_f3_a_repeated_take_extends_nothing() {
 }
 
 #[tokio::test]
-async fn a_taken_lock_names_its_holder() {
+async fn busy_reply_describes_the_holder() {
     let server = TestServer::start().await;
     let keys = keys(&server, "busy");
     let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
@@ -66,14 +68,14 @@ async fn a_taken_lock_names_its_holder() {
     };
     assert_eq!((owner, shown, who.as_str()), (first.to_string(), token, "wtest"));
     assert!(reply.grants.is_empty());
-    // Trap F18: the same reply to another owner of the holder's client carries the hold.
+    // If the caller is another owner of the holder's client, the reply also carries the hold as a grant.
     let second = a.owner();
-    let grant = told(a.take(&keys, second, Mode::Try).await.unwrap()).unwrap();
+    let grant = single_grant(a.take(&keys, second, Mode::Try).await.unwrap()).unwrap();
     assert_eq!((grant.owner, grant.token), (first, token));
 }
 
 #[tokio::test]
-async fn trap_f15_waiters_stand_in_line_and_keep_their_place() {
+async fn waiters_keep_their_queue_position() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "line");
@@ -89,7 +91,7 @@ async fn trap_f15_waiters_stand_in_line_and_keep_their_place() {
         assert_eq!((ticket, place, missing, subscribers), (first, 0, false, Subscribers::Count(1)));
         assert!(matches!(seen.remaining, Remaining::For(left) if left > Duration::from_secs(20)));
     }
-    // Trap F15: a lost queue is rebuilt from tickets.
+    // A deleted queue is rebuilt in its original order from the waiters' tickets.
     ask(&mut admin, &["DEL", &keys.queue().concat(), &keys.waiters().concat()]).await;
     let (late, _) = b.wait(&keys).await;
     let reply = b.take(&keys, one, Mode::Wait(Some(first))).await.unwrap();
@@ -99,14 +101,14 @@ async fn trap_f15_waiters_stand_in_line_and_keep_their_place() {
     let reply = b.take(&keys, late, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { place: 1, .. }));
     assert_all_expire(&server).await;
-    // A wish stays under 64 bytes: beyond that W takes half as much again.
+    // A waiter entry must stay under 64 bytes. Longer values make the waiters hash about 50% larger.
     for (field, value) in ask(&mut admin, &["HGETALL", &keys.waiters().concat()]).await.pairs() {
         assert!(!field.starts_with("w:") || value.len() < 64, "{field} = {value}");
     }
 }
 
 #[tokio::test]
-async fn a_tombstone_refuses_its_owner_for_ever() {
+async fn tombstone_rejects_its_owner() {
     let server = TestServer::start().await;
     let keys = keys(&server, "void");
     let mut client = Client::of(&server).await;
@@ -125,82 +127,81 @@ async fn a_tombstone_refuses_its_owner_for_ever() {
 }
 
 #[tokio::test]
-async fn trap_f24_a_try_gets_past_waiters_that_nobody_can_reach() {
+async fn try_acquire_overtakes_unreachable_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "dead");
-    let (mut a, mut deaf) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut a, mut unsubscribed) = (Client::of(&server).await, Client::of(&server).await);
     let _ = a.hold(&keys).await;
-    let (waiting, _) = deaf.wait(&keys).await;
+    let (waiting, _) = unsubscribed.wait(&keys).await;
     ask(&mut admin, &["DEL", keys.name()]).await;
     let _ = a.hold(&keys).await;
-    assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 1, "it keeps its place");
+    assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 1, "the waiter stays queued");
     ask(&mut admin, &["DEL", keys.name()]).await;
-    // Its own check is answered: the reply reaches it, whatever its subscription.
-    let reply = deaf.take(&keys, waiting, Mode::Wait(None)).await.unwrap();
-    assert_eq!(held(&reply).1, CLAIM);
-    assert!(held(&reply).2, "won by a hand-over");
+    // A waiter without a subscription still gets the lock in the reply to its own recheck.
+    let reply = unsubscribed.take(&keys, waiting, Mode::Wait(None)).await.unwrap();
+    assert_eq!(expect_held(&reply).1, CLAIM);
+    assert!(expect_held(&reply).2, "the grant needs a claim");
     assert_all_expire(&server).await;
 }
 
 #[tokio::test]
-async fn foreign_records_stand_in_the_way_and_are_shown() {
+async fn foreign_value_blocks_the_lock_and_is_described() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let mut client = Client::of(&server).await;
-    for (name, words, kind) in [
+    for (name, args, kind) in [
         ("s", &["SET", "t", "a value"][..], "string"),
         ("h", &["HSET", "t", "3f:1", "1"], "hash"),
         ("l", &["RPUSH", "t", "x"], "list"),
     ] {
         let keys = keys(&server, name);
-        let words: Vec<&str> =
-            words.iter().map(|word| if *word == "t" { keys.name() } else { word }).collect();
-        ask(&mut admin, &words).await;
+        let args: Vec<&str> = args.iter().map(|arg| if *arg == "t" { keys.name() } else { arg }).collect();
+        ask(&mut admin, &args).await;
         let owner = client.owner();
         let reply = client.take(&keys, owner, Mode::Wait(None)).await.unwrap();
         let AcquireReply::Queued { seen, .. } = reply.body else { panic!("{:?}", reply.body) };
         assert_eq!(seen.remaining, Remaining::NoExpiry);
         assert!(matches!(seen.holder, Some(Holder::Foreign { kind: shown, .. }) if shown == kind));
-        let looked = client.server.inspect(&keys, WITHIN).await.unwrap();
-        assert_eq!((looked.remaining, looked.waiters), (Remaining::NoExpiry, 1));
-        let Some(Holder::Foreign { shown, print, .. }) = looked.holder else { panic!() };
+        let snapshot = client.server.inspect(&keys, WITHIN).await.unwrap();
+        assert_eq!((snapshot.remaining, snapshot.waiters), (Remaining::NoExpiry, 1));
+        let Some(Holder::Foreign { shown, print, .. }) = snapshot.holder else { panic!() };
         assert_eq!(print.len(), if kind == "list" { 0 } else { 40 });
         assert_eq!(
             shown,
             ["a value", "3f:1=1", ""][["s", "h", "l"].iter().position(|n| *n == name).unwrap()]
         );
-        // The waiter can leave.
+        // The waiter can cancel.
         let reply = client.pass(&keys, Target::Own(owner), None).await.unwrap();
         assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: true, found: Found::Foreign, .. }));
     }
 }
 
 #[tokio::test]
-async fn trap_f7_sixteen_digits_survive_every_path() {
+async fn sixteen_digit_tokens_keep_their_precision() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "digits");
     let mut client = Client::of(&server).await;
-    // Ahead of the clock, so that INCR decides, with a last digit that %.14g would drop.
+    // The counter is ahead of the clock, so tokens come from INCR. Lua's `%.14g` would drop the last digits.
     let mut last = 8_999_999_999_999_990_u64;
     ask(&mut admin, &["SET", &keys.fence().concat(), &last.to_string()]).await;
     for _ in 0..9 {
         let (owner, token) = client.hold(&keys).await;
         assert_eq!(token, last + 1);
-        assert_eq!(held(&client.take(&keys, owner, Mode::Try).await.unwrap()).0, token);
+        assert_eq!(expect_held(&client.take(&keys, owner, Mode::Try).await.unwrap()).0, token);
         assert!(
-            matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Yes { token: told, .. }) if told == token)
+            matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Yes { token: actual, .. }) if actual == token)
         );
         assert!(
-            matches!(client.claim(&keys, owner, false).await, Ownership::Yes { token: told, .. } if told == token)
+            matches!(client.claim(&keys, owner, false).await, Ownership::Yes { token: actual, .. } if actual == token)
         );
-        let looked = client.server.inspect(&keys, WITHIN).await.unwrap().holder;
-        assert!(matches!(looked, Some(Holder::Ours { token: told, .. }) if told == token));
-        // A hand-over, in the reply.
+        let snapshot = client.server.inspect(&keys, WITHIN).await.unwrap().holder;
+        assert!(matches!(snapshot, Some(Holder::Ours { token: actual, .. }) if actual == token));
+        // A hand-over that is reported in the release reply.
         let (waiter, ticket) = client.wait(&keys).await;
         assert!(ticket.0 > 1_700_000_000_000_000);
-        let grant = told(client.release(&keys, owner).await).unwrap();
+        let grant = single_grant(client.release(&keys, owner).await).unwrap();
         assert_eq!((grant.owner, grant.token), (waiter, token + 1));
         assert_all_expire(&server).await;
         client.release(&keys, waiter).await;
@@ -209,12 +210,12 @@ async fn trap_f7_sixteen_digits_survive_every_path() {
 }
 
 #[tokio::test]
-async fn plain_numbering_counts_and_stays() {
+async fn sequential_counter_starts_at_one_and_never_expires() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "plain");
-    let tuning = NodeConfig { fence_ttl: Duration::ZERO, ..NodeConfig::default() };
-    let mut client = Client::connect(server.url(), server.prefix(), tuning).await.unwrap();
+    let config = NodeConfig { fence_ttl: Duration::ZERO, ..NodeConfig::default() };
+    let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     for token in 1..4 {
         let (owner, issued) = client.hold(&keys).await;
         assert_eq!(issued, token);
@@ -224,21 +225,21 @@ async fn plain_numbering_counts_and_stays() {
 }
 
 #[tokio::test]
-async fn trap_f15_a_ticket_is_behind_the_last_whatever_the_clock_says() {
+async fn tickets_increase_when_the_clock_goes_back() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "ahead");
     let mut client = Client::of(&server).await;
     client.hold(&keys).await;
     let (first, _) = client.wait(&keys).await;
-    // As after a step back of the clock.
+    // Simulate a clock that was set back.
     let ahead = 8_999_999_999_999_990_u64;
     ask(&mut admin, &["ZADD", &keys.queue().concat(), &ahead.to_string(), &first.to_string()]).await;
     assert_eq!(client.wait(&keys).await.1, Ticket(ahead + 1));
 }
 
 #[tokio::test]
-async fn who_takes_a_free_lock_clears_a_grant_that_was_never_claimed() {
+async fn clears_an_expired_unclaimed_grant() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "stale");
@@ -253,42 +254,46 @@ async fn who_takes_a_free_lock_clears_a_grant_that_was_never_claimed() {
     assert!(ask(&mut admin, &["HGET", &keys.waiters().concat(), "g"]).await.is_nil());
 }
 
-/// Whoever cannot be served takes no place away from others.
+/// Waiters that cannot be notified must not keep others out of the queue.
 #[tokio::test]
-async fn a_queue_is_not_full_of_the_dead() {
+async fn unreachable_waiters_do_not_count_towards_max_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     for (kind, share) in [(Kind::Lock, Share::LOCK), (Kind::RwLock, Share::WRITER)] {
         let keys = keys(&server, kind.letter()).of_kind(kind);
-        let (mut a, mut deaf, mut gone) =
+        let (mut a, mut unsubscribed, mut dead) =
             (Client::of(&server).await, Client::of(&server).await, Client::of(&server).await);
-        let take =
+        let request =
             |owner, max_waiters| Acquire { share, max_waiters, ..asks(&keys, owner, Mode::Wait(None)) };
         let holder = a.owner();
-        let reply = a.server.acquire(take(holder, 2), WITHIN).await.unwrap();
+        let reply = a.server.acquire(request(holder, 2), WITHIN).await.unwrap();
         assert!(matches!(reply.body, AcquireReply::Held { .. }));
-        for client in [&mut deaf, &mut gone] {
+        for client in [&mut unsubscribed, &mut dead] {
             let owner = client.owner();
-            let reply = client.server.acquire(take(owner, 2), WITHIN).await.unwrap();
+            let reply = client.server.acquire(request(owner, 2), WITHIN).await.unwrap();
             assert!(matches!(reply.body, AcquireReply::Queued { .. }), "{:?}", reply.body);
         }
-        // Overdue by more than a minute.
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", gone.id), "1 c nowhere"]).await;
+        // This client missed its liveness deadline by more than a minute.
+        ask(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", dead.id), "1 c nowhere"]).await;
         a.listen().await;
         let (one, two) = (a.owner(), a.owner());
-        let reply = a.server.acquire(take(one, 2), WITHIN).await.unwrap();
+        let reply = a.server.acquire(request(one, 2), WITHIN).await.unwrap();
         assert!(matches!(reply.body, AcquireReply::Queued { place: 1, .. }), "{:?}", reply.body);
-        assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 2, "one was gone");
-        // It hears again, and counts.
-        deaf.listen().await;
-        let reply = a.server.acquire(take(two, 2), WITHIN).await.unwrap();
+        assert_eq!(
+            ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
+            2,
+            "the dead waiter is removed"
+        );
+        // Once its client subscribes, the waiter counts again.
+        unsubscribed.listen().await;
+        let reply = a.server.acquire(request(two, 2), WITHIN).await.unwrap();
         assert!(matches!(reply.body, AcquireReply::Full(_)), "{:?}", reply.body);
     }
 }
 
-/// Only "nobody" has the push connection built anew.
+/// The client reopens its push connection only if the count is known to be zero.
 #[tokio::test]
-async fn a_waiter_is_told_that_nobody_listens_for_it_or_that_this_is_not_known() {
+async fn queued_reply_distinguishes_zero_from_unknown_subscribers() {
     let server = TestServer::own().await;
     let keys = keys(&server, "deaf");
     let mut client = Client::of(&server).await;
@@ -298,10 +303,10 @@ async fn a_waiter_is_told_that_nobody_listens_for_it_or_that_this_is_not_known()
     {
         ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), rule]).await;
         let owner = client.owner();
-        let told = client.take(&keys, owner, Mode::Wait(None)).await.unwrap().body;
+        let reply = client.take(&keys, owner, Mode::Wait(None)).await.unwrap().body;
         assert!(
-            matches!(told, AcquireReply::Queued { subscribers, .. } if subscribers == expected),
-            "{told:?}"
+            matches!(reply, AcquireReply::Queued { subscribers, .. } if subscribers == expected),
+            "{reply:?}"
         );
     }
 }

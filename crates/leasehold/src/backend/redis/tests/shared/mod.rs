@@ -1,11 +1,11 @@
-//! Kinds whose holds stand beside each other.
+//! The scripts for read-write locks, semaphores, latches and barriers.
 
-mod broken;
-mod copies;
-mod crowd;
-mod gates;
+mod duplicates;
+mod failures;
+mod hand_over;
 mod holds;
-mod serving;
+mod latch_barrier;
+mod long_queue;
 
 use super::*;
 use crate::backend::api::{Change, ChangeOp, ChangeReply, SharedSnapshot};
@@ -19,17 +19,17 @@ fn permits(count: u64, of: u64) -> Share {
     Share { count, of }
 }
 
-/// The hold's time is over, and nobody has looked yet.
-pub(super) async fn run_out(admin: &mut Admin, keys: &Keys, owner: OwnerId) {
+/// Moves a hold's expiry into the past, without running a script that would remove it.
+pub(super) async fn expire_hold(admin: &mut Admin, keys: &Keys, owner: OwnerId) {
     let owner = owner.to_string();
     let hold = ask(admin, &["HGET", keys.name(), &owner]).await.text();
-    let mut words: Vec<&str> = hold.split(' ').collect();
-    words[1] = "e1";
-    ask(admin, &["HSET", keys.name(), &owner, &words.join(" "), "first", "e1"]).await;
+    let mut args: Vec<&str> = hold.split(' ').collect();
+    args[1] = "e1";
+    ask(admin, &["HSET", keys.name(), &owner, &args.join(" "), "first", "e1"]).await;
 }
 
 impl Client {
-    async fn ask_for(
+    async fn acquire_share(
         &self,
         keys: &Keys,
         owner: OwnerId,
@@ -39,19 +39,19 @@ impl Client {
         self.server.acquire(Acquire { share, ..asks(keys, owner, mode) }, WITHIN).await
     }
 
-    /// Takes a share that nobody has.
-    async fn have(&mut self, keys: &Keys, share: Share) -> (OwnerId, u64) {
+    /// Acquires an available share for a new owner. Returns the owner and its token.
+    async fn hold_share(&mut self, keys: &Keys, share: Share) -> (OwnerId, u64) {
         let owner = self.owner();
-        let reply = self.ask_for(keys, owner, share, Mode::Try).await.unwrap();
-        let (token, _, unclaimed) = held(&reply);
+        let reply = self.acquire_share(keys, owner, share, Mode::Try).await.unwrap();
+        let (token, _, unclaimed) = expect_held(&reply);
         assert!(!unclaimed);
         (owner, token)
     }
 
-    /// Queues a new owner for a share that is not to be had now.
-    async fn want(&mut self, keys: &Keys, share: Share) -> (OwnerId, Ticket) {
+    /// Queues a new owner for a share that is not available.
+    async fn enqueue_share(&mut self, keys: &Keys, share: Share) -> (OwnerId, Ticket) {
         let owner = self.owner();
-        match self.ask_for(keys, owner, share, Mode::Wait(None)).await.unwrap().body {
+        match self.acquire_share(keys, owner, share, Mode::Wait(None)).await.unwrap().body {
             AcquireReply::Queued { ticket, .. } => (owner, ticket),
             other => panic!("not queued: {other:?}"),
         }
@@ -61,22 +61,22 @@ impl Client {
         &self,
         keys: &Keys,
         owner: OwnerId,
-        what: ChangeOp,
+        op: ChangeOp,
     ) -> Result<Reply<ChangeReply>, BackendError> {
-        self.server.change(Change { keys, owner, what }, WITHIN).await
+        self.server.change(Change { keys, owner, what: op }, WITHIN).await
     }
 
-    async fn shares(&self, keys: &Keys) -> SharedSnapshot {
+    async fn snapshot(&self, keys: &Keys) -> SharedSnapshot {
         self.server.inspect_shared(keys, WITHIN).await.unwrap()
     }
 
-    /// All grants of the next message.
-    async fn all_granted(&mut self) -> Vec<Grant> {
+    /// Returns the grants in the next message.
+    async fn next_grants(&mut self) -> Vec<Grant> {
         loop {
             match self.pushed().await {
                 Push::Grants(grants) => return grants,
                 Push::Missed => {}
-                other => panic!("no grants: {other:?}"),
+                other => panic!("expected grants: {other:?}"),
             }
         }
     }

@@ -1,8 +1,10 @@
+//! Releasing an exclusive lock, cancelling a wait and releasing by force.
+
 use super::*;
 use crate::backend::api::{BackendErrorKind, Holder};
 
 #[tokio::test]
-async fn a_release_without_waiters_leaves_only_the_counter() {
+async fn leaves_only_the_counter_without_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "plain");
@@ -15,7 +17,7 @@ async fn a_release_without_waiters_leaves_only_the_counter() {
 }
 
 #[tokio::test]
-async fn a_lock_that_is_no_longer_waited_for_forgets_its_grant_and_knows_who_released_it() {
+async fn empty_queue_clears_the_grant_and_records_the_last_holder() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "calm");
@@ -31,27 +33,27 @@ async fn a_lock_that_is_no_longer_waited_for_forgets_its_grant_and_knows_who_rel
         if expires {
             ask(&mut admin, &["DEL", keys.name()]).await;
             last = client.hold(&keys).await.0;
-            assert_eq!(ask(&mut admin, &granted).await.int(), 0, "by the take");
+            assert_eq!(ask(&mut admin, &granted).await.int(), 0, "the acquire clears the grant");
         }
         assert!(matches!(
             client.release(&keys, last).await.body,
             ReleaseReply::Released { broken: None, .. }
         ));
-        assert_eq!(ask(&mut admin, &granted).await.int(), 0, "by the release");
+        assert_eq!(ask(&mut admin, &granted).await.int(), 0, "the release clears the grant");
         assert!(matches!(client.release(&keys, last).await.body, ReleaseReply::NotHeld { before: true, .. }));
     }
     assert_all_expire(&server).await;
 }
 
 #[tokio::test]
-async fn trap_f19_a_late_take_finds_the_tombstone_of_a_release() {
+async fn tombstone_rejects_a_delayed_acquire() {
     let server = TestServer::start().await;
     let keys = keys(&server, "late");
     let mut client = Client::of(&server).await;
     let (owner, _) = client.hold(&keys).await;
-    let life = Some(Duration::from_secs(60));
+    let tombstone = Some(Duration::from_secs(60));
     assert!(matches!(
-        client.pass(&keys, Target::Own(owner), life).await.unwrap().body,
+        client.pass(&keys, Target::Own(owner), tombstone).await.unwrap().body,
         ReleaseReply::Released { .. }
     ));
     assert!(matches!(client.take(&keys, owner, Mode::Try).await.unwrap().body, AcquireReply::Void));
@@ -59,7 +61,7 @@ async fn trap_f19_a_late_take_finds_the_tombstone_of_a_release() {
 }
 
 #[tokio::test]
-async fn trap_f20_who_leaves_wakes_the_next_if_the_lock_is_free() {
+async fn cancel_hands_over_a_free_lock() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "leave");
@@ -70,16 +72,16 @@ async fn trap_f20_who_leaves_wakes_the_next_if_the_lock_is_free() {
     let (second, _) = b.wait(&keys).await;
     let reply = a.pass(&keys, Target::Own(first), None).await.unwrap();
     assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: true, before: false, found: Found::Other }));
-    // Redisson's unlock: the key is gone, and nobody was told.
+    // Simulate Redisson's unlock, which deletes the key without notifying these waiters.
     ask(&mut admin, &["DEL", keys.name()]).await;
-    let gone = a.owner();
-    let reply = a.pass(&keys, Target::Own(gone), None).await.unwrap();
+    let unused = a.owner();
+    let reply = a.pass(&keys, Target::Own(unused), None).await.unwrap();
     assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: false, found: Found::Absent, .. }));
     assert_eq!(b.granted().await.owner, second);
 }
 
 #[tokio::test]
-async fn trap_f8_force_ends_exactly_what_was_shown() {
+async fn force_releases_only_the_inspected_hold() {
     let server = TestServer::start().await;
     let keys = keys(&server, "force");
     let (mut a, mut b, operator) =
@@ -88,12 +90,12 @@ async fn trap_f8_force_ends_exactly_what_was_shown() {
     b.listen().await;
     let (owner, token) = a.hold(&keys).await;
     let (next, _) = b.wait(&keys).await;
-    let text = owner.to_string();
-    for wrong in [Target::Seen { owner: &text, token: token + 1 }, Target::Seen { owner: "x:1", token }] {
+    let owner_id = owner.to_string();
+    for wrong in [Target::Seen { owner: &owner_id, token: token + 1 }, Target::Seen { owner: "x:1", token }] {
         let reply = operator.pass(&keys, wrong, None).await.unwrap();
         assert!(matches!(reply.body, ReleaseReply::NotHeld { found: Found::Other, .. }));
     }
-    let seen = Target::Seen { owner: &text, token };
+    let seen = Target::Seen { owner: &owner_id, token };
     assert!(matches!(
         operator.pass(&keys, seen, None).await.unwrap().body,
         ReleaseReply::Released { broken: None, .. }
@@ -109,16 +111,16 @@ async fn trap_f8_force_ends_exactly_what_was_shown() {
             other => panic!("{other:?}"),
         }
     }
-    // The retry of that request harms nobody.
+    // Retrying the forced release does not affect the next holder.
     assert!(matches!(operator.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
     assert!(matches!(b.renew(&keys, next, LEASE).await, Ok(Ownership::Yes { .. })));
-    // Its own release, sent a second time, must not be told that the first one ended the hold.
+    // The evicted owner's release must not be reported as a repeat of a successful release.
     let late = a.pass(&keys, Target::Own(owner), None).await.unwrap().body;
     assert!(matches!(late, ReleaseReply::NotHeld { before: false, .. }), "{late:?}");
 }
 
 #[tokio::test]
-async fn force_ends_a_foreign_record_only_as_it_was_shown() {
+async fn force_deletes_a_foreign_value_only_if_unchanged() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let client = Client::of(&server).await;
@@ -128,20 +130,19 @@ async fn force_ends_a_foreign_record_only_as_it_was_shown() {
         ("z", &["ZADD", "k", "1", "m"], &["SET", "k", "2"]),
     ] {
         let keys = keys(&server, name);
-        let on = |words: &[&str]| -> Vec<String> {
-            words
-                .iter()
-                .map(|word| if *word == "k" { keys.name().to_owned() } else { (*word).to_owned() })
+        let with_key = |args: &[&str]| -> Vec<String> {
+            args.iter()
+                .map(|arg| if *arg == "k" { keys.name().to_owned() } else { (*arg).to_owned() })
                 .collect()
         };
-        admin.call(&on(write)).await;
+        admin.call(&with_key(write)).await;
         let Some(Holder::Foreign { kind, print, .. }) =
             client.server.inspect(&keys, WITHIN).await.unwrap().holder
         else {
             panic!()
         };
         let target = Target::Foreign { kind: &kind, print: &print };
-        admin.call(&on(change)).await;
+        admin.call(&with_key(change)).await;
         let reply = client.pass(&keys, target, None).await.unwrap();
         assert!(
             matches!(reply.body, ReleaseReply::NotHeld { found: Found::Foreign, .. }),
@@ -149,7 +150,7 @@ async fn force_ends_a_foreign_record_only_as_it_was_shown() {
             reply.body
         );
         ask(&mut admin, &["DEL", keys.name()]).await;
-        admin.call(&on(write)).await;
+        admin.call(&with_key(write)).await;
         assert!(
             matches!(client.pass(&keys, target, None).await.unwrap().body, ReleaseReply::Released { .. }),
             "{name}"
@@ -159,7 +160,7 @@ async fn force_ends_a_foreign_record_only_as_it_was_shown() {
 }
 
 #[tokio::test]
-async fn a_hold_of_ours_is_no_foreign_record() {
+async fn foreign_target_does_not_match_a_hold() {
     let server = TestServer::start().await;
     let mut client = Client::of(&server).await;
     let keys = keys(&server, "ours");
@@ -170,35 +171,35 @@ async fn a_hold_of_ours_is_no_foreign_record() {
 }
 
 #[tokio::test]
-async fn a_release_goes_through_whatever_the_side_keys_are() {
+async fn succeeds_with_side_keys_of_the_wrong_type() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let mut client = Client::of(&server).await;
-    for life in [None, Some(Duration::from_secs(9))] {
+    for tombstone in [None, Some(Duration::from_secs(9))] {
         for side in [|keys: &Keys| keys.queue().concat(), |keys: &Keys| keys.waiters().concat()] {
             let keys = keys(&server, "sides");
             ask(&mut admin, &["DEL", &keys.queue().concat(), &keys.waiters().concat()]).await;
             let (owner, _) = client.hold(&keys).await;
             ask(&mut admin, &["SET", &side(&keys), "x"]).await;
-            let reply = client.pass(&keys, Target::Own(owner), life).await.unwrap();
+            let reply = client.pass(&keys, Target::Own(owner), tombstone).await.unwrap();
             let ReleaseReply::Released { broken, .. } = reply.body else { panic!("{:?}", reply.body) };
             assert_eq!(broken, Some(side(&keys)));
-            let fault = client.pass(&keys, Target::Own(owner), life).await.unwrap_err();
-            assert_eq!(fault.kind, BackendErrorKind::WrongType);
+            let error = client.pass(&keys, Target::Own(owner), tombstone).await.unwrap_err();
+            assert_eq!(error.kind, BackendErrorKind::WrongType);
             let fresh = client.owner();
-            let fault = client.take(&keys, fresh, Mode::Wait(None)).await.unwrap_err();
+            let error = client.take(&keys, fresh, Mode::Wait(None)).await.unwrap_err();
             assert!(
-                fault.kind == BackendErrorKind::WrongType && fault.text.contains(&side(&keys)),
-                "{fault}"
+                error.kind == BackendErrorKind::WrongType && error.text.contains(&side(&keys)),
+                "{error}"
             );
-            assert!(!fault.may_have_run);
+            assert!(!error.may_have_run);
             assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
         }
     }
 }
 
 #[tokio::test]
-async fn old_tombstones_and_signs_are_swept() {
+async fn expired_tombstones_and_liveness_entries_are_removed() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "sweep");
@@ -214,14 +215,14 @@ async fn old_tombstones_and_signs_are_swept() {
     b.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
     let mut left = ask(&mut admin, &["HKEYS", &keys.waiters().concat()]).await.texts();
     left.sort();
-    let mut want = [format!("c:{}", b.id), keep, format!("w:{waiter}"), "z".to_owned()];
-    want.sort();
-    assert_eq!(left, want);
+    let mut expected = [format!("c:{}", b.id), keep, format!("w:{waiter}"), "z".to_owned()];
+    expected.sort();
+    assert_eq!(left, expected);
     assert_all_expire(&server).await;
 }
 
 #[tokio::test]
-async fn what_ends_leaves_neither_wish_nor_grant() {
+async fn removes_waiter_entries_and_the_grant() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "traces");
@@ -231,7 +232,7 @@ async fn what_ends_leaves_neither_wish_nor_grant() {
     let (left, _) = client.wait(&keys).await;
     client.release(&keys, left).await;
     client.release(&keys, owner).await;
-    // Given back unclaimed, and nobody else waits.
+    // Release the grant without claiming it, while the queue is empty.
     assert!(matches!(client.release(&keys, granted).await.body, ReleaseReply::Released { broken: None, .. }));
     let mut fields = ask(&mut admin, &["HKEYS", &keys.waiters().concat()]).await.texts();
     fields.sort();
@@ -239,7 +240,7 @@ async fn what_ends_leaves_neither_wish_nor_grant() {
 }
 
 #[tokio::test]
-async fn who_leaves_a_free_lock_blames_the_sleeper_but_never_itself() {
+async fn expired_grant_marks_its_client_late_unless_it_is_the_caller() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "blamed");
@@ -250,26 +251,26 @@ async fn who_leaves_a_free_lock_blames_the_sleeper_but_never_itself() {
     let (next, _) = b.wait(&keys).await;
     b.wait(&keys).await;
     a.release(&keys, owner).await;
-    let (waiters, sign) = (keys.waiters().concat(), format!("c:{}", b.id));
-    let promise = async |admin: &mut Admin| -> u64 {
-        let sign = ask(admin, &["HGET", &waiters, &sign]).await.text();
-        sign.split_once(' ').unwrap().0.parse().unwrap()
+    let (waiters, liveness) = (keys.waiters().concat(), format!("c:{}", b.id));
+    let deadline = async |admin: &mut Admin| -> u64 {
+        let liveness = ask(admin, &["HGET", &waiters, &liveness]).await.text();
+        liveness.split_once(' ').unwrap().0.parse().unwrap()
     };
-    let before = promise(&mut admin).await;
-    // Its own visit spares it; that of another puts its promise to now.
-    for (visitor, spared) in [(&mut b, true), (&mut a, false)] {
+    let before = deadline(&mut admin).await;
+    // A call by the grant's own client leaves its liveness deadline alone. A call by another client sets it to now.
+    for (caller, unchanged) in [(&mut b, true), (&mut a, false)] {
         ask(&mut admin, &["DEL", keys.name()]).await;
         let grant = format!("{next} 1");
         ask(&mut admin, &["HSET", &keys.waiters().concat(), "g", &grant]).await;
-        let nobody = visitor.owner();
-        let at = visitor.release(&keys, nobody).await.at;
-        let now = promise(&mut admin).await;
-        assert_eq!(now, if spared { before } else { at.0 });
+        let unused_owner = caller.owner();
+        let at = caller.release(&keys, unused_owner).await.at;
+        let now = deadline(&mut admin).await;
+        assert_eq!(now, if unchanged { before } else { at.0 });
     }
 }
 
 #[tokio::test]
-async fn no_fingerprint_makes_a_hold_of_ours_foreign() {
+async fn matching_fingerprint_does_not_delete_a_hold() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "print");
@@ -277,23 +278,23 @@ async fn no_fingerprint_makes_a_hold_of_ours_foreign() {
     client.hold(&keys).await;
     let mut fields = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     fields.sort();
-    let print = print_of(&fields);
+    let print = fingerprint(&fields);
     let target = Target::Foreign { kind: "hash", print: &print };
     assert!(matches!(
         client.pass(&keys, target, None).await.unwrap().body,
         ReleaseReply::NotHeld { found: Found::Other, .. }
     ));
-    // The same record without its owner's fact is foreign, and the formula is that of the script.
+    // Without a valid `owner` field the record is foreign. This also shows that `fingerprint` matches the script.
     ask(&mut admin, &["HSET", keys.name(), "owner", "onobody"]).await;
     fields = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     fields.sort();
-    let print = print_of(&fields);
+    let print = fingerprint(&fields);
     let target = Target::Foreign { kind: "hash", print: &print };
     assert!(matches!(client.pass(&keys, target, None).await.unwrap().body, ReleaseReply::Released { .. }));
 }
 
-/// The script's formula, once more: lengths, name and value of each field, sorted by name.
-fn print_of(fields: &[(String, String)]) -> String {
+/// Computes a hash's fingerprint as the script does. `fields` must be sorted by name.
+fn fingerprint(fields: &[(String, String)]) -> String {
     let mut digest = sha1_smol::Sha1::new();
     for (name, value) in fields {
         digest.update(format!("{} {} {name}{value}", name.len(), value.len()).as_bytes());
@@ -302,7 +303,7 @@ fn print_of(fields: &[(String, String)]) -> String {
 }
 
 #[tokio::test]
-async fn a_lock_that_is_released_early_rests() {
+async fn min_hold_keeps_a_released_lock_unavailable() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "rest");
@@ -329,18 +330,18 @@ async fn a_lock_that_is_released_early_rests() {
         }
     }
     assert_all_expire(&server).await;
-    // Sent again, it proves the first.
+    // A repeated release reports that the first one succeeded.
     let again = a.server.release(early, WITHIN).await.unwrap().body;
     assert!(matches!(again, ReleaseReply::NotHeld { before: true, .. }), "{again:?}");
-    // Nobody holds it, nobody gets it, and force finds no hold.
+    // The lock has no holder and cannot be acquired, and a forced release finds no hold.
     assert!(matches!(a.renew(&keys, owner, LEASE).await, Ok(Ownership::No(_))));
-    let text = owner.to_string();
-    let seen = Target::Seen { owner: &text, token };
+    let owner_id = owner.to_string();
+    let seen = Target::Seen { owner: &owner_id, token };
     assert!(matches!(a.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
     let other = a.owner();
     for mode in [Mode::Try, Mode::Wait(None)] {
         let reply = a.take(&keys, other, mode).await.unwrap();
-        assert!(reply.grants.is_empty(), "the last holder is no grant");
+        assert!(reply.grants.is_empty(), "the previous holder must not be reported as a grant");
         let (AcquireReply::Busy(seen) | AcquireReply::Queued { seen, .. }) = reply.body else {
             panic!("{:?}", reply.body)
         };
@@ -348,20 +349,21 @@ async fn a_lock_that_is_released_early_rests() {
             matches!(seen.holder, Some(Holder::Ours { resting: true, token: last, .. }) if last == token)
         );
     }
-    // When it is over, whoever looks hands over.
+    // After `min_hold` has passed, the next recheck hands the lock over.
     ask(&mut admin, &["DEL", keys.name()]).await;
-    assert!(held(&b.take(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap()).2);
+    assert!(expect_held(&b.take(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap()).2);
 
-    // A hold that lasted as long is handed over as ever; so is one whose clock was set back an hour since.
+    // A hold older than `min_hold` is released without delay. If the clock was set back by an hour, the delay is capped
+    // at `min_hold`.
     b.claim(&keys, waiter, false).await;
     let now = ask(&mut admin, &["TIME"]).await.texts()[0].parse::<u64>().unwrap() * 1_000_000;
-    for (since, rests) in [(now - 21_000_000, false), (now + 3_600_000_000, true)] {
-        let owner = if rests { a.hold(&keys).await.0 } else { waiter };
+    for (since, delayed) in [(now - 21_000_000, false), (now + 3_600_000_000, true)] {
+        let owner = if delayed { a.hold(&keys).await.0 } else { waiter };
         ask(&mut admin, &["HSET", keys.name(), "f", &format!("t1 s{since} l30000")]).await;
-        let pass = Release { keys: &keys, target: Target::Own(owner), tombstone: None, min_hold };
-        let body = b.server.release(pass, WITHIN).await.unwrap().body;
+        let request = Release { keys: &keys, target: Target::Own(owner), tombstone: None, min_hold };
+        let body = b.server.release(request, WITHIN).await.unwrap().body;
         let ReleaseReply::Released { rest, .. } = body else { panic!("{body:?}") };
-        assert_eq!(rest, if rests { min_hold } else { Duration::ZERO });
+        assert_eq!(rest, if delayed { min_hold } else { Duration::ZERO });
         ask(&mut admin, &["DEL", keys.name(), &keys.queue().concat()]).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Latches and barriers: nobody has a share, and all wait for one thing.
+//! Latches and barriers, whose waiters hold no share and are released together.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn latch(server: &TestServer) -> Keys {
 }
 
 #[tokio::test]
-async fn who_stops_waiting_leaves_the_latch_closed() {
+async fn cancelled_wait_leaves_the_latch_closed() {
     let server = TestServer::start().await;
     let keys = latch(&server);
     let mut client = Client::of(&server).await;
@@ -18,14 +18,14 @@ async fn who_stops_waiting_leaves_the_latch_closed() {
         client.change(&keys, closer, ChangeOp::Close(2, None)).await.unwrap().body,
         ChangeReply::Yes(2)
     );
-    let (waiter, _) = client.want(&keys, OPEN).await;
+    let (waiter, _) = client.enqueue_share(&keys, OPEN).await;
     let left = client.release(&keys, waiter).await.body;
     assert!(matches!(left, ReleaseReply::NotHeld { queued: true, .. }));
-    assert_eq!(client.shares(&keys).await.used, 2);
+    assert_eq!(client.snapshot(&keys).await.used, 2);
 }
 
 #[tokio::test]
-async fn a_repeated_request_counts_once() {
+async fn repeated_latch_request_counts_once() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = latch(&server);
@@ -40,7 +40,7 @@ async fn a_repeated_request_counts_once() {
     for _ in 0..2 {
         assert_eq!(client.change(&keys, counter, ChangeOp::Down(2)).await.unwrap().body, ChangeReply::Yes(1));
     }
-    let (waiter, _) = client.want(&keys, OPEN).await;
+    let (waiter, _) = client.enqueue_share(&keys, OPEN).await;
     let last = client.owner();
     let opened = client.change(&keys, last, ChangeOp::Down(5)).await.unwrap();
     assert_eq!((opened.body, owners(&opened.grants)), (ChangeReply::Yes(0), vec![waiter]));
@@ -48,155 +48,159 @@ async fn a_repeated_request_counts_once() {
     assert_all_expire(&server).await;
 }
 
-/// 64 leave in one script, and somebody closes the next latch before the rest do.
+/// One script releases 64 waiters, and the latch is closed again before the rest are released.
 #[tokio::test]
-async fn a_latch_that_is_closed_again_keeps_nobody_of_the_last_one() {
+async fn closing_a_latch_again_releases_its_previous_waiters() {
     let server = TestServer::start().await;
     let keys = latch(&server);
     let mut client = Client::of(&server).await;
     let (one, two, three) = (client.owner(), client.owner(), client.owner());
     client.change(&keys, one, ChangeOp::Close(1, None)).await.unwrap();
     for _ in 0..70 {
-        client.want(&keys, OPEN).await;
+        client.enqueue_share(&keys, OPEN).await;
     }
     let opened = client.change(&keys, two, ChangeOp::Down(1)).await.unwrap();
     assert_eq!((opened.grants.len(), opened.more), (64, true));
     let closed = client.change(&keys, three, ChangeOp::Close(1, None)).await.unwrap();
     assert_eq!((closed.body, closed.grants.len(), closed.more), (ChangeReply::Yes(1), 6, false));
-    let (waiter, ticket) = client.want(&keys, OPEN).await;
-    let check = client.ask_for(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap();
+    let (waiter, ticket) = client.enqueue_share(&keys, OPEN).await;
+    let check = client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap();
     assert!(matches!(check.body, AcquireReply::Queued { place: 0, .. }));
-    // Its queue was lost, and the latch with it: the ticket tells that it waited for another.
+    // The latch and its queue are deleted. The ticket shows that the waiter belongs to the previous latch.
     let mut admin = server.admin().await;
     ask(&mut admin, &["DEL", keys.name(), &keys.queue().concat()]).await;
     let closer = client.owner();
     client.change(&keys, closer, ChangeOp::Close(1, None)).await.unwrap();
-    held(&client.ask_for(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap());
+    expect_held(&client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap());
 }
 
 #[tokio::test]
-async fn whoever_comes_while_a_party_leaves_is_of_the_next_one() {
+async fn arrival_during_a_barrier_release_joins_the_next_generation() {
     let server = TestServer::start().await;
     let keys = keys(&server, "barrier").of_kind(Kind::Barrier);
-    let party = permits(0, 70);
+    let parties = permits(0, 70);
     let mut client = Client::of(&server).await;
     let mut all = Vec::new();
     for _ in 0..69 {
-        all.push(client.want(&keys, party).await.0);
+        all.push(client.enqueue_share(&keys, parties).await.0);
     }
     assert_all_expire(&server).await;
     let last = client.owner();
-    // The last one finds all there; the first 64 go.
-    let reply = client.ask_for(&keys, last, party, Mode::Wait(None)).await.unwrap();
+    // The last arrival completes the barrier, and the first 64 waiters are released.
+    let reply = client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { place: 5, .. }), "{:?}", reply.body);
     assert!(reply.more);
     assert_eq!(owners(&reply.grants), all[..64]);
-    // Its next script lets the rest go, and not the newcomer.
+    // The next script releases the rest, but not the new arrival.
     let newcomer = client.owner();
-    let reply = client.ask_for(&keys, newcomer, party, Mode::Wait(None)).await.unwrap();
+    let reply = client.acquire_share(&keys, newcomer, parties, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { place: 0, .. }), "{:?}", reply.body);
     assert_eq!((owners(&reply.grants).len(), reply.more), (6, false));
     for _ in 0..68 {
-        client.want(&keys, party).await;
+        client.enqueue_share(&keys, parties).await;
     }
     let last = client.owner();
-    assert!(client.ask_for(&keys, last, party, Mode::Wait(None)).await.unwrap().more);
-    let nobody = client.owner();
-    assert_eq!(client.release(&keys, nobody).await.grants.len(), 6);
+    assert!(client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap().more);
+    let unused_owner = client.owner();
+    assert_eq!(client.release(&keys, unused_owner).await.grants.len(), 6);
 }
 
-/// The answer or the message that said so was lost, or the question passed it on the way.
+/// The reply or message that released the waiter was lost, or crossed with its recheck.
 #[tokio::test]
-async fn who_was_let_go_through_a_barrier_does_not_queue_again() {
+async fn released_party_does_not_queue_again() {
     let server = TestServer::start().await;
     let keys = keys(&server, "again").of_kind(Kind::Barrier);
-    let party = permits(0, 3);
+    let parties = permits(0, 3);
     let (mut one, mut other) = (Client::of(&server).await, Client::of(&server).await);
     one.listen().await;
-    let (first, ticket) = one.want(&keys, party).await;
-    let (second, _) = one.want(&keys, party).await;
+    let (first, ticket) = one.enqueue_share(&keys, parties).await;
+    let (second, _) = one.enqueue_share(&keys, parties).await;
     let last = other.owner();
     for _ in 0..2 {
-        held(&other.ask_for(&keys, last, party, Mode::Wait(None)).await.unwrap());
+        expect_held(&other.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap());
     }
-    let again = one.ask_for(&keys, first, party, Mode::Wait(Some(ticket))).await.unwrap();
-    held(&again);
-    assert_eq!(owners(&again.grants), [second], "one message was for both");
+    let again = one.acquire_share(&keys, first, parties, Mode::Wait(Some(ticket))).await.unwrap();
+    expect_held(&again);
+    assert_eq!(owners(&again.grants), [second], "the lost message covered both waiters");
     let next = one.owner();
-    let next = one.ask_for(&keys, next, party, Mode::Wait(None)).await.unwrap();
+    let next = one.acquire_share(&keys, next, parties, Mode::Wait(None)).await.unwrap();
     assert!(matches!(next.body, AcquireReply::Queued { place: 0, .. }), "{:?}", next.body);
     assert_all_expire(&server).await;
 }
 
-/// Its process may be gone, and nothing has told the server of it: it still counts its subscriber.
-async fn is_late(admin: &mut Admin, keys: &Keys, client: Uuid) {
-    let (waiters, sign) = (keys.waiters().concat(), format!("c:{client}"));
-    let promise = ask(admin, &["HGET", &waiters, &sign]).await.text();
-    let (_, channel) = promise.split_once(' ').unwrap();
-    ask(admin, &["HSET", &waiters, &sign, &format!("1000 {channel}")]).await;
+/// Moves a client's liveness deadline into the past, as if it had died while the server still counts it as subscribed.
+async fn mark_late(admin: &mut Admin, keys: &Keys, client: Uuid) {
+    let (waiters, liveness) = (keys.waiters().concat(), format!("c:{client}"));
+    let entry = ask(admin, &["HGET", &waiters, &liveness]).await.text();
+    let (_, channel) = entry.split_once(' ').unwrap();
+    ask(admin, &["HSET", &waiters, &liveness, &format!("1000 {channel}")]).await;
 }
 
 #[tokio::test]
-async fn who_did_not_look_in_time_is_not_counted_at_a_barrier() {
+async fn late_client_does_not_count_at_a_barrier() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "late").of_kind(Kind::Barrier);
-    let party = permits(0, 3);
-    let (mut gone, mut client) = (Client::of(&server).await, Client::of(&server).await);
-    gone.listen().await;
-    client.listen().await;
-    let (late, ticket) = gone.want(&keys, party).await;
-    is_late(&mut admin, &keys, late.client).await;
-    let second = client.want(&keys, party).await.0;
-    let third = client.want(&keys, party).await.0;
-    // It was only slow: when it looks, all are there.
-    held(&gone.ask_for(&keys, late, party, Mode::Wait(Some(ticket))).await.unwrap());
-    assert_eq!(owners(&client.all_granted().await), [second, third]);
-}
-
-/// The party is so large that it leaves in two scripts.
-#[tokio::test]
-async fn who_did_not_look_in_time_does_not_leave_with_a_party_either() {
-    let server = TestServer::start().await;
-    let mut admin = server.admin().await;
-    let keys = keys(&server, "late").of_kind(Kind::Barrier);
-    let party = permits(0, 70);
+    let parties = permits(0, 3);
     let (mut slow, mut client) = (Client::of(&server).await, Client::of(&server).await);
     slow.listen().await;
-    let (late, _) = slow.want(&keys, party).await;
-    is_late(&mut admin, &keys, late.client).await;
-    for _ in 0..69 {
-        client.want(&keys, party).await;
-    }
-    let (last, nobody) = (client.owner(), client.owner());
-    let reply = client.ask_for(&keys, last, party, Mode::Wait(None)).await.unwrap();
-    assert_eq!((reply.grants.len(), reply.more), (64, true));
-    let rest = client.release(&keys, nobody).await;
-    assert_eq!((rest.grants.len(), rest.more), (6, false));
-    assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 1, "it is of the next one");
+    client.listen().await;
+    let (late, ticket) = slow.enqueue_share(&keys, parties).await;
+    mark_late(&mut admin, &keys, late.client).await;
+    let second = client.enqueue_share(&keys, parties).await.0;
+    let third = client.enqueue_share(&keys, parties).await.0;
+    // The client was only slow, and its recheck completes the barrier.
+    expect_held(&slow.acquire_share(&keys, late, parties, Mode::Wait(Some(ticket))).await.unwrap());
+    assert_eq!(owners(&client.next_grants().await), [second, third]);
 }
 
-/// Each a process of its own, and more than a walk asks after elsewhere.
+/// The barrier is large enough that releasing it takes two scripts.
 #[tokio::test]
-async fn a_barrier_may_be_for_many_clients() {
+async fn late_client_is_not_released_with_the_generation() {
+    let server = TestServer::start().await;
+    let mut admin = server.admin().await;
+    let keys = keys(&server, "late").of_kind(Kind::Barrier);
+    let parties = permits(0, 70);
+    let (mut slow, mut client) = (Client::of(&server).await, Client::of(&server).await);
+    slow.listen().await;
+    let (late, _) = slow.enqueue_share(&keys, parties).await;
+    mark_late(&mut admin, &keys, late.client).await;
+    for _ in 0..69 {
+        client.enqueue_share(&keys, parties).await;
+    }
+    let (last, unused_owner) = (client.owner(), client.owner());
+    let reply = client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap();
+    assert_eq!((reply.grants.len(), reply.more), (64, true));
+    let rest = client.release(&keys, unused_owner).await;
+    assert_eq!((rest.grants.len(), rest.more), (6, false));
+    assert_eq!(
+        ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
+        1,
+        "it waits for the next generation"
+    );
+}
+
+/// Each waiter has its own client, and there are more of them than other scripts would scan.
+#[tokio::test]
+async fn barrier_supports_more_clients_than_the_scan_limit() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "crowd").of_kind(Kind::Barrier);
-    let party = permits(0, 601);
+    let parties = permits(0, 601);
     let mut client = Client::of(&server).await;
     for i in 1..=600 {
         let other = Uuid::new_v4();
         ask(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{other}:1")]).await;
-        let wish = format!("30000 5000 b 0/601 {other}");
-        let sign = format!("9000000000000000 p nowhere:{other}");
+        let entry = format!("30000 5000 b 0/601 {other}");
+        let liveness = format!("9000000000000000 p nowhere:{other}");
         let (w, c) = (format!("w:{other}:1"), format!("c:{other}"));
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), &w, &wish, &c, &sign]).await;
+        ask(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let last = client.owner();
-    assert!(client.ask_for(&keys, last, party, Mode::Wait(None)).await.unwrap().more);
+    assert!(client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap().more);
     for _ in 0..9 {
-        let nobody = client.owner();
-        client.release(&keys, nobody).await;
+        let unused_owner = client.owner();
+        client.release(&keys, unused_owner).await;
     }
     assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 0);
 }

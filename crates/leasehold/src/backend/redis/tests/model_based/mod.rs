@@ -1,23 +1,23 @@
-//! Random programs: whatever several clients do with one name, and whatever happens to its keys, every answer and
-//! every push is what a model of a page or two says.
+//! Model-based tests. Several clients run a random program against one name, while holds expire and keys are deleted.
+//! Every reply and push must match a small model of the protocol.
 //!
-//! `LEASEHOLD_TEST_SEED=n` plays others than the usual ones, and `CI_FULL=1` twenty times as many.
+//! `LEASEHOLD_TEST_SEED=n` generates different programs, and `CI_FULL=1` runs twenty times as many.
 
 mod model;
-mod play;
+mod runner;
 mod step;
 
 use std::cell::RefCell;
 
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 
-use self::play::Stage;
+use self::runner::Harness;
 use self::step::programs;
 use crate::base::key::Kind;
 
 const PROGRAMS: u32 = 100;
 
-fn agree(kind: Kind) {
+fn check_against_model(kind: Kind) {
     let full = std::env::var("CI_FULL").is_ok_and(|text| text == "1");
     let seed: u64 = std::env::var("LEASEHOLD_TEST_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     let config = Config {
@@ -32,13 +32,13 @@ fn agree(kind: Kind) {
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let _inside = runtime.enter();
-    let stage = RefCell::new(runtime.block_on(Stage::set()));
-    let played =
-        runner.run(&programs(kind), |program| runtime.block_on(stage.borrow_mut().play(kind, &program)));
-    match played {
+    let harness = RefCell::new(runtime.block_on(Harness::start()));
+    let result =
+        runner.run(&programs(kind), |program| runtime.block_on(harness.borrow_mut().run(kind, &program)));
+    match result {
         Ok(()) => {}
-        Err(TestError::Fail(why, program)) => {
-            panic!("LEASEHOLD_TEST_SEED={seed}: {why}\nthe shortest program: {program:#?}")
+        Err(TestError::Fail(reason, program)) => {
+            panic!("LEASEHOLD_TEST_SEED={seed}: {reason}\nthe shortest program: {program:#?}")
         }
         Err(error) => panic!("{error}"),
     }
@@ -46,15 +46,15 @@ fn agree(kind: Kind) {
 
 #[test]
 fn locks_agree_with_the_model() {
-    agree(Kind::Lock);
+    check_against_model(Kind::Lock);
 }
 
 #[test]
 fn read_write_locks_agree_with_the_model() {
-    agree(Kind::RwLock);
+    check_against_model(Kind::RwLock);
 }
 
 #[test]
 fn semaphores_agree_with_the_model() {
-    agree(Kind::Semaphore);
+    check_against_model(Kind::Semaphore);
 }

@@ -1,92 +1,92 @@
-//! Servers that are there and refuse.
+//! Servers that are reachable but reject commands: out of memory, read-only or restricted by ACL.
 
 use super::*;
 use crate::backend::api::BackendErrorKind;
 
-/// A token of that year, which a store may have seen while the server's clock was wrong.
+/// A clock-based token from the year 2033, which a store may have seen while the server's clock was wrong.
 const IN_2033: u64 = 2_000_000_000_000_000;
 
-/// Redis checks `maxmemory` before each command, and 1 byte is never enough.
-pub(super) async fn fill(admin: &mut Admin) {
+/// Puts the server out of memory by setting `maxmemory` to 1 byte.
+pub(super) async fn exhaust_memory(admin: &mut Admin) {
     ask(admin, &["CONFIG", "SET", "maxmemory", "1"]).await;
 }
 
-pub(super) async fn empty(admin: &mut Admin) {
+pub(super) async fn restore_memory(admin: &mut Admin) {
     ask(admin, &["CONFIG", "SET", "maxmemory", "0"]).await;
 }
 
 #[tokio::test]
-async fn fault_f11_out_of_memory_refuses_growth_and_serves_the_rest() {
+async fn fault_f11_out_of_memory_rejects_only_new_holds_and_waiters() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
-    let (free, held_, queued) = (keys(&server, "free"), keys(&server, "held"), keys(&server, "queued"));
+    let (free, held, queued) = (keys(&server, "free"), keys(&server, "held"), keys(&server, "queued"));
     let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
     b.listen().await;
-    let (owner, _) = a.hold(&held_).await;
+    let (owner, _) = a.hold(&held).await;
     let (first, _) = a.hold(&queued).await;
     let (second, ticket) = b.wait(&queued).await;
     let (third, _) = b.wait(&queued).await;
-    fill(&mut admin).await;
+    exhaust_memory(&mut admin).await;
 
-    // A free lock, and a new waiter behind a holder: refused, nothing written.
+    // Acquiring a free lock and joining a queue are rejected, and write nothing.
     let fresh = a.owner();
-    for keys in [&free, &held_] {
-        let fault = a.take(keys, fresh, Mode::Wait(None)).await.unwrap_err();
-        assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::Full, false), "{fault}");
+    for keys in [&free, &held] {
+        let error = a.take(keys, fresh, Mode::Wait(None)).await.unwrap_err();
+        assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Full, false), "{error}");
         assert_eq!(
             ask(&mut admin, &["EXISTS", &keys.queue().concat(), &keys.waiters().concat()]).await.int(),
             0
         );
     }
     assert_eq!(ask(&mut admin, &["EXISTS", free.name(), &free.fence().concat()]).await.int(), 0);
-    // Renewal, and the check of a known waiter.
-    assert!(matches!(a.renew(&held_, owner, LEASE * 2).await, Ok(Ownership::Yes { .. })));
+    // A renewal and the recheck of a queued waiter succeed.
+    assert!(matches!(a.renew(&held, owner, LEASE * 2).await, Ok(Ownership::Yes { .. })));
     let reply = b.take(&queued, second, Mode::Wait(Some(ticket))).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { missing: false, .. }));
-    // A release with hand-over and token, and the claim with its facts.
+    // A release succeeds and hands over with a new token, and the grant can be claimed.
     assert!(matches!(a.release(&queued, first).await.body, ReleaseReply::Released { broken: None, .. }));
     assert_eq!(b.granted().await.owner, second);
     assert!(matches!(b.claim(&queued, second, false).await, Ownership::Yes { remaining: LEASE, .. }));
-    // A new waiter where the key is gone and others wait: served, and it hands over.
+    // If the lock is free and others are waiting, a new waiter is queued and triggers the hand-over.
     ask(&mut admin, &["DEL", queued.name()]).await;
     let reply = a.take(&queued, fresh, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { .. }), "{:?}", reply.body);
     assert_eq!(b.granted().await.owner, third);
-    // A hold that changes hands.
-    let heir = b.owner();
-    let Ok(Ownership::Yes { token, .. }) = a.renew(&held_, owner, LEASE).await else { panic!() };
-    assert!(matches!(b.adopt(&held_, owner, token, heir).await, Ok(Ownership::Yes { .. })));
-    let owner = heir;
-    // Leaving, with a tombstone.
+    // Adoption succeeds.
+    let adopter = b.owner();
+    let Ok(Ownership::Yes { token, .. }) = a.renew(&held, owner, LEASE).await else { panic!() };
+    assert!(matches!(b.adopt(&held, owner, token, adopter).await, Ok(Ownership::Yes { .. })));
+    let owner = adopter;
+    // Cancelling with a tombstone succeeds.
     let reply = a.pass(&queued, Target::Own(fresh), Some(LEASE)).await.unwrap();
     assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: true, .. }));
-    // A known waiter whose queue is gone: refused, nothing written.
+    // A waiter whose queue was deleted cannot rejoin it.
     let (fourth, place) = {
-        empty(&mut admin).await;
+        restore_memory(&mut admin).await;
         let waiting = b.wait(&queued).await;
-        fill(&mut admin).await;
+        exhaust_memory(&mut admin).await;
         waiting
     };
     ask(&mut admin, &["DEL", &queued.queue().concat()]).await;
-    let fault = b.take(&queued, fourth, Mode::Wait(Some(place))).await.unwrap_err();
-    assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::Full, false));
-    // Force, and looking.
-    let text = owner.to_string();
+    let error = b.take(&queued, fourth, Mode::Wait(Some(place))).await.unwrap_err();
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Full, false));
+    // Inspection and forced release succeed.
+    let owner_id = owner.to_string();
     let Some(crate::backend::api::Holder::Ours { token, .. }) =
-        b.server.inspect(&held_, WITHIN).await.unwrap().holder
+        b.server.inspect(&held, WITHIN).await.unwrap().holder
     else {
         panic!()
     };
-    let seen = Target::Seen { owner: &text, token };
-    assert!(matches!(b.pass(&held_, seen, None).await.unwrap().body, ReleaseReply::Released { .. }));
-    empty(&mut admin).await;
+    let seen = Target::Seen { owner: &owner_id, token };
+    assert!(matches!(b.pass(&held, seen, None).await.unwrap().body, ReleaseReply::Released { .. }));
+    restore_memory(&mut admin).await;
     assert_all_expire(&server).await;
 }
 
-/// Every call that decides something must fail on a server that takes no writes, or a replica that
-/// lags would answer a final "no".
-async fn assert_refused(client: &Client, keys: &Keys, owner: OwnerId, other: OwnerId) {
-    let mut faults = vec![
+/// Asserts that a server that rejects writes fails every call that decides ownership. Otherwise a lagging replica could
+/// report a valid hold as lost.
+async fn assert_rejected(client: &Client, keys: &Keys, owner: OwnerId, other: OwnerId) {
+    let mut errors = vec![
         client.take(keys, owner, Mode::Try).await.unwrap_err(),
         client.renew(keys, owner, LEASE).await.unwrap_err(),
         client.renew(keys, other, LEASE).await.unwrap_err(),
@@ -101,17 +101,17 @@ async fn assert_refused(client: &Client, keys: &Keys, owner: OwnerId, other: Own
     ];
     for owner in [owner, other] {
         let claim = Claim { keys, owner, lease: LEASE, fixed: false, who: "w" };
-        faults.push(client.server.claim(claim, WITHIN.into()).await.unwrap_err());
-        faults.push(client.adopt(keys, owner, 1, other).await.unwrap_err());
+        errors.push(client.server.claim(claim, WITHIN.into()).await.unwrap_err());
+        errors.push(client.adopt(keys, owner, 1, other).await.unwrap_err());
     }
-    for fault in faults {
-        assert_eq!((fault.kind, fault.may_have_run), (BackendErrorKind::Refusing, false), "{fault}");
+    for error in errors {
+        assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Refusing, false), "{error}");
     }
-    assert!(client.server.inspect(keys, WITHIN).await.unwrap().holder.is_some(), "looking is a read");
+    assert!(client.server.inspect(keys, WITHIN).await.unwrap().holder.is_some(), "inspection needs no write");
 }
 
 #[tokio::test]
-async fn fault_f7_a_demoted_primary_decides_nothing() {
+async fn fault_f7_demoted_primary_rejects_ownership_calls() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "demoted");
@@ -119,7 +119,7 @@ async fn fault_f7_a_demoted_primary_decides_nothing() {
     let (owner, _) = client.hold(&keys).await;
     let other = client.owner();
     ask(&mut admin, &["REPLICAOF", "127.0.0.1", "1"]).await;
-    assert_refused(&client, &keys, owner, other).await;
+    assert_rejected(&client, &keys, owner, other).await;
     let absent = super::keys(&server, "absent");
     assert_eq!(client.renew(&absent, owner, LEASE).await.unwrap_err().kind, BackendErrorKind::Refusing);
     ask(&mut admin, &["REPLICAOF", "NO", "ONE"]).await;
@@ -127,7 +127,7 @@ async fn fault_f7_a_demoted_primary_decides_nothing() {
 }
 
 #[tokio::test]
-async fn fault_f9_too_few_replicas_decide_nothing() {
+async fn fault_f9_too_few_replicas_reject_ownership_calls() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "replicas");
@@ -135,12 +135,12 @@ async fn fault_f9_too_few_replicas_decide_nothing() {
     let (owner, _) = client.hold(&keys).await;
     let other = client.owner();
     ask(&mut admin, &["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
-    assert_refused(&client, &keys, owner, other).await;
+    assert_rejected(&client, &keys, owner, other).await;
 }
 
-/// The message would go out although nothing was written.
+/// The server would deliver a `PUBLISH` even though it rejects the writes.
 #[tokio::test]
-async fn trap_f5_nobody_is_told_of_a_hand_over_that_the_server_refused() {
+async fn rejected_hand_over_publishes_nothing() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "untold");
@@ -149,8 +149,8 @@ async fn trap_f5_nobody_is_told_of_a_hand_over_that_the_server_refused() {
     let (owner, _) = holder.hold(&keys).await;
     let (waiter, _) = next.wait(&keys).await;
     ask(&mut admin, &["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
-    let refused = holder.pass(&keys, Target::Own(owner), None).await.unwrap_err();
-    assert_eq!((refused.kind, refused.may_have_run), (BackendErrorKind::Refusing, false), "{refused}");
+    let error = holder.pass(&keys, Target::Own(owner), None).await.unwrap_err();
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Refusing, false), "{error}");
     assert_eq!(leasehold_testkit::stats(&mut admin).await.of("publish"), 0);
     ask(&mut admin, &["CONFIG", "SET", "min-replicas-to-write", "0"]).await;
     holder.release(&keys, owner).await;
@@ -158,7 +158,7 @@ async fn trap_f5_nobody_is_told_of_a_hand_over_that_the_server_refused() {
 }
 
 #[tokio::test]
-async fn fault_f14_scripts_survive_a_flush_of_the_cache() {
+async fn fault_f14_scripts_are_reloaded_after_a_flush() {
     let server = TestServer::own().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "flush");
@@ -170,12 +170,13 @@ async fn fault_f14_scripts_survive_a_flush_of_the_cache() {
     assert!(matches!(client.release(&keys, owner).await.body, ReleaseReply::Released { .. }));
 }
 
-/// The documented rule is enough, and less is told by name.
+/// The documented ACL rule is sufficient, and the error for a missing permission quotes it.
 #[tokio::test]
-async fn fault_f34_the_documented_acl_rule_is_enough() {
+async fn fault_f34_documented_acl_rule_is_sufficient() {
     let server = TestServer::builder().own().acl("-@all").start().await;
     let mut admin = server.admin().await;
-    let url = grant(&server, &mut admin, &crate::backend::redis::codec::acl::rule(server.prefix())).await;
+    let url =
+        create_user(&server, &mut admin, &crate::backend::redis::codec::acl::rule(server.prefix())).await;
     let keys = keys(&server, "acl");
     let mut a = Client::connect(url.clone(), server.prefix(), NodeConfig::default()).await.unwrap();
     let mut b = Client::connect(url.clone(), server.prefix(), NodeConfig::default()).await.unwrap();
@@ -198,26 +199,26 @@ async fn fault_f34_the_documented_acl_rule_is_enough() {
     ask(&mut admin, &["SET", super::keys(&server, "s").name(), "x"]).await;
     assert!(b.server.inspect(&super::keys(&server, "s"), WITHIN).await.unwrap().holder.is_some());
     let clients = ask(&mut admin, &["CLIENT", "LIST"]).await.text();
-    // Both of each: the one has waited, and the other has renewed.
+    // Each client has a command and a push connection, because one has waited and the other has renewed.
     assert_eq!(clients.matches(" name=leasehold-").count(), 4, "{clients}");
     let log = ask(&mut admin, &["ACL", "LOG"]).await.array();
     assert!(log.is_empty(), "{log:?}");
 
-    // Without each of the commands somebody is told which rule is missing, and no hold is left.
+    // If a required command is denied, the error quotes the rule and no hold is left behind.
     for missing in ["-evalsha", "-set", "-hset", "-time"] {
         ask(&mut admin, &["ACL", "SETUSER", "tight", missing]).await;
         let owner = a.owner();
-        let fault = a.take(&super::keys(&server, "new"), owner, Mode::Try).await.unwrap_err();
-        assert_eq!(fault.kind, BackendErrorKind::Denied, "{missing}: {fault}");
-        assert!(fault.text.contains("+evalsha +eval "), "{missing}: {fault}");
+        let error = a.take(&super::keys(&server, "new"), owner, Mode::Try).await.unwrap_err();
+        assert_eq!(error.kind, BackendErrorKind::Denied, "{missing}: {error}");
+        assert!(error.text.contains("+evalsha +eval "), "{missing}: {error}");
         assert_eq!(ask(&mut admin, &["EXISTS", super::keys(&server, "new").name()]).await.int(), 0);
         ask(&mut admin, &["ACL", "SETUSER", "tight", &missing.replace('-', "+")]).await;
     }
 }
 
 #[tokio::test]
-async fn a_client_that_may_not_subscribe_polls() {
-    let (server, url) = limited("-subscribe -pubsub").await;
+async fn client_polls_if_subscribe_is_denied() {
+    let (server, url) = restricted_server("-subscribe -pubsub").await;
     let keys = keys(&server, "polls");
     let mut client = Client::connect(url, server.prefix(), NodeConfig::default()).await.unwrap();
     client.listen().await;
@@ -230,64 +231,64 @@ async fn a_client_that_may_not_subscribe_polls() {
     assert_eq!(subscribers, crate::backend::api::Subscribers::Unknown);
     other.release(&keys, owner).await;
     assert!(
-        held(&client.take(&keys, waiter, Mode::Wait(None)).await.unwrap()).2,
-        "it was granted, and looked"
+        expect_held(&client.take(&keys, waiter, Mode::Wait(None)).await.unwrap()).2,
+        "the recheck finds the grant"
     );
 }
 
-/// A release must say when a channel is denied: the grant is written and nobody is told.
+/// If the channel is denied, the grant is written but the waiter is not notified, so the release must report it.
 #[tokio::test]
-async fn trap_f5_a_denied_channel_is_named_by_the_release() {
-    let (server, url) = limited("resetchannels &nothing").await;
+async fn release_reports_a_denied_channel() {
+    let (server, url) = restricted_server("resetchannels &nothing").await;
     let keys = keys(&server, "channel");
-    let mut mute = Client::connect(url, server.prefix(), NodeConfig::default()).await.unwrap();
+    let mut denied = Client::connect(url, server.prefix(), NodeConfig::default()).await.unwrap();
     let mut b = Client::connect(server.open_url(), server.prefix(), NodeConfig::default()).await.unwrap();
     b.listen().await;
-    let (owner, _) = mute.hold(&keys).await;
+    let (owner, _) = denied.hold(&keys).await;
     let (waiter, _) = b.wait(&keys).await;
-    let ReleaseReply::Released { broken, .. } = mute.release(&keys, owner).await.body else { panic!() };
+    let ReleaseReply::Released { broken, .. } = denied.release(&keys, owner).await.body else { panic!() };
     assert_eq!(broken, Some(b.channel(&server)));
-    assert!(held(&b.take(&keys, waiter, Mode::Wait(None)).await.unwrap()).2);
+    assert!(expect_held(&b.take(&keys, waiter, Mode::Wait(None)).await.unwrap()).2);
 }
 
-/// It may tell somebody who listens to another server, whose clock is another one.
+/// Without a subscriber count, the waiter may be subscribed on another server, which has a different clock.
 #[tokio::test]
-async fn a_grant_of_who_may_not_count_subscribers_has_no_stamp() {
-    let (server, url) = limited("-pubsub").await;
+async fn grant_has_no_timestamp_if_pubsub_is_denied() {
+    let (server, url) = restricted_server("-pubsub").await;
     let keys = keys(&server, "blind");
     let client = async |url| Client::connect(url, server.prefix(), NodeConfig::default()).await.unwrap();
     let mut b = client(server.open_url()).await;
     b.listen().await;
-    for (mut releases, stamped) in [(client(url).await, false), (client(server.open_url()).await, true)] {
-        let (owner, _) = releases.hold(&keys).await;
+    for (mut releaser, stamped) in [(client(url).await, false), (client(server.open_url()).await, true)] {
+        let (owner, _) = releaser.hold(&keys).await;
         let (waiter, _) = b.wait(&keys).await;
-        releases.release(&keys, owner).await;
+        releaser.release(&keys, owner).await;
         let grant = b.granted().await;
         assert_eq!((grant.owner, grant.stamp.is_some()), (waiter, stamped));
         b.release(&keys, waiter).await;
     }
 }
 
-/// A server, and the URL of a user who may do what is documented, `but` for something.
-async fn limited(but: &str) -> (TestServer, String) {
+/// Starts a server and returns the URL of a user with the documented ACL rule, modified by `restriction`.
+async fn restricted_server(restriction: &str) -> (TestServer, String) {
     let server = TestServer::builder().own().acl("-@all").start().await;
     let mut admin = server.admin().await;
     let rule = crate::backend::redis::codec::acl::rule(server.prefix());
-    let url = grant(&server, &mut admin, &format!("{rule} {but}")).await;
+    let url = create_user(&server, &mut admin, &format!("{rule} {restriction}")).await;
     (server, url)
 }
 
-/// A user `tight` with exactly this rule; answers its URL.
-async fn grant(server: &TestServer, admin: &mut Admin, rule: &str) -> String {
-    let mut words = vec!["ACL", "SETUSER", "tight", "reset", "on", ">pw"];
-    words.extend(rule.split_whitespace());
-    ask(admin, &words).await;
+/// Creates the user `tight` with exactly this rule and returns its URL.
+async fn create_user(server: &TestServer, admin: &mut Admin, rule: &str) -> String {
+    let mut args = vec!["ACL", "SETUSER", "tight", "reset", "on", ">pw"];
+    args.extend(rule.split_whitespace());
+    ask(admin, &args).await;
     format!("redis://tight:pw@{}", server.address())
 }
 
-/// The short ways to a token compare texts.
+/// The fast paths compare the counter with the clock as strings.
 #[tokio::test]
-async fn fault_f32_a_broken_counter_that_sorts_below_the_clock_gives_no_token() {
+async fn fault_f32_invalid_counter_that_sorts_below_the_clock_is_rejected() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let mut client = Client::of(&server).await;
@@ -303,21 +304,21 @@ async fn fault_f32_a_broken_counter_that_sorts_below_the_clock_gives_no_token() 
             least: 9_000_000_000_000_000,
         }
     };
-    // A server's first vote takes the long way.
+    // A server's first vote takes the slow path.
     let first = vote(&keys(&server, "first"), client.owner());
     client.server.vote(&first, WITHIN).await.unwrap();
     let mut wrong = Vec::new();
-    for broken in ["-100000000000000", "1 of somebody's!", "0000000000000001", "10000000000000000"] {
-        for way in ["take", "vote"] {
-            let (keys, owner) = (keys(&server, &format!("{way} {broken}")), client.owner());
+    for broken in ["-100000000000000", "1 is not a count", "0000000000000001", "10000000000000000"] {
+        for script in ["acquire", "vote"] {
+            let (keys, owner) = (keys(&server, &format!("{script} {broken}")), client.owner());
             ask(&mut admin, &["SET", &keys.fence().concat(), broken]).await;
-            let fault = if way == "take" {
+            let error = if script == "acquire" {
                 client.take(&keys, owner, Mode::Try).await.err()
             } else {
                 client.server.vote(&vote(&keys, owner), WITHIN).await.err()
             };
-            if fault.is_none_or(|fault| fault.kind != BackendErrorKind::Counter) {
-                wrong.push((way, broken));
+            if error.is_none_or(|error| error.kind != BackendErrorKind::Counter) {
+                wrong.push((script, broken));
             }
         }
     }
