@@ -120,7 +120,7 @@ async fn foreign_record_without_expiry_is_an_error() {
     let error =
         tokio::time::timeout(TIMEOUT, lock.acquire()).await.expect("the acquire returns").unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Foreign, "{error}");
-    assert!(error.to_string().contains("expiry"), "{error}");
+    assert!(error.to_string().contains("never expires"), "{error}");
     let Seen::Foreign(seen) = lock.inspect().await.unwrap() else { panic!("foreign") };
     assert_eq!((seen.kind(), seen.remaining()), ("hash", Remaining::NoExpiry));
     assert!(seen.value().contains("4f5a:1"), "{}", seen.value());

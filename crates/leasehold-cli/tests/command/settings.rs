@@ -52,6 +52,33 @@ async fn password_comes_from_a_file_or_the_environment() {
     }
 }
 
+#[tokio::test]
+async fn connection_errors_name_the_option_that_fixes_them() {
+    let protected = Server::builder().password("hunter2").start().await;
+    let untrusted = Server::builder().tls().start().await;
+    let stopped = Server::own().await;
+    stopped.kill().await;
+    // A machine without a trust store rejects TLS before it connects.
+    let other_ca = temp_dir("other-ca").join("ca.pem");
+    let key = rcgen::KeyPair::generate().unwrap();
+    std::fs::write(&other_ca, rcgen::CertificateParams::default().self_signed(&key).unwrap().pem()).unwrap();
+    // `show` uses the library's connection, and `doctor` a raw one.
+    for arguments in [&["show", "a"][..], &["doctor"]] {
+        for (url, expected) in [
+            (format!("redis://{}", protected.address()), "requires a password; give it with --password-file"),
+            (untrusted.url(), "is not trusted; give the certificate of its CA with --ca"),
+            (stopped.url(), ": connection refused\n"),
+        ] {
+            let mut command = unconfigured(arguments);
+            if url.starts_with("rediss") {
+                command.arg("--ca").arg(&other_ca);
+            }
+            let output = execute(command.env("REDIS_URL", url)).await;
+            assert!(output.err.contains(expected), "{arguments:?}: {output:?}");
+        }
+    }
+}
+
 /// The file names an unreachable server and missing files, so using any of them would fail the command.
 #[tokio::test]
 async fn credentials_in_the_file_apply_only_to_its_url() {

@@ -1,6 +1,5 @@
 //! Validates lock names and derives their Redis keys.
 
-use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Arc, LazyLock};
@@ -62,8 +61,6 @@ pub(crate) struct Keys {
     /// The name has a hash tag.
     tagged: bool,
 }
-
-pub(crate) type ByKeys<T> = HashMap<Keys, T>;
 
 /// A side key in parts, so that it can be written into a request without an allocation.
 pub(crate) type Side<'a> = [&'a str; 4];

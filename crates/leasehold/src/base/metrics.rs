@@ -80,15 +80,15 @@ impl Drop for AcquireTimer<'_> {
     }
 }
 
-pub(crate) fn waiter_came(class: &Class) {
+pub(crate) fn waiter_added(class: &Class) {
     record(|| gauge!("leasehold_waiters", class.labels()).increment(1.0));
 }
 
-pub(crate) fn waiter_left(class: &Class) {
+pub(crate) fn waiter_removed(class: &Class) {
     record(|| gauge!("leasehold_waiters", class.labels()).decrement(1.0));
 }
 
-pub(crate) fn hold_began(class: &Class) {
+pub(crate) fn hold_started(class: &Class) {
     record(|| gauge!("leasehold_holds", class.labels()).increment(1.0));
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn hold_ended(class: &Class, since: Moment) {
     record(|| histogram!("leasehold_hold_seconds", class.labels()).record(seconds_since(since)));
 }
 
-pub(crate) fn risk_began(class: &Class) {
+pub(crate) fn risk_started(class: &Class) {
     record(|| gauge!("leasehold_holds_at_risk", class.labels()).increment(1.0));
 }
 

@@ -21,11 +21,11 @@ impl<'a> AcquireTimer<'a> {
     pub(crate) fn forget(self) {}
 }
 
-pub(crate) fn waiter_came(_: &Class) {}
-pub(crate) fn waiter_left(_: &Class) {}
-pub(crate) fn hold_began(_: &Class) {}
+pub(crate) fn waiter_added(_: &Class) {}
+pub(crate) fn waiter_removed(_: &Class) {}
+pub(crate) fn hold_started(_: &Class) {}
 pub(crate) fn hold_ended(_: &Class, _: Moment) {}
-pub(crate) fn risk_began(_: &Class) {}
+pub(crate) fn risk_started(_: &Class) {}
 pub(crate) fn risk_ended(_: &Class) {}
 pub(crate) fn lost(_: &Class, _: LostReason) {}
 pub(crate) fn reissued(_: &Class) {}

@@ -125,7 +125,7 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn mark_blocked(&mut self) {
         self.become_waiter();
         if std::mem::replace(&mut self.role, Role::Blocked) != Role::Blocked {
-            metrics::waiter_came(&self.spec.class);
+            metrics::waiter_added(&self.spec.class);
             if self.context.table().holders.should_warn(&self.spec.keys, clock::now()) {
                 warn!(
                     lock = self.spec.keys.name(),
@@ -273,7 +273,7 @@ impl Drop for Acquisition<'_> {
     fn drop(&mut self) {
         self.unregister();
         if self.role == Role::Blocked {
-            metrics::waiter_left(&self.spec.class);
+            metrics::waiter_removed(&self.spec.class);
         }
     }
 }

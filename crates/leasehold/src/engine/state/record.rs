@@ -235,7 +235,7 @@ impl Record {
         status.phase = new;
         drop(status);
         match (old == Phase::AtRisk, new == Phase::AtRisk) {
-            (false, true) => metrics::risk_began(&self.class),
+            (false, true) => metrics::risk_started(&self.class),
             (true, false) => metrics::risk_ended(&self.class),
             _ => {}
         }

@@ -195,7 +195,7 @@ impl Table {
         let (owner, due) = (hold.record.owner.count, hold.wake_at());
         self.remove(owner);
         self.holders.insert(hold.record.holder);
-        metrics::hold_began(&hold.record.class);
+        metrics::hold_started(&hold.record.class);
         self.renewals.insert(due, owner);
         self.owners.insert(owner, OwnerState::Held(Box::new(hold)));
         let is_earlier = due < self.renewal_wakeup;
