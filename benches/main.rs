@@ -19,7 +19,7 @@ use clap::{Parser, Subcommand};
 use tokio::time::timeout;
 
 use self::figures::{BENCHMARKS, Benchmark};
-use self::measure::{Failure, Row, Sheet, record_environment};
+use self::measure::{Failure, Results, Row, record_environment};
 use self::report::{Report, save};
 
 /// The interval between progress messages.
@@ -168,7 +168,7 @@ fn run_with_progress(child: &mut Command, benchmark: &Benchmark, quick: bool) ->
 
 fn measure(name: &str, into: Option<PathBuf>, quick: bool) -> Result<(), Failure> {
     let benchmark = BENCHMARKS.iter().find(|benchmark| benchmark.name == name).ok_or("no such benchmark")?;
-    let mut results = Sheet { quick, ..Sheet::default() };
+    let mut results = Results { quick, ..Results::default() };
     record_environment(&mut results);
     if benchmark.installs {
         // Install before timing starts, and before this process is pinned to one core.
@@ -190,7 +190,7 @@ fn measure(name: &str, into: Option<PathBuf>, quick: bool) -> Result<(), Failure
 }
 
 /// Runs a benchmark with a timeout, so that a hang does not block the others.
-async fn measure_with_timeout(benchmark: &Benchmark, results: &mut Sheet) -> Result<(), Failure> {
+async fn measure_with_timeout(benchmark: &Benchmark, results: &mut Results) -> Result<(), Failure> {
     let limit = BASE_TIMEOUT + Duration::from_secs(benchmark.seconds.into()) * 3;
     let measured = timeout(limit, (benchmark.measure)(results)).await;
     measured.unwrap_or_else(|_| Err(format!("timed out after {} s", limit.as_secs()).into()))

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use leasehold_testkit::Server;
 
 use super::drivers::{CORE, available, lock, records, remaining, rounds};
-use crate::measure::{Bound, Failure, Plot, Scale, Shape, Sheet, Spread, server};
+use crate::measure::{Failure, Plot, Results, Scale, Shape, Spread, Target, start_server};
 use crate::peers::{Driver, LEASEHOLD, Peer, now};
 
 const LEASE: Duration = Duration::from_secs(2);
@@ -22,11 +22,11 @@ struct Successor {
     failed: Option<Failure>,
 }
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let mut successors = Vec::new();
     for peer in available(results).await {
-        let server = server(results).await;
-        match peer.start(&server.open_url(), CORE).await {
+        let server = start_server(results).await;
+        match peer.start(&server.admin_url(), CORE).await {
             Ok(waiter) => {
                 successors.push(Successor { peer, server, waiter, delays: Vec::new(), failed: None });
             }
@@ -42,7 +42,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
             .filter(|successor| successor.failed.is_none() && round < rounds(successor.peer, results))
         {
             // Start all holders before any timing begins, because starting a process would delay the others.
-            let holder = successor.peer.connect(&successor.server.open_url(), CORE).await;
+            let holder = successor.peer.connect(&successor.server.admin_url(), CORE).await;
             crashes.push(successor.run_round(holder, kill_after));
         }
         join_all(crashes).await;
@@ -63,7 +63,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         results.line([name.clone(), format!("{:.1} ms", delays.median), range.clone()]);
         if peer.name == LEASEHOLD.name {
             let label = "takeover delay after the lease expires";
-            results.row(label, delays.median, " ms", Bound::Most(20.0, ""), &range);
+            results.row(label, delays.median, " ms", Target::AtMost(20.0, ""), &range);
         }
         bars.push((name, delays));
     }

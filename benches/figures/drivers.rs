@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use leasehold_testkit::{Admin, keys};
 
-use crate::measure::{Failure, Sheet};
+use crate::measure::{Failure, Results};
 use crate::peers::{Driver, LEASEHOLD, Peer, Turn, now, peers};
 
 /// The core for the drivers. The servers run on core 0.
@@ -36,7 +36,7 @@ impl DriverPair {
 }
 
 /// Returns the libraries that could be installed, including this one, and records the others as missing.
-pub(super) async fn available(results: &mut Sheet) -> Vec<Peer> {
+pub(super) async fn available(results: &mut Results) -> Vec<Peer> {
     let mut available = Vec::new();
     for peer in peers() {
         match peer.prepare().await {
@@ -53,7 +53,7 @@ pub(super) fn lock(peer: Peer) -> String {
 }
 
 /// Returns the number of rounds. Peers get fewer, because their results need only millisecond precision.
-pub(super) fn rounds(peer: Peer, results: &Sheet) -> usize {
+pub(super) fn rounds(peer: Peer, results: &Results) -> usize {
     results.rounds(if peer.name == LEASEHOLD.name { 5 } else { 3 })
 }
 

@@ -8,7 +8,8 @@ use leasehold::Lock;
 use super::contention::{Contention, shared_lock};
 use super::message::MessageBaseline;
 use crate::measure::{
-    Bound, Counts, Failure, Plot, Ratio, Scale, Series, Shape, Sheet, count_traffic, gaps, median, server,
+    Counts, Failure, Plot, Ratio, Results, Scale, Series, Shape, Target, count_traffic, gaps, median,
+    start_server,
 };
 
 /// The hold time in ms and the number of rounds. Rounds can differ by 50%, so there are as many as time
@@ -49,13 +50,13 @@ struct Traffic {
     bytes: f64,
 }
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let mut admin = server.admin().await;
     let baseline = MessageBaseline::new(&server).await?;
     let locks = shared_lock(&server).await?;
     let confirming: Vec<Lock> = locks.iter().cloned().map(Lock::confirm_first).collect();
-    let turns = results.count(TURNS) as usize;
+    let turns = results.iterations(TURNS) as usize;
     let mut traffic: [Traffic; 4] = Default::default();
     let mut lines = Vec::new();
     for (hold, rounds) in HOLDS.into_iter().take(if results.quick { 2 } else { 3 }) {
@@ -75,14 +76,14 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
                 let contention = Contention { waiters, hold: duration, requeue_delay, turns };
                 let ((turns, holds), counts) = count_traffic(&mut admin, contention.run(&locks)).await?;
                 if round > 0 {
-                    cell.vs_message.note(median(&gaps(&turns)), message);
+                    cell.vs_message.record(median(&gaps(&turns)), message);
                 }
                 if (1..=COUNTED_ROUNDS).contains(&round) {
                     traffic.add(holds, &counts);
                 }
                 if round > 0 && hold == CONFIRM_FIRST_HOLD {
                     let (turns, _) = contention.run(&confirming).await?;
-                    cell.vs_claim.note(median(&gaps(&turns)), claim);
+                    cell.vs_claim.record(median(&gaps(&turns)), claim);
                 }
             }
         }
@@ -111,17 +112,17 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
 }
 
 impl Gaps {
-    fn report(&self, results: &mut Sheet, hold: u64, waiters: usize) {
-        let target = |max, cause| if waiters <= 100 { Bound::Most(max, cause) } else { Bound::None };
+    fn report(&self, results: &mut Results, hold: u64, waiters: usize) {
+        let target = |max, cause| if waiters <= 100 { Target::AtMost(max, cause) } else { Target::None };
         let label = format!("hand-over gap vs one message, {waiters} waiters, {hold} ms hold");
-        self.vs_message.say(
+        self.vs_message.report(
             results,
             &label,
             target(1.5, if hold == 0 { REQUEUE_FIRST } else { THREAD_SWITCH }),
         );
         if hold == CONFIRM_FIRST_HOLD {
             let label = format!("`confirm_first` gap vs a message and a script, {waiters} waiters");
-            self.vs_claim.say(results, &label, target(1.3, THREAD_SWITCH));
+            self.vs_claim.report(results, &label, target(1.3, THREAD_SWITCH));
         }
     }
 }
@@ -135,7 +136,7 @@ impl Traffic {
         self.bytes += counts.bytes;
     }
 
-    fn report(&self, results: &mut Sheet, waiters: usize) {
+    fn report(&self, results: &mut Results, waiters: usize) {
         let notes = format!(
             "{:.2} messages and {:.0} bytes each; {} hand-overs with {} rechecks and claims",
             self.messages / self.holds,
@@ -144,6 +145,6 @@ impl Traffic {
             self.scripts - 2.0 * self.holds
         );
         let label = format!("script calls per hand-over, {waiters} waiters");
-        results.row(&label, self.scripts / self.holds, "", Bound::Most(2.05, LATE_GRANT), &notes);
+        results.row(&label, self.scripts / self.holds, "", Target::AtMost(2.05, LATE_GRANT), &notes);
     }
 }

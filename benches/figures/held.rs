@@ -9,8 +9,8 @@ use leasehold::{Client, Guard};
 
 use super::probe::{LatencyProbe, counts, lease, report_growth};
 use crate::measure::{
-    Bound, Failure, Plot, Scale, Series, Shape, Sheet, Spread, count_traffic, cpu_percent, info,
-    resident_kib, server,
+    Failure, Plot, Results, Scale, Series, Shape, Spread, Target, count_traffic, cpu_percent, info,
+    resident_kib, start_server,
 };
 
 const LEASE: Duration = Duration::from_secs(30);
@@ -21,8 +21,8 @@ const MEMORY_CAUSE: &str =
     "each hold has a guard, a record, and entries in the hold, renewal and tracking tables";
 const CPU_CAUSE: &str = "a quarter of the samples read holds that are scattered in memory (perf)";
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let mut admin = server.admin().await;
     let lease = lease(results, LEASE);
     let client = Client::builder(&server.url()).prefix(server.prefix()).lease(lease).connect().await?;
@@ -43,7 +43,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         }
         if Some(&held) == counts(results).last() {
             let bytes = f64::from(resident_kib().saturating_sub(resident)) * 1_024.0 / f64::from(held);
-            let target = Bound::Most(500.0, MEMORY_CAUSE);
+            let target = Target::AtMost(500.0, MEMORY_CAUSE);
             results.row(&format!("client memory per lock, {held} locks"), bytes, " bytes", target, "");
         }
         let (before, started) = (info(&mut admin).await.cpu_time, Instant::now());
@@ -70,7 +70,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         let notes = format!(
             "{server_percent:.2} % on the server, {calls:.0} script calls per second; {safe} still held after {seconds:.0} s, minimum remaining lease {min_remaining:.1?}"
         );
-        let target = if held == 100_000 { Bound::Most(2.0, CPU_CAUSE) } else { Bound::None };
+        let target = if held == 100_000 { Target::AtMost(2.0, CPU_CAUSE) } else { Target::None };
         results.row(&format!("client CPU for renewing {held} locks"), client_percent, " %", target, &notes);
         client_cpu.push(Spread::of([client_percent]));
         server_cpu.push(Spread::of([server_percent]));
@@ -83,7 +83,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
     client.close_within(Duration::from_secs(30)).await;
     let residual = (info(&mut admin).await.memory - memory) / held;
     let notes = format!("{residual:.0} bytes remain after release, once the token counters have expired");
-    results.row("server memory per lock", full / held, " bytes", Bound::Most(500.0, ""), &notes);
+    results.row("server memory per lock", full / held, " bytes", Target::AtMost(500.0, ""), &notes);
     report_growth(results, "held locks", &costs);
     results.plots.push(Plot {
         name: "held".into(),

@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use leasehold::{Client, Guard};
 
-use crate::measure::{Bound, Failure, Ratio, Sheet, bare, recorded, server};
+use crate::measure::{Failure, Ratio, Results, Target, raw_client, record_calls, start_server};
 
 const ROUNDS: usize = 9;
 const PAIRS: u32 = 1_000;
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
     let (schema, pool) = (client.rw_lock("schema")?, client.semaphore("pool", 10)?);
     let (latch, both) = (client.latch("latch")?, client.all(["a", "b"])?);
-    let pairs = results.count(PAIRS);
+    let pairs = results.iterations(PAIRS);
     let busy = "it is busy";
 
-    let fred = bare(&server).await?;
+    let fred = raw_client(&server).await?;
     let mut compare = async |label: &str, pair: &dyn Fn() -> Pair| -> Result<(), Failure> {
         let library = async || -> Result<Duration, Failure> {
             let started = Instant::now();
@@ -30,7 +30,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         };
         // Warm up, which also loads the scripts.
         library().await?;
-        let calls = recorded(&server, pair()).await?;
+        let calls = record_calls(&server, pair()).await?;
         let (first, rest) = calls.split_first().ok_or("no call was sent")?;
         let mut ratio = Ratio::default();
         for _ in 0..results.rounds(ROUNDS) {
@@ -41,9 +41,9 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
                 // A multi-lock releases its locks concurrently.
                 try_join_all(rest.iter().map(|call| call.send(&fred))).await?;
             }
-            ratio.note(elapsed, started.elapsed() / pairs);
+            ratio.record(elapsed, started.elapsed() / pairs);
         }
-        ratio.say(results, label, Bound::Most(1.2, ""));
+        ratio.report(results, label, Target::AtMost(1.2, ""));
         Ok(())
     };
 

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use leasehold_testkit::{Admin, Server};
 
 use super::drivers::{CORE, available, lock, records, rounds};
-use crate::measure::{Bound, Failure, Sheet, Spread, server};
+use crate::measure::{Failure, Results, Spread, Target, start_server};
 use crate::peers::{Driver, LEASEHOLD, Peer, now};
 
 const LEASE: Duration = Duration::from_secs(3);
@@ -33,11 +33,11 @@ struct Holder {
     never_notified: bool,
 }
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let mut holders = Vec::new();
     for peer in available(results).await {
-        let server = server(results).await;
-        match peer.start(&server.open_url(), CORE).await {
+        let server = start_server(results).await;
+        match peer.start(&server.admin_url(), CORE).await {
             Ok(driver) => {
                 holders.push(Holder {
                     peer,
@@ -72,7 +72,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
             let latencies = Spread::of(latencies.iter().copied());
             let notes = format!("{:.1} to {:.1}", latencies.min, latencies.max);
             let label = format!("loss notification: {label}");
-            results.row(&label, latencies.median, " ms", Bound::Most(20.0, RENEWAL_CAUSE), &notes);
+            results.row(&label, latencies.median, " ms", Target::AtMost(20.0, RENEWAL_CAUSE), &notes);
         }
     }
     Ok(())
@@ -80,7 +80,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
 
 impl Holder {
     /// Runs all rounds for each kind of loss.
-    async fn run_rounds(&mut self, results: &Sheet) -> Result<(), Failure> {
+    async fn run_rounds(&mut self, results: &Results) -> Result<(), Failure> {
         let mut admin = self.server.admin().await;
         for (index, (loss, _)) in LOSSES.into_iter().enumerate() {
             // Never flush a server that was given with `--server`.

@@ -8,7 +8,7 @@ use fred::interfaces::{EventInterface, PubsubInterface};
 use leasehold_testkit::Server;
 
 use super::contention::pause;
-use crate::measure::{Call, Failure, bare, median, subscriber};
+use crate::measure::{Call, Failure, median, raw_client, subscriber};
 
 /// A publisher and a subscriber.
 pub(super) struct MessageBaseline {
@@ -36,7 +36,7 @@ impl MessageBaseline {
         // The payload has the size of a grant message.
         let publish = script(format!("'PUBLISH', '{channel}'"), "g".repeat(120)).await;
         let extend = script("'PEXPIRE', KEYS[1]".into(), "30000".into()).await;
-        Ok(Self { sender: bare(server).await?, receiver, publish, extend })
+        Ok(Self { sender: raw_client(server).await?, receiver, publish, extend })
     }
 
     /// Returns the median time from sending the script until its message arrives.

@@ -21,7 +21,7 @@ mod waiting;
 
 use std::pin::Pin;
 
-use crate::measure::{Failure, Sheet};
+use crate::measure::{Failure, Results};
 
 type Run<'a> = Pin<Box<dyn Future<Output = Result<(), Failure>> + 'a>>;
 
@@ -32,11 +32,11 @@ pub(crate) struct Benchmark {
     pub(crate) seconds: u32,
     /// Whether it installs other libraries. A quick run skips such a benchmark unless it is named.
     pub(crate) installs: bool,
-    pub(crate) measure: for<'a> fn(&'a mut Sheet) -> Run<'a>,
+    pub(crate) measure: for<'a> fn(&'a mut Results) -> Run<'a>,
 }
 
 impl Benchmark {
-    const fn new(name: &'static str, seconds: u32, measure: for<'a> fn(&'a mut Sheet) -> Run<'a>) -> Self {
+    const fn new(name: &'static str, seconds: u32, measure: for<'a> fn(&'a mut Results) -> Run<'a>) -> Self {
         Self { name, seconds, installs: false, measure }
     }
 

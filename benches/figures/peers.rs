@@ -8,8 +8,8 @@ use leasehold_testkit::Admin;
 use super::drivers::{DriverPair, available};
 use super::message::MessageBaseline;
 use crate::measure::{
-    Bound, Counts, Failure, Plot, Ratio, Scale, Shape, Sheet, Spread, count_traffic, gaps,
-    longest_wait_ratio, median, server,
+    Counts, Failure, Plot, Ratio, Results, Scale, Shape, Spread, Target, count_traffic, gaps,
+    longest_wait_ratio, median, start_server,
 };
 use crate::peers::{LEASEHOLD, Peer};
 
@@ -48,11 +48,11 @@ struct Round {
     traffic: Counts,
 }
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let available = available(results).await;
-    let server = server(results).await;
+    let server = start_server(results).await;
     let mut admin = server.admin().await;
-    let url = server.open_url();
+    let url = server.admin_url();
     let message = MessageBaseline::new(&server).await?;
     let baseline = message.message_only(Duration::from_millis(100), 20).await?;
     let mut ours = DriverPair::start(LEASEHOLD, &url).await?;
@@ -101,7 +101,7 @@ async fn compare(
     message: &MessageBaseline,
     url: &str,
     admin: &mut Admin,
-    results: &Sheet,
+    results: &Results,
 ) -> Result<(String, Vec<Round>, Vec<Round>), Failure> {
     let mut theirs = DriverPair::start(peer, url).await?;
     let (mut our_rounds, mut peer_rounds) = (Vec::new(), Vec::new());
@@ -116,8 +116,8 @@ async fn compare(
     Ok((format!("{} {}", peer.name, theirs.first().version()), our_rounds, peer_rounds))
 }
 
-async fn round(drivers: &mut DriverPair, admin: &mut Admin, results: &Sheet) -> Result<Round, Failure> {
-    let (one, many) = (results.count(500), results.count(3_200));
+async fn round(drivers: &mut DriverPair, admin: &mut Admin, results: &Results) -> Result<Round, Failure> {
+    let (one, many) = (results.iterations(500), results.iterations(3_200));
     let pair = drivers.first().pairs("pair", 1, one).await? / one;
     let concurrent_pair = drivers.first().pairs("pairs", 64, many).await? / many;
     let mut round = Round {
@@ -145,31 +145,31 @@ async fn round(drivers: &mut DriverPair, admin: &mut Admin, results: &Sheet) -> 
 }
 
 /// Reports this library's gap at the longest hold time relative to the peer's.
-fn report_gap(results: &mut Sheet, name: &str, our_rounds: &[Round], peer_rounds: &[Round]) {
+fn report_gap(results: &mut Results, name: &str, our_rounds: &[Round], peer_rounds: &[Round]) {
     let (mut ratio, mut baseline_ratio) = (Ratio::default(), Ratio::default());
     let handed_over = |round: &Round| !round.gaps[2].is_empty();
     for (ours, theirs) in
         our_rounds.iter().zip(peer_rounds).filter(|(ours, theirs)| handed_over(ours) && handed_over(theirs))
     {
-        ratio.note(median(&ours.gaps[2]), median(&theirs.gaps[2]));
+        ratio.record(median(&ours.gaps[2]), median(&theirs.gaps[2]));
         if let Some(baseline) = theirs.baseline {
-            baseline_ratio.note(baseline, median(&theirs.gaps[2]));
+            baseline_ratio.record(baseline, median(&theirs.gaps[2]));
         }
     }
     let target = match name.split(' ').next().unwrap_or_default() {
-        "redisson" | "redisson-fair" => Bound::Most(0.5, ""),
+        "redisson" | "redisson-fair" => Target::AtMost(0.5, ""),
         // These also wait for a message instead of polling.
-        CLOSEST_PEER | "python-redis-lock" => Bound::None,
+        CLOSEST_PEER | "python-redis-lock" => Target::None,
         "rlock" | "async-redis-lock" | "redis-py" | "redlock-universal" => {
-            Bound::Most(0.2, POLL_INTERVAL_CAUSE)
+            Target::AtMost(0.2, POLL_INTERVAL_CAUSE)
         }
-        _ => Bound::Most(0.2, ""),
+        _ => Target::AtMost(0.2, ""),
     };
     // If no waiter ever acquired the lock, there is no ratio, and the table says "starves".
     if peer_rounds.iter().any(handed_over) {
-        ratio.say(results, &format!("gap at a 100 ms hold vs {name}"), target);
+        ratio.report(results, &format!("gap at a 100 ms hold vs {name}"), target);
         if name.starts_with(CLOSEST_PEER) {
-            baseline_ratio.say(results, &format!("one message, without a lock, vs {name}"), Bound::None);
+            baseline_ratio.report(results, &format!("one message, without a lock, vs {name}"), Target::None);
         }
     }
 }

@@ -10,24 +10,26 @@ use leasehold::{Lock, QuorumClient};
 use leasehold_testkit::Server;
 use rslock::LockManager;
 
-use crate::measure::{Bound, Call, Failure, Ratio, Sheet, bare, recorded, simple_lock, start_pinned};
+use crate::measure::{
+    Call, Failure, Ratio, Results, Target, raw_client, record_calls, simple_lock, start_pinned,
+};
 
 const ROUNDS: usize = 45;
 const PAIRS: u32 = 60;
 /// How far replayed tokens are ahead of the clock. It is longer than a round.
 const TOKEN_LEAD: Duration = Duration::from_millis(500);
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     for count in [3, 5] {
         measure_servers(count, results).await?;
     }
     Ok(())
 }
 
-async fn measure_servers(count: usize, results: &mut Sheet) -> Result<(), Failure> {
+async fn measure_servers(count: usize, results: &mut Results) -> Result<(), Failure> {
     let mut servers = Vec::new();
     for _ in 0..count {
-        servers.push(start_pinned(Server::own()).await);
+        servers.push(start_pinned(Server::dedicated()).await);
     }
     servers[0].version().clone_into(&mut results.server);
     let urls = servers.iter().map(Server::url);
@@ -38,35 +40,35 @@ async fn measure_servers(count: usize, results: &mut Sheet) -> Result<(), Failur
     // Record each server's calls separately: the first server has the queue and gets a different release.
     let (mut replays, mut simple) = (Vec::new(), Vec::new());
     for server in &servers {
-        let calls = recorded(server, async {
+        let calls = record_calls(server, async {
             let _ = lock.try_acquire().await?.acquired().ok_or("the lock is busy")?.release().await?;
             // The library does not wait for the slowest server, so give that call time to arrive.
             tokio::time::sleep(Duration::from_millis(20)).await;
             Ok(())
         });
         let [vote, release] = &calls.await?[..] else { return Err("two calls are expected".into()) };
-        let fred = bare(server).await?;
+        let fred = raw_client(server).await?;
         simple.push((fred.clone(), simple_lock(server, "plain").await));
         // Replay on a different lock, so that the replayed tokens do not overtake the library's.
         replays.push((fred, [vote, release].map(|call| call.with_name("bench", "floor"))));
     }
-    let peer = LockManager::new(servers.iter().map(Server::open_url).collect::<Vec<_>>());
+    let peer = LockManager::new(servers.iter().map(Server::admin_url).collect::<Vec<_>>());
     time_rslock(&peer).await?;
     let (mut vs_baseline, mut vs_rslock, mut via_fred) =
         (Ratio::default(), Ratio::default(), Ratio::default());
     for _ in 0..results.rounds(ROUNDS) {
         let ours = time_library(&lock).await?;
-        vs_baseline.note(ours, time_raw_calls(&replays, true).await?);
+        vs_baseline.record(ours, time_raw_calls(&replays, true).await?);
         let theirs = time_rslock(&peer).await?;
-        vs_rslock.note(ours, theirs);
-        via_fred.note(time_raw_calls(&simple, false).await?, theirs);
+        vs_rslock.record(ours, theirs);
+        via_fred.record(time_raw_calls(&simple, false).await?, theirs);
     }
-    vs_baseline.say(results, &format!("time vs replay, {count} servers"), Bound::Most(1.3, ""));
-    vs_rslock.say(results, &format!("time vs rslock, {count} servers"), Bound::None);
-    via_fred.say(
+    vs_baseline.report(results, &format!("time vs replay, {count} servers"), Target::AtMost(1.3, ""));
+    vs_rslock.report(results, &format!("time vs rslock, {count} servers"), Target::None);
+    via_fred.report(
         results,
         &format!("time of rslock's commands through fred vs rslock, {count} servers"),
-        Bound::None,
+        Target::None,
     );
     Ok(())
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
-use crate::measure::{Bound, Failure, Ratio, Sheet, server};
+use crate::measure::{Failure, Ratio, Results, Target, start_server};
 
 /// The commit of release 0.1.0.
 const RELEASE: &str = "b7e12943ee6788b9aa900fe9208e8a473d568bc2";
@@ -22,7 +22,7 @@ const FIGURES: [(&str, &str, &str); 3] = [
     ("5", "hand-over gap vs 0.1.0, 5 ms hold", THREAD_SWITCH),
 ];
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     if results.quick {
         results.missing("the comparison", "a quick run does not build the release");
         return Ok(());
@@ -39,7 +39,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
     run(Command::new("tar").args(["-xf", "../sources.tar"]).current_dir(&released)).await?;
     let drivers = [build(&work, "current", &repository).await?, build(&work, "released", &released).await?];
 
-    let server = server(results).await;
+    let server = start_server(results).await;
     for (figure, row, cause) in FIGURES {
         let mut ratio = Ratio::default();
         for round in 0..ROUNDS {
@@ -50,9 +50,9 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
                         .await?;
                 times[driver] = Duration::from_nanos(output.trim().parse()?);
             }
-            ratio.note(times[0], times[1]);
+            ratio.record(times[0], times[1]);
         }
-        ratio.say(results, row, Bound::Most(1.1, cause));
+        ratio.report(results, row, Target::AtMost(1.1, cause));
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Guard, Lock};
 use leasehold_testkit::{Admin, Server};
 
-use crate::measure::{Bound, Failure, Ratio, Sheet, server, start_pinned};
+use crate::measure::{Failure, Ratio, Results, Target, start_pinned, start_server};
 
 const ROUNDS: usize = 5;
 const LOCKS: u32 = 1_000;
@@ -17,8 +17,8 @@ const RENEWAL_CAUSE: &str =
 /// Long enough for a new holder to claim its grant (about 2 s), but not to renew it (10 s).
 const CLAIM_DELAY: Duration = Duration::from_secs(4);
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let first = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let first = start_server(results).await;
     measure_server(&first, results).await?;
     if !results.quick && !first.version().starts_with("valkey") {
         match start_pinned(Server::builder().source("package").try_start()).await {
@@ -29,7 +29,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn measure_server(server: &Server, results: &mut Sheet) -> Result<(), Failure> {
+async fn measure_server(server: &Server, results: &mut Results) -> Result<(), Failure> {
     let client = || Client::builder(&server.url()).prefix(server.prefix());
     let (holder, waiting) = (client().connect().await?, client().connect().await?);
     let renewing = client().lease(LEASE).connect().await?;
@@ -77,7 +77,7 @@ async fn measure_server(server: &Server, results: &mut Sheet) -> Result<(), Fail
     }
     let mut report = |label: &str, ratio: &Ratio, max, cause| {
         let label = format!("{label} vs one `SET`, {}", server.version());
-        ratio.say(results, &label, Bound::Most(max, cause));
+        ratio.report(results, &label, Target::AtMost(max, cause));
     };
     report("acquire a free lock", &acquire, 13.4, "");
     report("release", &release, 7.1, "");
@@ -137,7 +137,7 @@ impl SetBaseline {
         let before = self.command_time("evalsha").await;
         let result = work.await?;
         let scripts = self.command_time("evalsha").await.saturating_sub(before);
-        ratio.note(scripts / LOCKS / times, set / LOCKS);
+        ratio.record(scripts / LOCKS / times, set / LOCKS);
         Ok(result)
     }
 

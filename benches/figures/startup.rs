@@ -6,12 +6,12 @@ use fred::interfaces::{ClientLike, LuaInterface};
 use leasehold::Client;
 use rslock::LockManager;
 
-use crate::measure::{Bound, Failure, Ratio, Sheet, bare, server};
+use crate::measure::{Failure, Ratio, Results, Target, raw_client, start_server};
 
 const ROUNDS: usize = 25;
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let (mut vs_baseline, mut vs_rslock) = (Ratio::default(), Ratio::default());
     for round in 0..=results.rounds(ROUNDS) {
         let started = Instant::now();
@@ -22,7 +22,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         client.close_within(Duration::from_secs(1)).await;
 
         let started = Instant::now();
-        let fred = bare(&server).await?;
+        let fred = raw_client(&server).await?;
         let key = format!("{}first", server.prefix());
         let script = "return redis.call('EXISTS', KEYS[1])";
         fred.eval::<i64, _, _, _>(script, vec![key], Vec::<String>::new()).await?;
@@ -30,17 +30,17 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         fred.quit().await?;
 
         let started = Instant::now();
-        let rslock = LockManager::new(vec![server.open_url()]);
+        let rslock = LockManager::new(vec![server.admin_url()]);
         let lock = rslock.lock("peer:first", Duration::from_secs(30)).await;
         let peer = started.elapsed();
         rslock.unlock(&lock.map_err(|error| format!("rslock: {error:?}"))?).await;
         // Round 0 is a warm-up.
         if round > 0 {
-            vs_baseline.note(elapsed, baseline);
-            vs_rslock.note(elapsed, peer);
+            vs_baseline.record(elapsed, baseline);
+            vs_rslock.record(elapsed, peer);
         }
     }
-    vs_baseline.say(results, "connect and acquire vs connect and one script", Bound::None);
-    vs_rslock.say(results, "connect and acquire vs rslock", Bound::None);
+    vs_baseline.report(results, "connect and acquire vs connect and one script", Target::None);
+    vs_rslock.report(results, "connect and acquire vs rslock", Target::None);
     Ok(())
 }

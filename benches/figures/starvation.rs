@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::contention::{Contention, shared_lock};
-use crate::measure::{Bound, Failure, Sheet, Spread, longest_wait_ratio, median, server, waits};
+use crate::measure::{Failure, Results, Spread, Target, longest_wait_ratio, median, start_server, waits};
 
 const ROUNDS: usize = 5;
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let locks = shared_lock(&server).await?;
     // The hold times, in ms, are long enough that other work on the core is negligible.
     for (waiters, hold, turns_each) in [(2, 50, 12), (8, 20, 12), (100, 3, 12), (1_000, 1, 5)] {
@@ -35,7 +35,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         let (share, median) = (Spread::of(shares), Spread::of(medians));
         let notes = format!("{:.2} to {:.2}; {:.2}× the median wait", share.min, share.max, median.median);
         let label = format!("longest wait vs fair wait, {waiters} waiters");
-        results.row(&label, share.median, "×", Bound::Most(1.2, ""), &notes);
+        results.row(&label, share.median, "×", Target::AtMost(1.2, ""), &notes);
     }
     Ok(())
 }

@@ -7,14 +7,14 @@ use fred::clients::Client as FredClient;
 use leasehold::{Client, Lock};
 use leasehold_testkit::{Admin, Server};
 
-use crate::measure::{Bound, Call, Failure, Ratio, Sheet, bare, recorded, server};
+use crate::measure::{Call, Failure, Ratio, Results, Target, raw_client, record_calls, start_server};
 
 const ROUNDS: usize = 101;
 /// Acquisitions per round and variant.
 const CYCLES: u32 = 300;
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
     let lock = client.lock("bench")?;
     let cycle = async |lock: &Lock| {
@@ -22,16 +22,16 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         guard.release().await.map(drop).map_err(Failure::from)
     };
     let script = first_script(&server, cycle(&lock)).await?;
-    let calls = recorded(&server, cycle(&lock)).await?;
+    let calls = record_calls(&server, cycle(&lock)).await?;
     let [acquire, release] = calls.as_slice() else { return Err("expected two script calls".into()) };
     let tokenless_acquire = without_token(&script, acquire, &mut server.admin().await).await?;
-    let calls = recorded(&server, cycle(&lock.clone().anonymous())).await?;
+    let calls = record_calls(&server, cycle(&lock.clone().anonymous())).await?;
     let [anonymous_acquire, anonymous_release] = calls.as_slice() else {
         return Err("expected two script calls".into());
     };
 
-    let fred = bare(&server).await?;
-    let cycles = results.count(CYCLES);
+    let fred = raw_client(&server).await?;
+    let cycles = results.iterations(CYCLES);
     let (mut token_ratio, mut anonymous_ratio) = (Ratio::default(), Ratio::default());
     for round in 0..=results.rounds(ROUNDS) {
         let anonymous = time_acquire(&fred, anonymous_acquire, anonymous_release, cycles).await?;
@@ -39,12 +39,12 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         let tokenless = time_acquire(&fred, &tokenless_acquire, release, cycles).await?;
         // The first round is a warm-up.
         if round > 0 {
-            token_ratio.note(normal, tokenless);
-            anonymous_ratio.note(anonymous, normal);
+            token_ratio.record(normal, tokenless);
+            anonymous_ratio.record(anonymous, normal);
         }
     }
-    token_ratio.say(results, "acquire script with a token vs without", Bound::Most(1.15, ""));
-    anonymous_ratio.say(results, "acquire script of an anonymous lock vs a normal one", Bound::None);
+    token_ratio.report(results, "acquire script with a token vs without", Target::AtMost(1.15, ""));
+    anonymous_ratio.report(results, "acquire script of an anonymous lock vs a normal one", Target::None);
     Ok(())
 }
 

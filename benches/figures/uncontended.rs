@@ -11,8 +11,8 @@ use rslock::LockManager;
 use tokio::task::JoinSet;
 
 use crate::measure::{
-    Bound, Call, Failure, Plot, PrebuiltCall, Ratio, Scale, Series, Shape, Sheet, bare, recorded, server,
-    simple_lock,
+    Call, Failure, Plot, PrebuiltCall, Ratio, Results, Scale, Series, Shape, Target, raw_client,
+    record_calls, simple_lock, start_server,
 };
 
 /// Many short rounds, because the speed of a shared machine changes from second to second.
@@ -55,7 +55,7 @@ struct RunnerSet {
 impl RunnerSet {
     async fn connect(server: &Server, calls: &[Call]) -> Result<Self, Failure> {
         let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
-        let fred = bare(server).await?;
+        let fred = raw_client(server).await?;
         Ok(Self {
             library: [Runner::Library(client.lock(NAME)?)],
             alternating: [Runner::Alternating([client.lock(NAME)?, client.lock("bench-0001")?])],
@@ -92,21 +92,21 @@ struct Comparisons {
     simple: Ratio,
 }
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let client = Client::builder(&server.url()).prefix(server.prefix()).connect().await?;
     let first = Runner::Library(client.lock(NAME)?);
     // Warm up, which also loads the scripts.
     first.clone().pairs(1).await?;
-    let calls = recorded(&server, Box::pin(first.pairs(1))).await?;
+    let calls = record_calls(&server, Box::pin(first.pairs(1))).await?;
     let simple = simple_lock(&server, NAME).await;
-    let fred = bare(&server).await?;
+    let fred = raw_client(&server).await?;
     let mut sets = Vec::new();
     for _ in 0..results.rounds(CONNECTIONS) {
         sets.push(RunnerSet::connect(&server, &calls).await?);
     }
     let redis = redis::Client::open(server.url())?.get_multiplexed_async_connection().await?;
-    let rslock = LockManager::new(vec![server.open_url()]);
+    let rslock = LockManager::new(vec![server.admin_url()]);
 
     let mut all_comparisons = Vec::new();
     for tasks in TASKS {
@@ -124,7 +124,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
             names.iter().map(|name| Runner::Rslock(rslock.clone(), format!("peer:{name}"))).collect();
         let (rounds, pairs) =
             if tasks == 1 { (ROUNDS, PAIRS) } else { (CONCURRENT_ROUNDS, CONCURRENT_PAIRS) };
-        let pairs = results.count(pairs).max(tasks);
+        let pairs = results.iterations(pairs).max(tasks);
         let mut comparisons = Comparisons::default();
         // Round 0 is a warm-up.
         for round in 0..=results.rounds(rounds) {
@@ -133,24 +133,24 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
             let baseline = timed(set.map_or(&baseline, |set| &set.baseline), pairs).await?;
             let mut prebuilt_time = None;
             if let Some(set) = set.filter(|_| round > 0) {
-                comparisons.waiting.note(timed(&set.waiting, pairs).await?, baseline);
-                comparisons.subscribed.note(timed(&set.subscribed, pairs).await?, baseline);
-                comparisons.alternating.note(timed(&set.alternating, pairs).await?, baseline);
+                comparisons.waiting.record(timed(&set.waiting, pairs).await?, baseline);
+                comparisons.subscribed.record(timed(&set.subscribed, pairs).await?, baseline);
+                comparisons.alternating.record(timed(&set.alternating, pairs).await?, baseline);
                 prebuilt_time = Some(timed(&set.prebuilt, pairs).await?);
             }
             let via_redis_rs = timed(&via_redis_rs, pairs).await?;
             let peer = timed(&peer, pairs).await?;
             let simple = timed(&simple, pairs).await?;
             if let Some(prebuilt_time) = prebuilt_time {
-                comparisons.prebuilt.note(ours, prebuilt_time);
-                comparisons.scripts.note(prebuilt_time, peer);
+                comparisons.prebuilt.record(ours, prebuilt_time);
+                comparisons.scripts.record(prebuilt_time, peer);
             }
             if round > 0 {
-                comparisons.fred.note(ours, baseline);
-                comparisons.rslock.note(ours, peer);
-                comparisons.redis.note(via_redis_rs, baseline);
-                comparisons.peer.note(peer, baseline);
-                comparisons.simple.note(simple, peer);
+                comparisons.fred.record(ours, baseline);
+                comparisons.rslock.record(ours, peer);
+                comparisons.redis.record(via_redis_rs, baseline);
+                comparisons.peer.record(peer, baseline);
+                comparisons.simple.record(simple, peer);
             }
         }
         comparisons.report(results, tasks);
@@ -228,13 +228,17 @@ async fn timed(runners: &[Runner], pairs: u32) -> Result<Duration, Failure> {
 }
 
 impl Comparisons {
-    fn report(&self, results: &mut Sheet, tasks: u32) {
+    fn report(&self, results: &mut Results, tasks: u32) {
         let concurrency = if tasks == 1 { "1 task".to_owned() } else { format!("{tasks} tasks") };
         if tasks > 1 {
-            self.fred.say(results, &format!("throughput vs replay, {concurrency}"), Bound::AtLeast(0.95, ""));
+            self.fred.report(
+                results,
+                &format!("throughput vs replay, {concurrency}"),
+                Target::AtLeast(0.95, ""),
+            );
         }
         let mut time = |ratio: &Ratio, label: &str| {
-            ratio.say(results, &format!("{label}, {concurrency}"), Bound::None);
+            ratio.report(results, &format!("{label}, {concurrency}"), Target::None);
         };
         if tasks == 1 {
             time(&self.fred, "time vs replay");

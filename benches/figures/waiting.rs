@@ -8,7 +8,9 @@ use leasehold_testkit::{Admin, keys};
 use tokio::task::JoinHandle;
 
 use super::probe::{LatencyProbe, counts, lease, report_growth};
-use crate::measure::{Bound, Failure, Sheet, count_traffic, cpu_percent, info, resident_kib, server};
+use crate::measure::{
+    Failure, Results, Target, count_traffic, cpu_percent, info, resident_kib, start_server,
+};
 
 const LOCKS: u32 = 100;
 const LEASE: Duration = Duration::from_secs(10);
@@ -24,8 +26,8 @@ for i = 1, #fields, 2 do
   if fields[i]:sub(1, 2) == 'w:' then redis.call('HSET', KEYS[4], fields[i], fields[i + 1]) end
 end";
 
-pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
-    let server = server(results).await;
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
     let mut admin = server.admin().await;
     let lease = lease(results, LEASE);
     let client = || Client::builder(&server.url()).prefix(server.prefix()).lease(lease).connect();
@@ -44,13 +46,13 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         add_waiters(&locks, &guards, &mut waiters, count as usize).await?;
         if Some(&count) == counts(results).last() {
             let bytes = f64::from(resident_kib().saturating_sub(resident)) * 1_024.0 / f64::from(count);
-            let target = Bound::Most(1_024.0, MEMORY_CAUSE);
+            let target = Target::AtMost(1_024.0, MEMORY_CAUSE);
             results.row(&format!("client memory per waiter, {count} waiters"), bytes, " bytes", target, "");
             let bytes = (info(&mut admin).await.memory - memory) / f64::from(count);
             let ratio = memory_vs_plain_keys(&mut admin).await?;
             let notes = format!("{bytes:.0} bytes each");
             let label = "server memory per waiter vs plain `ZADD` and `HSET`";
-            results.row(label, ratio, "×", Bound::Most(1.2, ""), &notes);
+            results.row(label, ratio, "×", Target::AtMost(1.2, ""), &notes);
         }
         // Wait until the initial rechecks of the new waiters are over.
         tokio::time::sleep(lease).await;
@@ -59,7 +61,7 @@ pub(crate) async fn measure(results: &mut Sheet) -> Result<(), Failure> {
         // The count includes the holder's renewals, which are three batched calls per lease.
         let per_lock = f64::from(u32::try_from(counts.commands.scripts())?) / f64::from(LOCKS) / 2.0;
         let label = format!("script calls per lock and lease, {count} idle waiters");
-        results.row(&label, per_lock, "", Bound::Most(1.5, ""), &format!("{percent:.2} % of a core"));
+        results.row(&label, per_lock, "", Target::AtMost(1.5, ""), &format!("{percent:.2} % of a core"));
         costs.push((count, probe.cost(results).await?));
     }
     report_growth(results, "waiters", &costs);

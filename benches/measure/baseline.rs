@@ -77,8 +77,7 @@ impl PrebuiltCall {
 }
 
 /// Runs `work` and returns the script calls that the server received, in order.
-// RENAME: record_calls
-pub(crate) async fn recorded(
+pub(crate) async fn record_calls(
     server: &Server,
     work: impl Future<Output = Result<(), Failure>>,
 ) -> Result<Vec<Call>, Failure> {
@@ -108,8 +107,7 @@ pub(crate) async fn simple_lock(server: &Server, name: &str) -> [Call; 2] {
 }
 
 /// Connects a fred client for commands, with the library's settings.
-// RENAME: raw_client
-pub(crate) async fn bare(server: &Server) -> Result<FredClient, Failure> {
+pub(crate) async fn raw_client(server: &Server) -> Result<FredClient, Failure> {
     connect(server, RespVersion::RESP2).await
 }
 

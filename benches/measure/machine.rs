@@ -10,11 +10,10 @@ use rustix::system::uname;
 use rustix::thread::{CpuSet, Pid, sched_setaffinity};
 use rustix::time::{ClockId, clock_gettime};
 
-use super::results::Sheet;
+use super::results::Results;
 
 /// Starts a server on core 0, or uses the one from `--server`, and pins this process to core 1.
-// RENAME: start_server
-pub(crate) async fn server(results: &mut Sheet) -> Server {
+pub(crate) async fn start_server(results: &mut Results) -> Server {
     let server = start_pinned(Server::start()).await;
     server.version().clone_into(&mut results.server);
     if server.source() == "address" {
@@ -35,7 +34,7 @@ pub(crate) async fn start_pinned<T>(start: impl Future<Output = T>) -> T {
 }
 
 /// Records the date and the machine.
-pub(crate) fn record_environment(results: &mut Sheet) {
+pub(crate) fn record_environment(results: &mut Results) {
     let date = Command::new("date").arg("+%F").output().map(|date| date.stdout).unwrap_or_default();
     String::from_utf8_lossy(&date).trim().clone_into(&mut results.date);
     let cpuinfo = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::results::{Bound, Sheet};
+use super::results::{Results, Target};
 use super::stats::{Spread, median};
 
 /// Paired timings of a benchmark and its baseline, one pair per round.
@@ -14,8 +14,7 @@ pub(crate) struct Ratio {
 
 impl Ratio {
     /// Records one round.
-    // RENAME: record
-    pub(crate) fn note(&mut self, sample: Duration, baseline: Duration) {
+    pub(crate) fn record(&mut self, sample: Duration, baseline: Duration) {
         self.samples.push(sample);
         self.baselines.push(baseline);
     }
@@ -36,9 +35,8 @@ impl Ratio {
     }
 
     /// Adds a row with the median ratio: of throughput if the target is a minimum, and of time otherwise.
-    // RENAME: report
-    pub(crate) fn say(&self, results: &mut Sheet, label: &str, target: Bound) {
-        let ratio = if matches!(target, Bound::AtLeast(..)) { self.throughput() } else { self.times() };
+    pub(crate) fn report(&self, results: &mut Results, label: &str, target: Target) {
+        let ratio = if matches!(target, Target::AtLeast(..)) { self.throughput() } else { self.times() };
         let (sample, baseline) = (median(&self.samples), median(&self.baselines));
         let notes = format!("{:.2} to {:.2}; {sample:.1?} vs {baseline:.1?}", ratio.min, ratio.max);
         results.row(label, ratio.median, "×", target, &notes);

@@ -9,8 +9,7 @@ use super::stats::Spread;
 
 /// The results of one benchmark.
 #[derive(Debug, Default, Serialize, Deserialize)]
-// RENAME: Results
-pub(crate) struct Sheet {
+pub(crate) struct Results {
     pub(crate) date: String,
     pub(crate) machine: String,
     pub(crate) server: String,
@@ -39,10 +38,8 @@ pub(crate) struct Row {
 
 /// The target for a result, with the known cause of a miss (empty if there is none).
 #[derive(Debug, Clone, Copy)]
-// RENAME: Target
-pub(crate) enum Bound {
-    // RENAME: AtMost
-    Most(f64, &'static str),
+pub(crate) enum Target {
+    AtMost(f64, &'static str),
     AtLeast(f64, &'static str),
     /// The result is only reported.
     None,
@@ -83,15 +80,14 @@ pub(crate) struct Series {
     pub(crate) points: Vec<Spread>,
 }
 
-impl Sheet {
+impl Results {
     /// Returns the number of rounds, which a quick run reduces.
     pub(crate) fn rounds(&self, rounds: usize) -> usize {
         if self.quick { 2 } else { rounds }
     }
 
     /// Returns the number of iterations per round, which a quick run reduces.
-    // RENAME: iterations
-    pub(crate) fn count(&self, count: u32) -> u32 {
+    pub(crate) fn iterations(&self, count: u32) -> u32 {
         if self.quick { (count / 20).max(8).min(count) } else { count }
     }
 
@@ -110,14 +106,14 @@ impl Sheet {
     }
 
     /// Adds a result. If it misses its target, it is shown in bold and the cause is added to the notes.
-    pub(crate) fn row(&mut self, label: &str, value: f64, unit: &str, target: Bound, notes: &str) {
+    pub(crate) fn row(&mut self, label: &str, value: f64, unit: &str, target: Target, notes: &str) {
         let digits = if value < 100.0 { 2 } else { 0 };
         let mut measured = format!("{value:.digits$}{unit}");
         let mut notes = notes.to_owned();
         let (target_text, missed) = match target {
-            Bound::Most(max, cause) => (format!("≤ {max}{unit}"), (value > max).then_some(cause)),
-            Bound::AtLeast(min, cause) => (format!("≥ {min}{unit}"), (value < min).then_some(cause)),
-            Bound::None => (String::new(), None),
+            Target::AtMost(max, cause) => (format!("≤ {max}{unit}"), (value > max).then_some(cause)),
+            Target::AtLeast(min, cause) => (format!("≥ {min}{unit}"), (value < min).then_some(cause)),
+            Target::None => (String::new(), None),
         };
         if let Some(cause) = missed {
             measured = format!("**{measured}**");

@@ -18,13 +18,13 @@ const LEASE: Duration = Duration::from_secs(3);
 ///
 /// Fails if an installed peer does not work. Peers that cannot be installed are skipped.
 pub(crate) async fn check(filter: &str) -> Result<(), Failure> {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let mut failed = Vec::new();
     for peer in peers().filter(|peer| peer.name.contains(filter)) {
         let status = match peer.prepare().await {
             Err(reason) => format!("skipped: {reason}"),
-            Ok(()) => exercise(&peer, &server.open_url(), &mut admin).await.unwrap_or_else(|failure| {
+            Ok(()) => exercise(&peer, &server.admin_url(), &mut admin).await.unwrap_or_else(|failure| {
                 failed.push(peer.name);
                 format!("FAILED: {failure}")
             }),

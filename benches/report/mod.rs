@@ -12,7 +12,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::figures::BENCHMARKS;
-use crate::measure::{Failure, Sheet};
+use crate::measure::{Failure, Results};
 
 /// The location of the report: the repository, or `target/quick-report` for a quick run.
 pub(crate) struct Report {
@@ -36,7 +36,7 @@ impl Report {
         for benchmark in &BENCHMARKS {
             // A benchmark without saved results is shown as not measured.
             let text = fs::read_to_string(self.results_path(benchmark.name)).ok();
-            let results: Option<Sheet> = text.map(|text| serde_json::from_str(&text)).transpose()?;
+            let results: Option<Results> = text.map(|text| serde_json::from_str(&text)).transpose()?;
             sections.push((benchmark.name, results));
         }
         let images = self.root.join("docs/images");
@@ -57,7 +57,7 @@ impl Report {
 }
 
 /// Saves a benchmark's results.
-pub(crate) fn save(results: &Sheet, file: &Path) -> Result<(), Failure> {
+pub(crate) fn save(results: &Results, file: &Path) -> Result<(), Failure> {
     if let Some(dir) = file.parent() {
         fs::create_dir_all(dir)?;
     }

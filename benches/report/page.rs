@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use crate::measure::{Row, Sheet};
+use crate::measure::{Results, Row};
 
 /// Each benchmark's name and its saved results, if any.
-pub(super) type Sections = [(&'static str, Option<Sheet>)];
+pub(super) type Sections = [(&'static str, Option<Results>)];
 
 const TEMPLATE: &str = include_str!("../page.md");
 
@@ -22,7 +22,7 @@ pub(super) fn page(sections: &Sections) -> String {
     page
 }
 
-fn section(results: &Sheet, machine: &str) -> String {
+fn section(results: &Results, machine: &str) -> String {
     let mut text = String::new();
     for plot in &results.plots {
         // Writing to a string does not fail.

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::page::Sections;
-use crate::measure::{Failure, Sheet};
+use crate::measure::{Failure, Results};
 
 /// The comments that enclose the generated text.
 const MARKERS: [&str; 2] =
@@ -53,7 +53,7 @@ fn table(sections: &Sections) -> String {
 
 /// Returns a cell of a benchmark's table of libraries, whose rows start with "name version".
 fn cell<'a>(sections: &'a Sections, benchmark: &str, library: &str, column: usize) -> Option<&'a str> {
-    let results: &Sheet = sections.iter().find(|(name, _)| *name == benchmark)?.1.as_ref()?;
+    let results: &Results = sections.iter().find(|(name, _)| *name == benchmark)?.1.as_ref()?;
     let is_library = |name: &String| name.split(' ').next() == Some(library);
     let row = results.table.iter().find(|row| row.first().is_some_and(is_library))?;
     row.get(column).map(String::as_str)

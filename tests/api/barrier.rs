@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, options};
+use leasehold_tests::{client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::support::{TIMEOUT, options_at};
@@ -44,7 +44,7 @@ async fn barrier_releases_150_parties_together() {
         parties.spawn(arrive(n));
     }
     let mut inspector = Inspector::on(&server).await;
-    inspector.queue_is("a", 149).await;
+    inspector.wait_for_queue_len("a", 149).await;
     assert!(parties.try_join_next().is_none(), "one party is missing");
     tokio::time::timeout(TIMEOUT, arrive(149)).await.expect("the last party passes");
     tokio::time::timeout(TIMEOUT, parties.join_all()).await.expect("all parties pass");
@@ -55,7 +55,7 @@ async fn barrier_releases_150_parties_together() {
 /// third party, then the message to the other two.
 #[tokio::test]
 async fn barrier_parties_recover_from_a_lost_reply_or_message() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let proxies = [Proxy::to(&server), Proxy::to(&server)];
     let mut barriers = Vec::new();
     for proxy in &proxies {
@@ -69,13 +69,13 @@ async fn barrier_parties_recover_from_a_lost_reply_or_message() {
             let barrier = barriers[0].clone();
             parties.spawn(async move { barrier.wait().await.unwrap() });
         }
-        inspector.queue_is("start", 2).await;
+        inspector.wait_for_queue_len("start", 2).await;
         match lost {
             "the reply" => {
                 let mut first = true;
                 proxies[1].on_request(move |request| {
                     let inject = request.script.is_some() && std::mem::take(&mut first);
-                    inject.then_some(Fault::Unanswered)
+                    inject.then_some(Fault::ReplyLost)
                 });
             }
             "the message" => proxies[0].on_push(|_| Some(PushFault::Lost)),
@@ -94,7 +94,8 @@ async fn barrier_parties_recover_from_a_lost_reply_or_message() {
 #[tokio::test]
 async fn polling_parties_pass_a_barrier() {
     let server = Server::start().await;
-    let (one, polling) = (client(&server).await, options(&server).without_push().connect().await.unwrap());
+    let (one, polling) =
+        (client(&server).await, client_builder(&server).without_push().connect().await.unwrap());
     for _ in 0..3 {
         let mut parties = JoinSet::new();
         for client in [&polling, &polling, &one] {
@@ -109,10 +110,11 @@ async fn polling_parties_pass_a_barrier() {
 #[tokio::test]
 async fn polling_party_checks_once_more_at_its_timeout() {
     let server = Server::start().await;
-    let (one, polling) = (client(&server).await, options(&server).without_push().connect().await.unwrap());
+    let (one, polling) =
+        (client(&server).await, client_builder(&server).without_push().connect().await.unwrap());
     let barrier = polling.barrier("start", 2).unwrap();
     let waiter = tokio::spawn(async move { barrier.wait_within(Duration::from_secs(1)).await.unwrap() });
-    Inspector::on(&server).await.queue_is("start", 1).await;
+    Inspector::on(&server).await.wait_for_queue_len("start", 1).await;
     one.barrier("start", 2).unwrap().wait().await.unwrap();
     assert!(waiter.await.unwrap());
 }

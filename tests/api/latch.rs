@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, options};
+use leasehold_tests::{client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::support::{TIMEOUT, options_at};
@@ -43,7 +43,7 @@ async fn latch_closes_counts_down_and_reopens() {
 
 #[tokio::test]
 async fn count_down_to_zero_releases_all_waiters() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let mut clients = Vec::new();
     for _ in 0..5 {
@@ -108,7 +108,7 @@ async fn deleted_latch_is_open() {
         let latch = latch.clone();
         waiters.spawn(async move { latch.wait().await.unwrap() });
     }
-    inspector.queue_is("a", 5).await;
+    inspector.wait_for_queue_len("a", 5).await;
     let key = inspector.key("a");
     inspector.admin.call(&["DEL", &key]).await;
     assert_eq!(latch.count().await.unwrap(), 0);
@@ -144,7 +144,7 @@ async fn closing_a_latch_again_still_releases_earlier_waiters() {
         let latch = clients[n % 2].latch("a").unwrap();
         waiters.spawn(async move { latch.wait().await.unwrap() });
     }
-    inspector.queue_is("a", 150).await;
+    inspector.wait_for_queue_len("a", 150).await;
     // The two requests are sent back to back on one connection.
     let (left, closed) = tokio::join!(latch.count_down(), latch.close(1));
     assert!(left.unwrap() == 0 && closed.unwrap());
@@ -179,7 +179,7 @@ async fn concurrent_count_downs_each_count_once() {
 /// others one per second would take 100 s.
 #[tokio::test]
 async fn latch_waiters_recover_together_from_a_lost_message_or_queue() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (proxy, other) = (Proxy::to(&server), client(&server).await);
     let proxied = options_at(&proxy.url(), &server).connect().await.unwrap();
@@ -193,7 +193,7 @@ async fn latch_waiters_recover_together_from_a_lost_message_or_queue() {
             let ready = proxied.latch("ready").unwrap();
             waiting.spawn(async move { ready.wait().await.unwrap() });
         }
-        inspector.queue_is("ready", 100).await;
+        inspector.wait_for_queue_len("ready", 100).await;
         if lost == "the message" {
             assert_eq!(ready.count_down().await.unwrap(), 0);
         } else {
@@ -209,7 +209,7 @@ async fn latch_waiters_recover_together_from_a_lost_message_or_queue() {
 /// reply arrives after the command timeout.
 #[tokio::test]
 async fn latch_waiters_recover_from_a_late_count_down_reply() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let proxy = Proxy::to(&server);
     let client = options_at(&proxy.url(), &server).connect().await.unwrap();
     let ready = client.latch("ready").unwrap();
@@ -219,11 +219,11 @@ async fn latch_waiters_recover_from_a_late_count_down_reply() {
         let ready = ready.clone();
         waiting.spawn(async move { ready.wait().await.unwrap() });
     }
-    Inspector::on(&server).await.queue_is("ready", 3).await;
+    Inspector::on(&server).await.wait_for_queue_len("ready", 3).await;
     let mut first = true;
     proxy.on_request(move |request| {
         let inject = request.script.is_some() && std::mem::take(&mut first);
-        inject.then_some(Fault::Late(Duration::from_millis(1_500)))
+        inject.then_some(Fault::Delayed(Duration::from_millis(1_500)))
     });
     assert_eq!(ready.count_down().await.unwrap(), 0);
     tokio::time::timeout(TIMEOUT / 3, waiting.join_all()).await.expect("the waiters recheck immediately");
@@ -233,9 +233,10 @@ async fn latch_waiters_recover_from_a_late_count_down_reply() {
 /// waiters.
 #[tokio::test]
 async fn one_poll_releases_all_latch_waiters() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, polling) = (client(&server).await, options(&server).without_push().connect().await.unwrap());
+    let (one, polling) =
+        (client(&server).await, client_builder(&server).without_push().connect().await.unwrap());
     let ready = one.latch("ready").unwrap();
     assert!(ready.close(1).await.unwrap());
     let mut waiting = JoinSet::new();

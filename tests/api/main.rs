@@ -18,5 +18,5 @@ mod waiting;
 /// therefore stay in the crate root.
 #[test]
 fn child_process() {
-    leasehold_tests::child::play();
+    leasehold_tests::child::run_if_requested();
 }

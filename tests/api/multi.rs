@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use leasehold::{AllAttempt, ErrorKind, Held, Holder, Outcome};
 use leasehold_testkit::{Fault, Proxy, Server, eventually, stats};
-use leasehold_tests::child::{Child, Part};
+use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use tokio::task::JoinSet;
 
 use crate::support::{TIMEOUT, options_at};
 
 #[tokio::test]
 async fn multi_acquires_all_or_none_in_one_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let both = client.all(["b", "a"]).unwrap();
@@ -27,7 +27,7 @@ async fn multi_acquires_all_or_none_in_one_command() {
     assert_ne!(tokens[0].resource(), tokens[1].resource());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
-    let one = take(&client.lock("b").unwrap()).await;
+    let one = acquire_free(&client.lock("b").unwrap()).await;
     let AllAttempt::Busy(busy) = both.try_acquire().await.unwrap() else { panic!("b is held") };
     assert!(busy.holder().unwrap().client().is_some());
     assert!(client.lock("a").unwrap().inspect().await.unwrap().is_free(), "a was not acquired");
@@ -58,7 +58,7 @@ async fn opposite_name_orders_do_not_deadlock() {
 async fn multi_timeout_covers_all_locks_and_releases_them() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let blocker = take(&client.lock("c").unwrap()).await;
+    let blocker = acquire_free(&client.lock("c").unwrap()).await;
     let all = client.all(["a", "b", "c"]).unwrap();
     assert!(all.acquire_within(Duration::from_millis(300)).await.unwrap().is_busy());
     for name in ["a", "b"] {
@@ -76,7 +76,7 @@ async fn multi_reports_obstacles_like_a_single_lock() {
     let client = client(&server).await;
     let all = client.all(["a", "b", "c"]).unwrap();
     let resting = client.lock("b").unwrap().min_hold(TIMEOUT).unwrap();
-    assert_eq!(take(&resting).await.release().await.unwrap(), Outcome::Released);
+    assert_eq!(acquire_free(&resting).await.release().await.unwrap(), Outcome::Released);
     let AllAttempt::Busy(busy) = all.try_acquire().await.unwrap() else { panic!("b is resting") };
     assert!(matches!(busy.holder(), Some(Holder::Resting(_))), "{busy}");
 
@@ -115,10 +115,10 @@ async fn multi_acquire_survives_lost_requests() {
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
     // Drop every renewal. A check that gets no reply must not fail the acquire.
-    let blocker = take(&client(&server).await.lock("b").unwrap()).await;
+    let blocker = acquire_free(&client(&server).await.lock("b").unwrap()).await;
     let waiting = tokio::spawn(async move { both.acquire().await });
-    Inspector::on(&server).await.queue_is("b", 1).await;
-    proxy.on_request(|request| is_single_renewal(request.words).then_some(Fault::Lost));
+    Inspector::on(&server).await.wait_for_queue_len("b", 1).await;
+    proxy.on_request(|request| is_single_renewal(request.args).then_some(Fault::Lost));
     drop(blocker);
     let guard =
         tokio::time::timeout(TIMEOUT, waiting).await.expect("the lock is handed over").unwrap().unwrap();
@@ -132,7 +132,7 @@ async fn multi_timeout_holds_on_a_silent_server() {
     let proxy = Proxy::to(&server);
     let builder = options_at(&proxy.url(), &server).command_timeout(TIMEOUT);
     let both = builder.connect().await.unwrap().all(["a", "b"]).unwrap();
-    proxy.on_request(|request| request.script.map(|_| Fault::Late(4 * TIMEOUT)));
+    proxy.on_request(|request| request.script.map(|_| Fault::Delayed(4 * TIMEOUT)));
     let result = tokio::time::timeout(TIMEOUT, both.acquire_within(Duration::from_millis(300))).await;
     assert_eq!(result.expect("the acquire times out").unwrap_err().kind(), ErrorKind::TimedOut);
 }
@@ -164,7 +164,7 @@ async fn multi_gets_the_requested_lease() {
     let all = client.all(["a", "b", "c"]).unwrap().fixed(lease).unwrap();
     for contended in [None, Some("a"), Some("c")] {
         let other = match contended {
-            Some(name) => Some(take(&client.lock(name).unwrap()).await),
+            Some(name) => Some(acquire_free(&client.lock(name).unwrap()).await),
             None => None,
         };
         let waiter = tokio::spawn({
@@ -172,7 +172,7 @@ async fn multi_gets_the_requested_lease() {
             async move { all.acquire().await.unwrap() }
         });
         if let Some(name) = contended {
-            inspector.queue_is(name, 1).await;
+            inspector.wait_for_queue_len(name, 1).await;
         }
         drop(other);
         let guard = tokio::time::timeout(TIMEOUT, waiter).await.expect("all locks are acquired").unwrap();
@@ -189,10 +189,10 @@ async fn losing_one_lock_while_waiting_fails_the_multi_acquire() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
-    let other = take(&client.lock("c").unwrap()).await;
+    let other = acquire_free(&client.lock("c").unwrap()).await;
     let all = client.all(["a", "b", "c"]).unwrap();
     let waiter = tokio::spawn(async move { all.acquire().await });
-    inspector.queue_is("c", 1).await;
+    inspector.wait_for_queue_len("c", 1).await;
     let key = inspector.key("a");
     assert_eq!(inspector.admin.call(&["DEL", &key]).await.int(), 1);
     assert_eq!(other.release().await.unwrap(), Outcome::Released);
@@ -206,13 +206,13 @@ async fn losing_one_lock_while_waiting_fails_the_multi_acquire() {
 
 #[tokio::test]
 async fn multi_try_skips_dead_waiters() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
-    let guard = take(&client.lock("a").unwrap()).await;
-    let mut dead = Child::start(Part::Waiters(3), &server, "a", Duration::from_secs(10));
-    inspector.queue_is("a", 3).await;
-    inspector.none_polls("a").await;
+    let guard = acquire_free(&client.lock("a").unwrap()).await;
+    let mut dead = Child::start(Role::Waiters(3), &server, "a", Duration::from_secs(10));
+    inspector.wait_for_queue_len("a", 3).await;
+    inspector.wait_until_subscribed("a").await;
     dead.kill();
     eventually("the dead waiters' connections are closed", TIMEOUT, async || {
         inspector.channels().await.is_empty()

@@ -7,9 +7,9 @@ use std::time::Duration;
 use leasehold::{
     Attempt, Busy, Client, ClientBuilder, Guard, Held, Lock, LostReason, Outcome, RwLock, SeenHold, Semaphore,
 };
-use leasehold_testkit::{Admin, Relay, Server, eventually, patience};
+use leasehold_testkit::{Admin, Relay, Server, eventually, scale_timeout};
 use leasehold_tests::kinds::{Hold, Kind};
-use leasehold_tests::{options, take};
+use leasehold_tests::{acquire_free, client_builder};
 
 /// The default time limit, far longer than any operation takes. Modules that must tell a release from the
 /// expiry of the default 30 s lease define a shorter one.
@@ -21,7 +21,7 @@ pub(crate) const fn ms(ms: u64) -> Duration {
 
 /// Awaits `future`, and panics with `what` if it takes longer than `limit`.
 pub(crate) async fn within<T>(what: &str, limit: Duration, future: impl Future<Output = T>) -> T {
-    let result = tokio::time::timeout(patience(limit), future).await;
+    let result = tokio::time::timeout(scale_timeout(limit), future).await;
     result.unwrap_or_else(|_| panic!("not within {limit:?}: {what}"))
 }
 
@@ -32,12 +32,12 @@ pub(crate) fn options_at(url: &str, server: &Server) -> ClientBuilder {
 
 /// Connects a client with a long command timeout, for tests that put the machine under load.
 pub(crate) async fn patient_client(server: &Server) -> Client {
-    options(server).command_timeout(Duration::from_secs(20)).connect().await.unwrap()
+    client_builder(server).command_timeout(Duration::from_secs(20)).connect().await.unwrap()
 }
 
 /// Loads the acquire and release scripts, so that later requests run without a NOSCRIPT round trip.
 pub(crate) async fn load_scripts(client: &Client) {
-    let guard = take(&client.lock("warm").unwrap()).await;
+    let guard = acquire_free(&client.lock("warm").unwrap()).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
@@ -126,7 +126,7 @@ pub(crate) struct CrashedHolder {
 pub(crate) async fn crashed_holder(server: &Server, kind: Kind, lease: Duration) -> CrashedHolder {
     let relay = Relay::to(server);
     let client = options_at(&relay.url(), server).connect().await.unwrap();
-    let hold = kind.of(&client, "a").fixed(lease).take().await;
+    let hold = kind.handle(&client, "a").fixed(lease).acquire_free().await;
     relay.refuse();
     relay.cut();
     CrashedHolder { _hold: hold, _client: client }
@@ -134,7 +134,7 @@ pub(crate) async fn crashed_holder(server: &Server, kind: Kind, lease: Duration)
 
 /// Connects a client whose renewals and rechecks are too far apart to affect a count of commands.
 pub(crate) async fn idle_client(server: &Server) -> Client {
-    options(server).lease(Duration::from_secs(600)).command_timeout(TIMEOUT).connect().await.unwrap()
+    client_builder(server).lease(Duration::from_secs(600)).command_timeout(TIMEOUT).connect().await.unwrap()
 }
 
 /// Sets its flag when dropped.

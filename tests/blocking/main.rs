@@ -27,13 +27,13 @@ fn builder(server: &Server) -> ClientBuilder<Client> {
 }
 
 fn two_clients() -> (Server, Client, Client) {
-    let server = run(Server::own());
+    let server = run(Server::dedicated());
     let (one, two) = (builder(&server).connect().unwrap(), builder(&server).connect_lazy().unwrap());
     (server, one, two)
 }
 
 fn until_queued(server: &Server, name: &str) {
-    run(async { Inspector::on(server).await.queue_is(name, 1).await });
+    run(async { Inspector::on(server).await.wait_for_queue_len(name, 1).await });
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_job_keeps_its_lock_for_several_leases_and_then_hands_it_over() {
     let rival = two.lock("a").unwrap();
     let job = |held: leasehold::blocking::Held| {
         assert!(rival.acquire_within(Duration::from_millis(500)).unwrap().is_busy());
-        run(async { Inspector::on(&server).await.queue_is("a", 0).await });
+        run(async { Inspector::on(&server).await.wait_for_queue_len("a", 0).await });
         let rival = rival.clone();
         let waiter = thread::spawn(move || rival.acquire().unwrap());
         until_queued(&server, "a");
@@ -129,7 +129,7 @@ fn the_other_primitives_work() {
 
 #[test]
 fn a_quorum_client_works() {
-    let servers = [(); 3].map(|()| run(Server::own()));
+    let servers = [(); 3].map(|()| run(Server::dedicated()));
     let connect = || {
         let builder = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
         builder.settle(Duration::ZERO).command_timeout(SOON).connect().unwrap().lock("a").unwrap()
@@ -201,7 +201,7 @@ fn a_guard_is_released_when_main_returns() {
         drop(client.lock("a").unwrap().acquire().unwrap());
         std::process::exit(0);
     }
-    let server = run(Server::own());
+    let server = run(Server::dedicated());
     let relay = Relay::to(&server);
     relay.delay(Direction::ToClient, Duration::from_millis(30));
     let status = Command::new(env::current_exe().unwrap())
@@ -210,7 +210,7 @@ fn a_guard_is_released_when_main_returns() {
         .stdout(Stdio::null())
         .status();
     assert!(status.unwrap().success());
-    run(async { Inspector::on(&server).await.nothing_left(Duration::from_secs(5)).await });
+    run(async { Inspector::on(&server).await.wait_until_clean(Duration::from_secs(5)).await });
 }
 
 /// Concatenates the files below `dir`, except those in directories named `skip`.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use leasehold::{Attempt, Holder, Outcome};
-use leasehold_tests::take;
+use leasehold_tests::acquire_free;
 use tokio::task::JoinSet;
 
 use crate::old::{AcquireResult, LEASE, Resource};
@@ -26,7 +26,7 @@ async fn old_holder_excludes_new_client() {
 
         assert_eq!(old.renew(&owner).await, Some(token));
         assert!(old.release(&owner).await);
-        assert!(take(&lock).await.token().sequence() > token);
+        assert!(acquire_free(&lock).await.token().sequence() > token);
     }
 }
 
@@ -37,7 +37,7 @@ async fn new_holder_excludes_old_client() {
         let (stale, _) = old.acquire(&job).await;
         assert!(old.release(&stale).await);
         let lock = new.lock("job").unwrap().renewed(Duration::from_secs(90)).unwrap().label("new").unwrap();
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         let token = guard.token().sequence();
 
         assert_eq!(old.try_acquire(&job).await, AcquireResult::Busy);
@@ -92,7 +92,7 @@ async fn waiters_of_both_versions_are_served_in_order() {
 async fn old_batch_skips_locks_that_new_client_holds_or_awaits() {
     for Pair { mut old, new, server: _server } in Pair::per_release().await {
         let [held, awaited, free] = ["held", "awaited", "free"].map(Resource::lock);
-        let guard = take(&new.lock("held").unwrap()).await;
+        let guard = acquire_free(&new.lock("held").unwrap()).await;
         let owners = [&held, &awaited, &free].map(|lock| old.owner(lock));
         let (token, results) = old.gather(&owners, &[]).await;
         assert_eq!(results, "nyy");
@@ -104,7 +104,7 @@ async fn old_batch_skips_locks_that_new_client_holds_or_awaits() {
 
         assert!(old.release(&owners[1]).await);
         assert!(join(waiter).await.token().sequence() > token);
-        assert!(take(&new.lock("free").unwrap()).await.token().sequence() > token);
+        assert!(acquire_free(&new.lock("free").unwrap()).await.token().sequence() > token);
         guard.confirm().await.unwrap();
     }
 }
@@ -183,7 +183,7 @@ async fn new_client_adopts_old_hand_off() {
 #[tokio::test]
 async fn old_client_adopts_new_hand_off() {
     for Pair { mut old, new, server: _server } in Pair::per_release().await {
-        let hand_off = take(&new.lock("job").unwrap()).await.hand_off().unwrap();
+        let hand_off = acquire_free(&new.lock("job").unwrap()).await.hand_off().unwrap();
         let owner = old.owner(&Resource::lock("job"));
         let token = old.adopt(&owner, &hand_off.to_string()).await.unwrap();
         assert!(token > hand_off.token().sequence());
@@ -201,7 +201,7 @@ async fn raised_counter_applies_to_both_versions() {
         assert!(raised > token + HOUR);
         assert!(old.release(&owner).await);
 
-        let guard = take(&new.lock("job").unwrap()).await;
+        let guard = acquire_free(&new.lock("job").unwrap()).await;
         assert!(guard.token().sequence() > raised);
         let raised = raise(&guard, raised + HOUR).await;
         assert_eq!(old.inspect(&job).await.holders[0].token, raised);
@@ -218,7 +218,7 @@ async fn tokens_keep_rising_after_the_counter_expires() {
         assert!(old.release(&owner).await);
         old.expire_counter(&job).await;
 
-        let guard = take(&new.lock("job").unwrap()).await;
+        let guard = acquire_free(&new.lock("job").unwrap()).await;
         let second = guard.token().sequence();
         assert!(second > first);
         old.expire_counter(&job).await;
@@ -236,7 +236,7 @@ async fn minimum_hold_time_applies_to_both_versions() {
         assert!(matches!(attempt, Attempt::Busy(busy) if matches!(busy.holder(), Some(Holder::Resting(_)))));
 
         let lock = new.lock("b").unwrap().min_hold(Duration::from_secs(600)).unwrap();
-        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+        assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
         assert_eq!(old.try_acquire(&Resource::lock("b")).await, AcquireResult::Busy);
         assert!(old.inspect(&Resource::lock("b")).await.resting);
     }

@@ -37,7 +37,7 @@ impl Pair {
     async fn per_release() -> Vec<Self> {
         let mut pairs = Vec::new();
         for snapshot in Snapshot::all() {
-            let server = Server::own().await;
+            let server = Server::dedicated().await;
             let old = OldClient::connect(&server, snapshot).await;
             let new = connect(&server).await;
             pairs.push(Self { old, new, server });
@@ -47,7 +47,7 @@ impl Pair {
 }
 
 async fn connect(server: &Server) -> Client {
-    leasehold_tests::options(server).command_timeout(TIMEOUT).connect().await.unwrap()
+    leasehold_tests::client_builder(server).command_timeout(TIMEOUT).connect().await.unwrap()
 }
 
 /// Spawns `waiter` and returns once it has joined the queue of `resource`.

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use leasehold::{Evicted, Guard, LostReason, Outcome};
 use leasehold_testkit::Server;
+use leasehold_tests::acquire_free;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::take;
 
 use crate::old::{AcquireResult, CLAIM, Message, OldClient, Resource};
 use crate::{Pair, finish, join, spawn_waiter};
@@ -22,7 +22,7 @@ async fn assert_woken_by_push(
 ) {
     let (holder, _) = old.acquire(resource).await;
     let waiter = spawn_waiter(old, resource, waiter).await;
-    Inspector::on(server).await.none_polls(&resource.name).await;
+    Inspector::on(server).await.wait_until_subscribed(&resource.name).await;
     // The scripts do not count a pattern subscription as a subscriber.
     let mut observer = server.admin().await;
     observer.call(&["PSUBSCRIBE", "*"]).await;
@@ -63,7 +63,7 @@ async fn new_release_notifies_old_lock_waiter() {
         // The name's length in the message counts bytes, and the name may contain spaces.
         let name = "nightly café job";
         let job = Resource::lock(name);
-        let guard = take(&new.lock(name).unwrap()).await;
+        let guard = acquire_free(&new.lock(name).unwrap()).await;
         let waiter = old.enqueue(&job).await;
         let before = old.time().await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -97,7 +97,7 @@ async fn new_release_notifies_old_readers_in_one_message() {
 async fn new_release_notifies_old_waiter_of_minimum_hold_time() {
     for Pair { mut old, new, server: _server } in Pair::per_release().await {
         let job = Resource::lock("job");
-        let guard = take(&new.lock("job").unwrap().min_hold(Duration::from_secs(600)).unwrap()).await;
+        let guard = acquire_free(&new.lock("job").unwrap().min_hold(Duration::from_secs(600)).unwrap()).await;
         let waiter = old.enqueue(&job).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
@@ -117,7 +117,7 @@ async fn forced_release_reaches_holder_of_the_other_version() {
         assert_eq!((&*message.kind, message.owner, message.token), ("e", owner.id, token));
         assert_eq!(message.key, old.key(&job));
 
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         let holder = old.inspect(&job).await.holders.remove(0);
         assert!(old.force_release(&job, &holder).await);
         let reason = finish("the loss", guard.lost()).await;
@@ -129,7 +129,7 @@ async fn forced_release_reaches_holder_of_the_other_version() {
 async fn polling_old_waiter_finds_new_grant() {
     for Pair { mut old, new, server: _server } in Pair::per_release().await {
         old.disable_push();
-        let guard = take(&new.lock("job").unwrap()).await;
+        let guard = acquire_free(&new.lock("job").unwrap()).await;
         let waiter = old.enqueue(&Resource::lock("job")).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         let token = old.inspect(&Resource::lock("job")).await.holders[0].token;
@@ -145,7 +145,7 @@ async fn polling_old_waiter_finds_new_grant() {
 #[tokio::test]
 async fn polling_new_waiter_finds_old_grant() {
     for Pair { mut old, server, .. } in Pair::per_release().await {
-        let new = leasehold_tests::options(&server).without_push().connect().await.unwrap();
+        let new = leasehold_tests::client_builder(&server).without_push().connect().await.unwrap();
         let (job, lock) = (Resource::lock("job"), new.lock("job").unwrap());
         let (holder, token) = old.acquire(&job).await;
         let waiter = spawn_waiter(&mut old, &job, async move { lock.acquire().await.unwrap() }).await;

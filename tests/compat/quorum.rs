@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Outcome, QuorumClient};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::take;
+use leasehold_tests::acquire_free;
 
 use crate::old::{AcquireResult, OldClient, Owner, Resource};
 use crate::snapshot::Snapshot;
@@ -12,7 +12,7 @@ use crate::{HOUR, TIMEOUT, join, spawn_waiter};
 
 /// Starts three servers and sorts them by address, as 0.1.0 does. Waiters queue on the first one.
 pub(crate) async fn servers() -> Vec<Server> {
-    let mut servers = vec![Server::own().await, Server::own().await, Server::own().await];
+    let mut servers = vec![Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     servers.sort_by(|a, b| a.address().cmp(b.address()));
     servers
 }
@@ -96,7 +96,7 @@ async fn new_majority_excludes_old_client() {
         let servers = servers().await;
         let (mut old, new) = (OldQuorum::connect(&servers, &snapshot).await, connect(&servers).await);
         let job = Resource::lock("job");
-        let guard = take(&new.lock("job").unwrap()).await;
+        let guard = acquire_free(&new.lock("job").unwrap()).await;
         let token = guard.token().sequence();
         old.wait_for_holder(&job, &guard.owner_id()).await;
 
@@ -131,7 +131,7 @@ async fn new_client_outvotes_and_preserves_old_minority() {
         let (owner, floor) = (last.owner(&Resource::lock("job")), last.time().await);
         let token = last.vote(&owner, floor).await.0.token();
 
-        let guard = take(&new.lock("job").unwrap()).await;
+        let guard = acquire_free(&new.lock("job").unwrap()).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         new.close_within(TIMEOUT).await;
         assert_eq!(last.renew(&owner).await, Some(token));
@@ -151,7 +151,7 @@ async fn both_versions_share_the_record_of_server_age() {
         let floor = old.0[0].time().await;
         let recorded_by_old = old.0[0].vote(&first, floor).await.1.unwrap();
 
-        let guard = take(&new.lock("job").unwrap()).await;
+        let guard = acquire_free(&new.lock("job").unwrap()).await;
         old.wait_for_holder(&job, &guard.owner_id()).await;
         let now = old.0[1].time().await;
         assert_eq!(old.0[0].vote(&second, now).await.1, Some(recorded_by_old));

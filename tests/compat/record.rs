@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::take;
+use leasehold_tests::acquire_free;
 use tokio::task::JoinSet;
 
 use self::assemble::Library;
@@ -77,7 +77,7 @@ async fn assert_library_sends(snapshot: &Snapshot) {
     let server = servers.last().unwrap();
     run_every_operation(&connect(server).await).await;
     let quorum = quorum::connect(&servers).await;
-    let guard = take(&quorum.lock("quorum").unwrap()).await;
+    let guard = acquire_free(&quorum.lock("quorum").unwrap()).await;
     let mut inspector = leasehold_tests::inspector::Inspector::on(server).await;
     eventually("the last server has voted", TIMEOUT, async || inspector.holder("quorum").await.is_some())
         .await;
@@ -99,7 +99,7 @@ async fn cached_scripts(server: &Server) -> usize {
 
 async fn run_every_operation(client: &Client) {
     let lock = client.lock("lock").unwrap().confirm_first();
-    let (first, next) = (take(&lock).await, lock.clone());
+    let (first, next) = (acquire_free(&lock).await, lock.clone());
     let waiter = tokio::spawn(async move { next.acquire().await.unwrap() });
     eventually("the waiter is queued", TIMEOUT, async || {
         lock.inspect().await.unwrap().held().unwrap().waiters() == 1
@@ -125,7 +125,7 @@ async fn run_every_operation(client: &Client) {
     let mut tasks = JoinSet::new();
     for index in 0..64 {
         let lock = client.lock(&format!("batch-{index}")).unwrap();
-        tasks.spawn(async move { take(&lock).await.release().await.unwrap() });
+        tasks.spawn(async move { acquire_free(&lock).await.release().await.unwrap() });
     }
     tasks.join_all().await;
 }

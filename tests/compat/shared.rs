@@ -1,7 +1,7 @@
 //! The read-write lock, the semaphore, the latch and the barrier.
 
 use leasehold::{ErrorKind, Evicted, Outcome};
-use leasehold_tests::take;
+use leasehold_tests::acquire_free;
 
 use crate::old::{AcquireResult, Resource, WRITER};
 use crate::{HOUR, Pair, finish, join, raise, spawn_waiter};
@@ -189,7 +189,7 @@ async fn name_in_use_by_another_kind_is_refused() {
         let error = new.lock("old-rw").unwrap().try_acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::WrongKind);
 
-        let _lock = take(&new.lock("new-lock").unwrap()).await;
+        let _lock = acquire_free(&new.lock("new-lock").unwrap()).await;
         let _reader = new.rw_lock("new-rw").unwrap().read().await.unwrap();
         assert_eq!(
             old.try_acquire(&Resource::reader("new-lock")).await,

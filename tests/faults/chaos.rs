@@ -6,8 +6,8 @@ use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use leasehold_testkit::checkers::{Rule, must_hold};
-use leasehold_testkit::{Event, History, Proxy, Recorder, Server, patience};
+use leasehold_testkit::checkers::{Rule, assert_rules};
+use leasehold_testkit::{Event, History, Proxy, Recorder, Server, scale_timeout};
 use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
@@ -75,7 +75,7 @@ struct Chaos {
 
 impl Chaos {
     async fn start(seed: u64) -> Self {
-        let (server, store_server) = (Server::own().await, Server::own().await);
+        let (server, store_server) = (Server::dedicated().await, Server::dedicated().await);
         let dir = std::env::temp_dir().join(format!("leasehold-chaos-{}", Recorder::now()));
         std::fs::create_dir(&dir).unwrap();
         let mut chaos = Self {
@@ -105,7 +105,7 @@ impl Chaos {
     }
 
     fn note(&self, text: String) {
-        self.recorder.note("", Event::Note { text });
+        self.recorder.record("", Event::Note { text });
     }
 
     /// Injects one random fault into a process, a connection or the server.
@@ -131,7 +131,7 @@ impl Chaos {
                 let Worker { name, .. } = &self.workers[index];
                 let died = Event::Died { process: name.clone() };
                 self.workers[index].signal(Signal::KILL);
-                self.recorder.note("", died);
+                self.recorder.record("", died);
                 // Replacing the handle reaps the killed process.
                 let next = self.start_worker(index);
                 self.workers[index] = next;
@@ -152,7 +152,7 @@ impl Chaos {
             Action::RestartServer => self.server.restart().await,
             Action::DeleteLock => {
                 let lock = format!("{}s{}", self.server.prefix(), self.rng.below(LOCKS));
-                self.recorder.note("", Event::Removed { lock: lock.clone() });
+                self.recorder.record("", Event::Removed { lock: lock.clone() });
                 self.command(&["DEL", &lock]).await;
             }
         }
@@ -176,9 +176,9 @@ impl Chaos {
             proxy.on_push(|_| None);
         }
         for proxy in self.proxies.iter().flatten() {
-            proxy.settled(TIMEOUT).await;
+            proxy.wait_until_drained(TIMEOUT).await;
         }
-        self.recorder.note("", Event::Calm);
+        self.recorder.record("", Event::FaultsEnded);
         for worker in std::mem::take(&mut self.workers) {
             let name = worker.name.clone();
             assert!(worker.shut_down().await.success(), "{name} failed; see its output above");
@@ -189,9 +189,9 @@ impl Chaos {
         let locks: Vec<String> = (0..LOCKS).map(|lock| format!("s{lock}")).collect();
         let mut acquisitions = JoinSet::new();
         for (name, lock) in locks.iter().zip(0..) {
-            let lock = kinds(lock)[0].whole().of(&client, name);
+            let lock = kinds(lock)[0].exclusive().handle(&client, name);
             acquisitions.spawn(async move {
-                let next = tokio::time::timeout(patience(TIMEOUT), lock.acquire()).await;
+                let next = tokio::time::timeout(scale_timeout(TIMEOUT), lock.acquire()).await;
                 let guard = next.unwrap_or_else(|_| panic!("{} cannot be acquired", lock.name())).unwrap();
                 guard.release().await.unwrap()
             });
@@ -199,17 +199,17 @@ impl Chaos {
         let _outcomes = acquisitions.join_all().await;
         for lock in &locks {
             for holder in inspector.holders(lock).await {
-                self.recorder.note("", Event::Standing { lock: inspector.key(lock), holder });
+                self.recorder.record("", Event::FinalHold { lock: inspector.key(lock), holder });
             }
         }
         let store = Store::on(&self.store_server).await;
         let keys: Vec<String> = locks.iter().map(|lock| inspector.key(lock)).collect();
-        store.tell(&keys, &self.recorder).await;
+        store.record_contents(&keys, &self.recorder).await;
         let histories = self.histories.iter().map(|file| {
             let text = std::fs::read_to_string(&file.path).unwrap_or_default();
             History::parse(&text).unwrap_or_else(|error| panic!("{}: {error}", file.path.display()))
         });
-        histories.fold(self.recorder.history(), History::and)
+        histories.fold(self.recorder.history(), History::merge)
     }
 }
 
@@ -263,17 +263,22 @@ async fn run(seed: u64, severity: Severity, holds: usize) {
         if current > completed {
             (completed, last_progress) = (current, Instant::now());
         }
-        assert!(last_progress.elapsed() < patience(TIMEOUT * 2), "no progress after {completed} holds");
+        assert!(last_progress.elapsed() < scale_timeout(TIMEOUT * 2), "no progress after {completed} holds");
     }
-    let message_faults: usize = chaos.proxies.iter().flatten().map(|proxy| proxy.seen().struck).sum();
+    let message_faults: usize = chaos.proxies.iter().flatten().map(|proxy| proxy.counts().faults).sum();
     let fault_time = started.elapsed();
     let history = chaos.finish().await;
-    let mut rules =
-        vec![Rule::Tokens, Rule::Fence, Rule::Replay, Rule::Progress(patience(TIMEOUT)), Rule::Leftovers];
+    let mut rules = vec![
+        Rule::Tokens,
+        Rule::Fence,
+        Rule::Replay,
+        Rule::Progress(scale_timeout(TIMEOUT)),
+        Rule::Leftovers,
+    ];
     if severity == Severity::WithinAssumptions {
         rules.push(Rule::Exclusion);
     }
-    must_hold(&history, &rules);
+    assert_rules(&history, &rules);
     let writes = history.writes().len();
     let label = format!("{severity:?} faults for {fault_time:?} of {:?}, {writes} writes", started.elapsed());
     report(&label, faults + message_faults, history.holds().len(), 1);

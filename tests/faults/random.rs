@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use leasehold_testkit::{Fault, Proxy, PushFault, Recorder, say};
+use leasehold_testkit::{Fault, Proxy, PushFault, Recorder, print_notice};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{full, ms};
+use leasehold_tests::{is_full_run, ms};
 
 /// Runs `round` once per seed.
 ///
@@ -13,7 +13,7 @@ use leasehold_tests::{full, ms};
 /// override them.
 pub(crate) async fn for_each_seed(label: &str, count: u64, round: impl AsyncFn(u64)) {
     let run = async |seed| {
-        say(&format!("{label}: LEASEHOLD_TEST_SEED={seed}"));
+        print_notice(&format!("{label}: LEASEHOLD_TEST_SEED={seed}"));
         round(seed).await;
     };
     if let Some(seed) = env_number("LEASEHOLD_TEST_SEED") {
@@ -28,7 +28,7 @@ pub(crate) async fn for_each_seed(label: &str, count: u64, round: impl AsyncFn(u
             }
         }
     }
-    for seed in 1..=if full() { 5 * count } else { count } {
+    for seed in 1..=if is_full_run() { 5 * count } else { count } {
         run(seed).await;
     }
 }
@@ -49,10 +49,10 @@ fn request_fault(rng: &mut Rng) -> Fault {
     let delay = ms(rng.below(700));
     match rng.below(6) {
         0 => Fault::Lost,
-        1 => Fault::Unanswered,
-        2 => Fault::Late(delay),
-        3 => Fault::Twice,
-        _ => Fault::Again(delay),
+        1 => Fault::ReplyLost,
+        2 => Fault::Delayed(delay),
+        3 => Fault::Duplicated,
+        _ => Fault::Replayed(delay),
     }
 }
 
@@ -60,8 +60,8 @@ fn push_fault(rng: &mut Rng) -> PushFault {
     let delay = ms(rng.below(1_500));
     match rng.below(4) {
         0 => PushFault::Lost,
-        1 => PushFault::Late(delay),
-        2 => PushFault::Twice,
+        1 => PushFault::Delayed(delay),
+        2 => PushFault::Duplicated,
         _ => PushFault::Swapped(delay),
     }
 }

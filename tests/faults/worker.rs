@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Error, ErrorKind};
-use leasehold_testkit::{Proxy, Recorder, Server, patience};
+use leasehold_testkit::{Proxy, Recorder, Server, scale_timeout};
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::ms;
-use leasehold_tests::recording::{How, Told, Turn};
+use leasehold_tests::recording::{AcquireMode, RecordingGuard, RecordingLock};
 use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
 use rustix::process::{Pid, Signal, kill_process};
@@ -65,7 +65,7 @@ impl Worker {
             one,
             two,
             server.prefix().to_owned(),
-            store_server.open_url(),
+            store_server.admin_url(),
             name.to_owned(),
             seed.to_string(),
         ];
@@ -97,7 +97,7 @@ impl Worker {
             if let Some(status) = self.process.try_wait().unwrap() {
                 return status;
             }
-            assert!(start.elapsed() < patience(TIMEOUT * 2), "{} did not exit", self.name);
+            assert!(start.elapsed() < scale_timeout(TIMEOUT * 2), "{} did not exit", self.name);
             sleep(ms(10)).await;
         }
     }
@@ -125,7 +125,7 @@ async fn work(config: &str) {
         panic!("malformed configuration: {fields:?}")
     };
     let recorder = Recorder::to_file(name, Path::new(&env::var("LEASEHOLD_TEST_BOOK").unwrap())).unwrap();
-    let store = Store::at(store_url).await;
+    let store = Store::connect(store_url).await;
     let mut rng = Rng::new(seed.parse().unwrap());
     let stopping = Arc::new(AtomicBool::new(false));
     let (mut clients, mut tasks) = (Vec::new(), JoinSet::new());
@@ -134,12 +134,12 @@ async fn work(config: &str) {
         for _ in 0..TASKS {
             let modes_of = |lock| {
                 let wrap = |kind: &Kind| {
-                    let handle = kind.of(&client, &format!("s{lock}")).renewed(LEASE);
-                    Told::new(handle, *kind, &recorder, &store)
+                    let handle = kind.handle(&client, &format!("s{lock}")).renewed(LEASE);
+                    RecordingLock::new(handle, *kind, &recorder, &store)
                 };
                 kinds(lock).iter().map(wrap).collect()
             };
-            let locks: Vec<Vec<Told>> = (0..LOCKS).map(modes_of).collect();
+            let locks: Vec<Vec<RecordingLock>> = (0..LOCKS).map(modes_of).collect();
             let (mut rng, stopping) = (rng.split(), stopping.clone());
             tasks.spawn(async move {
                 while !stopping.load(Ordering::Relaxed) {
@@ -187,11 +187,11 @@ pub(crate) fn assert_transient(error: &Error) {
 }
 
 /// Acquires the lock in a random mode and, if that succeeds, holds and releases it in a random way.
-pub(crate) async fn use_lock_randomly(lock: &Told, rng: &mut Rng) {
+pub(crate) async fn use_lock_randomly(lock: &RecordingLock, rng: &mut Rng) {
     let mode = match rng.below(5) {
-        0 => How::Try,
-        1 => How::Within(ms(1 + rng.below(300))),
-        _ => How::Wait,
+        0 => AcquireMode::Try,
+        1 => AcquireMode::Within(ms(1 + rng.below(300))),
+        _ => AcquireMode::Wait,
     };
     // Cancels some acquisitions at a random moment.
     let cancel_after = if rng.once_in(5) { ms(rng.below(150)) } else { Duration::MAX };
@@ -206,7 +206,7 @@ pub(crate) async fn use_lock_randomly(lock: &Told, rng: &mut Rng) {
     hold_randomly(guard, rng).await;
 }
 
-async fn hold_randomly(mut guard: Turn, rng: &mut Rng) {
+async fn hold_randomly(mut guard: RecordingGuard, rng: &mut Rng) {
     if rng.once_in(4) {
         guard.write().await;
     }
@@ -215,14 +215,14 @@ async fn hold_randomly(mut guard: Turn, rng: &mut Rng) {
         0 => {
             for _ in 0..10 {
                 sleep(LEASE / 5).await;
-                guard.look();
+                guard.check_held();
             }
         }
         // Synchronous work that blocks a worker thread, for up to two leases.
         1 => std::thread::sleep(LEASE * u32::try_from(rng.below(3) * rng.below(3)).unwrap() / 2),
         _ => sleep(Duration::from_micros(rng.below(2_000))).await,
     }
-    guard.look();
+    guard.check_held();
     if rng.once_in(6) {
         // Writes even if the hold is lost. The store must reject stale writes.
         guard.write().await;

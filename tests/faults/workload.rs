@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use leasehold::Error;
-use leasehold_testkit::checkers::{Rule, must_hold};
-use leasehold_testkit::{Recorder, Server, patience};
+use leasehold_testkit::checkers::{Rule, assert_rules};
+use leasehold_testkit::{Recorder, Server, scale_timeout};
 use leasehold_tests::kinds::{Handle, Kind};
-use leasehold_tests::recording::{How, Told};
+use leasehold_tests::recording::{AcquireMode, RecordingLock};
 use leasehold_tests::store::Store;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -73,7 +73,7 @@ pub(crate) struct Workload {
 
 impl Workload {
     pub(crate) async fn new(name: &str) -> Self {
-        let store_server = Server::own().await;
+        let store_server = Server::dedicated().await;
         Self {
             recorder: Recorder::new(name),
             store: Store::on(&store_server).await,
@@ -90,15 +90,15 @@ impl Workload {
         let (stopping, errors, progress) =
             (self.stopping.clone(), self.errors.clone(), Arc::<AtomicUsize>::default());
         self.progress.push((lock.name().to_owned(), progress.clone()));
-        let lock = Told::new(lock, kind, &self.recorder, &self.store);
+        let lock = RecordingLock::new(lock, kind, &self.recorder, &self.store);
         self.tasks.spawn(async move {
             while !stopping.load(Ordering::Relaxed) {
-                match lock.acquire(How::Wait).await {
+                match lock.acquire(AcquireMode::Wait).await {
                     Ok(guard) => {
                         let mut guard = guard.expect("an unbounded wait returned busy");
                         guard.write().await;
                         let start = Instant::now();
-                        while guard.look() {
+                        while guard.check_held() {
                             progress.fetch_add(1, Ordering::Relaxed);
                             if start.elapsed() >= hold_time || stopping.load(Ordering::Relaxed) {
                                 break;
@@ -131,8 +131,8 @@ impl Workload {
             if stuck.is_empty() {
                 return;
             }
-            if start.elapsed() > patience(TIMEOUT) {
-                must_hold(&self.recorder.history(), &[Rule::Progress(TIMEOUT / 2)]);
+            if start.elapsed() > scale_timeout(TIMEOUT) {
+                assert_rules(&self.recorder.history(), &[Rule::Progress(TIMEOUT / 2)]);
                 panic!("no progress within {TIMEOUT:?} on {stuck:?}");
             }
             sleep(Duration::from_millis(10)).await;

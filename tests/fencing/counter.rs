@@ -122,7 +122,7 @@ async fn expired_leases_lose_unfenced_writes() {
 
 #[tokio::test]
 async fn store_accepts_tokens_issued_after_a_flush() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let database = Database::new("flushed").await;
     let client = client(&server).await;
     let lock = client.lock("counter").unwrap();

@@ -9,7 +9,7 @@ use leasehold::LostReason;
 use leasehold_fencing::PgFence;
 use leasehold_fencing::http::{FENCE_TOKEN, attach};
 use leasehold_testkit::Server;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use sqlx::error::DatabaseError;
 use sqlx::query;
 
@@ -19,7 +19,8 @@ use crate::support::databases;
 async fn attach_fails_after_the_hold_ends() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let guard = take(&client.lock("request").unwrap().fixed(Duration::from_millis(300)).unwrap()).await;
+    let guard =
+        acquire_free(&client.lock("request").unwrap().fixed(Duration::from_millis(300)).unwrap()).await;
     let mut headers = HeaderMap::new();
     attach(&guard, &mut headers).unwrap();
     assert_eq!(headers[FENCE_TOKEN].to_str().unwrap(), guard.token().to_string());
@@ -34,7 +35,7 @@ async fn timeout_lasts_as_long_as_the_hold() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("statement").unwrap();
-    let guard = take(&lock.clone().fixed(Duration::from_millis(400)).unwrap()).await;
+    let guard = acquire_free(&lock.clone().fixed(Duration::from_millis(400)).unwrap()).await;
     assert_eq!(guard.timeout(async { 7 }).await, Ok(7));
     let started = Instant::now();
     let result = guard.timeout(std::future::pending::<()>()).await;
@@ -56,7 +57,7 @@ async fn timeout_lasts_as_long_as_the_hold() {
 #[tokio::test]
 async fn timeout_ends_on_release() {
     let server = Server::start().await;
-    let guard = take(&client(&server).await.lock("released").unwrap()).await;
+    let guard = acquire_free(&client(&server).await.lock("released").unwrap()).await;
     let held = guard.held();
     let work = tokio::spawn(async move {
         let result = held.timeout(std::future::pending::<()>()).await;
@@ -72,7 +73,7 @@ async fn timeout_ends_on_release() {
 async fn timeout_does_not_poll_after_a_freeze_past_the_deadline() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("frozen").unwrap().fixed(Duration::from_millis(400)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     // Let the client's background tasks go to sleep until the hold expires.
     guard.confirm().await.unwrap();
     tokio::task::yield_now().await;
@@ -95,7 +96,7 @@ async fn database_cancels_a_statement_when_the_lease_ends() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("statement").unwrap();
     let fence = PgFence::new(lock.name());
-    let guard = take(&lock.clone().fixed(Duration::from_secs(3)).unwrap()).await;
+    let guard = acquire_free(&lock.clone().fixed(Duration::from_secs(3)).unwrap()).await;
     let mut tx = fence.begin(&pool, &guard.token()).await.unwrap();
     tx.limit(guard.remaining()).await.unwrap();
     let error = query("SELECT pg_sleep(600)").execute(&mut *tx).await.unwrap_err();

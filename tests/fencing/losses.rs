@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Client, Outcome, Token};
 use leasehold_fencing::{FenceError, Memory, claim_repairing};
 use leasehold_testkit::Server;
-use leasehold_tests::{client, inspector::Inspector, options};
+use leasehold_tests::{client, client_builder, inspector::Inspector};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
@@ -35,7 +35,7 @@ async fn tokens_increase_after_deletion_and_power_failure() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let client = client(&server).await;
     let mut inspector = Inspector::on(&server).await;
-    let fence = inspector.side("job", "fence");
+    let fence = inspector.side_key("job", "fence");
     let mut history = TokenHistory::default();
     for _ in 0..2 {
         history.issue_five(&client, "the power failure").await;
@@ -46,10 +46,10 @@ async fn tokens_increase_after_deletion_and_power_failure() {
         inspector.admin.call(&["PEXPIRE", &fence, "0"]).await;
         history.issue_five(&client, "the counter expired").await;
 
-        if server.shut_in() {
+        if server.skip_in_container() {
             continue;
         }
-        let synced = server.synced().await;
+        let synced = server.aof_position().await;
         history.issue_five(&client, "no failure").await;
         server.lose_power(&synced).await;
         inspector = Inspector::on(&server).await;
@@ -61,7 +61,7 @@ async fn tokens_increase_after_deletion_and_power_failure() {
 
 #[tokio::test]
 async fn tokens_increase_after_restart_and_eviction() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut history = TokenHistory::default();
     for _ in 0..2 {
@@ -70,7 +70,7 @@ async fn tokens_increase_after_restart_and_eviction() {
         history.issue_five(&client, "the restart").await;
 
         let mut inspector = Inspector::on(&server).await;
-        let fence = inspector.side("job", "fence");
+        let fence = inspector.side_key("job", "fence");
         inspector
             .admin
             .call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1"])
@@ -85,8 +85,8 @@ async fn tokens_increase_after_restart_and_eviction() {
 
 #[tokio::test]
 async fn tokens_increase_on_both_sides_of_a_split() {
-    let primary = Server::own().await;
-    if primary.shut_in() {
+    let primary = Server::dedicated().await;
+    if primary.skip_in_container() {
         return;
     }
     let old = client(&primary).await;
@@ -108,11 +108,11 @@ async fn tokens_increase_once_the_clock_catches_up() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let client = client(&server).await;
     let mut inspector = Inspector::on(&server).await;
-    let fence = inspector.side("job", "fence");
+    let fence = inspector.side_key("job", "fence");
     let mut history = TokenHistory::default();
     history.issue_five(&client, "no failure").await;
     let behind = Duration::from_secs(2);
-    clock.behind(&server, behind).await;
+    clock.set_behind(&server, behind).await;
     history.issue_five(&client, "the clock step").await;
     inspector.admin.call(&["DEL", &fence]).await;
     tokio::time::sleep(behind).await;
@@ -124,7 +124,7 @@ async fn tokens_increase_once_the_clock_catches_up() {
 async fn no_duplicates_after_failover_to_a_slow_clock() {
     let Some((primary, clock)) = Server::builder().with_clock().await else { return };
     let behind = Duration::from_secs(2);
-    clock.ahead(&primary, behind).await;
+    clock.set_ahead(&primary, behind).await;
     let old = client(&primary).await;
     let mut history = TokenHistory::default();
     history.issue_five(&old, "no failure").await;
@@ -149,9 +149,9 @@ async fn lower_tokens_are_rejected_until_repaired() {
     let mut inspector = Inspector::on(&server).await;
     for (name, client) in [
         ("clock-based", client(&server).await),
-        ("plain", options(&server).plain_tokens().connect().await.unwrap()),
+        ("plain", client_builder(&server).plain_tokens().connect().await.unwrap()),
     ] {
-        let (key, fence) = (inspector.key(name), inspector.side(name, "fence"));
+        let (key, fence) = (inspector.key(name), inspector.side_key(name, "fence"));
         let lock = client.lock(name).unwrap();
         let stock: Memory<u32> = Memory::new();
         let mut last = None;
@@ -161,7 +161,7 @@ async fn lower_tokens_are_rejected_until_repaired() {
             last = Some(guard.token());
             assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         }
-        clock.behind(&server, HOUR).await;
+        clock.set_behind(&server, HOUR).await;
         inspector.admin.call(&["DEL", &key, &fence]).await;
         let last = last.unwrap();
         let expected = if name == "plain" { ["stale", "stale", "duplicate"] } else { ["stale"; 3] };
@@ -180,7 +180,7 @@ async fn lower_tokens_are_rejected_until_repaired() {
             }
             assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         }
-        clock.behind(&server, Duration::ZERO).await;
+        clock.set_behind(&server, Duration::ZERO).await;
         let next = lock.acquire().await.unwrap();
         assert!(stock.claim(&next.token()).is_ok(), "the next holder needs no repair");
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use leasehold::{Client, Guard, Token};
 use leasehold_testkit::Server;
-use leasehold_tests::{inspector::Inspector, options};
+use leasehold_tests::{client_builder, inspector::Inspector};
 use object_store::memory::InMemory;
 use tokio::sync::{mpsc, oneshot};
 
@@ -158,8 +158,8 @@ struct Locks {
 
 impl Locks {
     async fn new() -> Self {
-        let server = Server::own().await;
-        let client = async || options(&server).plain_tokens().connect().await.unwrap();
+        let server = Server::dedicated().await;
+        let client = async || client_builder(&server).plain_tokens().connect().await.unwrap();
         let clients = [client().await, client().await];
         Self { server, clients }
     }
@@ -175,7 +175,7 @@ impl Locks {
         if lose_counter {
             // Simulate a server that has lost the lock and its counter.
             let mut inspector = Inspector::on(&self.server).await;
-            let keys = [inspector.key(name), inspector.side(name, "fence")];
+            let keys = [inspector.key(name), inspector.side_key(name, "fence")];
             inspector.admin.call(&["DEL", &keys[0], &keys[1]]).await;
         } else {
             // A forced release has the same effect as an expired lease, without the wait.

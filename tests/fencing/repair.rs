@@ -8,7 +8,7 @@ use std::time::Duration;
 use leasehold::{Error, ErrorKind, Guard, Outcome, Token};
 use leasehold_fencing::{FenceError, Memory, RepairError, claim_repairing};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::{client, inspector::Inspector, log::Log, options, take};
+use leasehold_tests::{acquire_free, client, client_builder, inspector::Inspector, log::Log};
 
 const HOUR: u64 = 3_600_000_000;
 
@@ -37,11 +37,11 @@ async fn valid_hold_gets_a_new_token() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("stock").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let first = guard.token();
     let stock = Memory::new();
     let ahead = advance_mark(&stock, &guard);
-    let log = Log::keep();
+    let log = Log::capture();
     let (attempts, claimed) = claim(&guard, &stock).await;
     let repaired = claimed.unwrap();
     let errors = log.errors();
@@ -52,7 +52,7 @@ async fn valid_hold_gets_a_new_token() {
     assert!(guard.is_held() && guard.confirm().await.is_ok());
     assert_eq!(guard.token(), repaired, "the server has the new token");
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    assert!(take(&lock).await.token() > repaired, "the next holder needs no repair");
+    assert!(acquire_free(&lock).await.token() > repaired, "the next holder needs no repair");
 }
 
 /// The second task still has the old token and finds the first task's mark. It must reuse that token
@@ -60,7 +60,7 @@ async fn valid_hold_gets_a_new_token() {
 #[tokio::test]
 async fn tasks_of_a_hold_share_the_new_token() {
     let server = Server::start().await;
-    let guard = take(&client(&server).await.lock("stock").unwrap()).await;
+    let guard = acquire_free(&client(&server).await.lock("stock").unwrap()).await;
     let stock = Memory::new();
     let old = guard.token();
     advance_mark(&stock, &guard);
@@ -74,8 +74,8 @@ async fn tasks_of_a_hold_share_the_new_token() {
 #[tokio::test]
 async fn repairs_a_duplicate_token() {
     let server = Server::start().await;
-    let client = options(&server).plain_tokens().connect().await.unwrap();
-    let guard = take(&client.lock("stock").unwrap()).await;
+    let client = client_builder(&server).plain_tokens().connect().await.unwrap();
+    let guard = acquire_free(&client.lock("stock").unwrap()).await;
     let stock = Memory::new();
     let ours = guard.token();
     let duplicate = Token::new(ours.resource(), ours.sequence(), [7; 16]).unwrap();
@@ -91,21 +91,21 @@ async fn stale_holder_gets_no_new_token() {
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("stock").unwrap();
-    let stale = take(&lock).await;
+    let stale = acquire_free(&lock).await;
     let stock = Memory::new();
     let key = inspector.key("stock");
     inspector.admin.call(&["DEL", &key]).await;
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     stock.claim(&guard.token()).unwrap();
     let (attempts, claimed) = claim(&stale, &stock).await;
     let Err(RepairError::Reissue(error)) = claimed else { panic!("{claimed:?}") };
     assert_eq!((attempts, error.kind()), (1, ErrorKind::Lost), "the hold should be lost: {error}");
     assert!(!stale.is_held(), "the failed repair ends the hold");
-    let fence = inspector.side("stock", "fence");
+    let fence = inspector.side_key("stock", "fence");
     assert_eq!(inspector.admin.call(&["GET", &fence]).await.text(), guard.token().sequence().to_string());
 
     // The token of another lock is rejected without sending a command.
-    let other = take(&client.lock("other").unwrap()).await;
+    let other = acquire_free(&client.lock("other").unwrap()).await;
     let mixed = claim_repairing(&other, stale.token(), async |token| stock.claim(&token)).await;
     let Err(RepairError::Reissue(error)) = mixed else { panic!("{mixed:?}") };
     assert_eq!((error.kind(), error.phase()), (ErrorKind::Invalid, None), "{error}");
@@ -114,16 +114,16 @@ async fn stale_holder_gets_no_new_token() {
 /// The server stores a new token but its reply is lost. The next renewal returns that token.
 #[tokio::test]
 async fn renewal_recovers_a_token_after_a_lost_reply() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
     let client = leasehold::Client::builder(&relay.url()).prefix(server.prefix()).connect().await.unwrap();
-    let guard = take(&client.lock("stock").unwrap()).await;
+    let guard = acquire_free(&client.lock("stock").unwrap()).await;
     let stock = Memory::new();
     advance_mark(&stock, &guard);
     // Cache the script first. Otherwise the call would stall on the held NOSCRIPT reply.
     let first = claim(&guard, &stock).await.1.unwrap();
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     let key = inspector.key("stock");
     {
         let ahead = advance_mark(&stock, &guard);
@@ -140,7 +140,7 @@ async fn renewal_recovers_a_token_after_a_lost_reply() {
         }
         assert_eq!(guard.token(), first);
     }
-    relay.let_go();
+    relay.resume();
     guard.confirm().await.unwrap();
     assert!(guard.token() > first, "the renewal returns the new token");
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 use imports::Graph;
 
 /// The layers of the core crate, from top to bottom. docs/architecture.md describes them.
-const LAYERS: [&str; 22] = [
+const LAYERS: [&str; 23] = [
     "blocking",
     "client",
     "primitives",
@@ -20,6 +20,7 @@ const LAYERS: [&str; 22] = [
     "engine::ops",
     "engine::events",
     "engine::context",
+    "engine::shutdown",
     "engine::state",
     "types",
     "backend",

@@ -5,10 +5,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, HoldState, LostReason, Outcome, QuorumClient};
-use leasehold_testkit::{Direction, Relay, Server, eventually, patience};
+use leasehold_testkit::{Direction, Relay, Server, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{builder_via, client, current_thread_runtime, ms, options, take};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, current_thread_runtime, ms};
 
 use crate::{SOON, acquire_by_hand_over, with_timeout};
 
@@ -18,7 +18,7 @@ const LEASE: Duration = ms(1_500);
 fn block_until(what: &str, limit: Duration, condition: impl Fn() -> bool) {
     let start = Instant::now();
     while !condition() {
-        assert!(start.elapsed() < patience(limit), "not within {limit:?}: {what}");
+        assert!(start.elapsed() < scale_timeout(limit), "not within {limit:?}: {what}");
         thread::sleep(ms(5));
     }
 }
@@ -29,7 +29,7 @@ async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
     let (worker, rival) = (client(&server).await, client(&server).await);
     let mut holds = Vec::new();
     for kind in KINDS {
-        holds.push(kind.of(&worker, &format!("{kind:?}")).renewed(LEASE).take().await);
+        holds.push(kind.handle(&worker, &format!("{kind:?}")).renewed(LEASE).acquire_free().await);
     }
     thread::sleep(LEASE * 3);
     for (kind, hold) in KINDS.into_iter().zip(holds) {
@@ -41,7 +41,7 @@ async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
 
 #[tokio::test]
 async fn a_quorum_hold_outlasts_a_blocked_runtime() {
-    let servers = [Server::own().await, Server::own().await, Server::own().await];
+    let servers = [Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     let builder = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
     let client = builder.settle(Duration::ZERO).lease(LEASE).connect().await.unwrap();
     let guard = with_timeout(client.lock("a").unwrap().acquire()).await.unwrap();
@@ -70,7 +70,7 @@ async fn a_job_that_waited_outlasts_the_claim_time_without_yielding() {
 
 #[tokio::test]
 async fn a_hold_that_was_handed_over_gets_its_full_lease_early_and_survives_a_pause() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let lock = client(&server).await.lock("a").unwrap();
     let guard = acquire_by_hand_over(&server, &lock).await;
     // The claim is due after 80 ms. A claim that waited for a third of the claim time would come after 1.7 s.
@@ -89,10 +89,10 @@ async fn an_expiry_is_reported_in_every_way_while_the_runtime_is_blocked() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).lease(LEASE).connect().await.unwrap();
-    let guard = take(&client.lock("a").unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap()).await;
     let (token, states, held) = (guard.cancellation_token(), guard.states(), guard.held());
     let lost = thread::spawn(move || current_thread_runtime().block_on(held.lost()));
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     // None of these reads the clock, so only the background thread can make them true.
     block_until("the hold is at risk", SOON, || states.get() != HoldState::Safe);
     block_until("the token is cancelled", SOON, || token.is_cancelled());
@@ -103,8 +103,8 @@ async fn an_expiry_is_reported_in_every_way_while_the_runtime_is_blocked() {
 #[tokio::test]
 async fn max_hold_ends_a_hold_whose_runtime_hangs() {
     let server = Server::start().await;
-    let guard = take(&client(&server).await.lock("a").unwrap().max_hold(ms(500)).unwrap()).await;
-    let rival = options(&server);
+    let guard = acquire_free(&client(&server).await.lock("a").unwrap().max_hold(ms(500)).unwrap()).await;
+    let rival = client_builder(&server);
     let next = thread::spawn(move || {
         current_thread_runtime().block_on(async {
             let lock = rival.connect().await.unwrap().lock("a").unwrap();
@@ -117,10 +117,10 @@ async fn max_hold_ends_a_hold_whose_runtime_hangs() {
 
 #[tokio::test]
 async fn a_deletion_is_reported_by_push_while_the_runtime_is_blocked() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     // The first regular renewal comes long after the test has ended.
     let lock = client(&server).await.lock("a").unwrap().renewed(Duration::from_secs(600)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let token = guard.cancellation_token();
     let mut inspector = Inspector::on(&server).await;
     eventually("the key is tracked", SOON, async || {
@@ -140,14 +140,14 @@ fn a_static_client_works_after_its_first_runtime_has_ended() {
     static CLIENT: OnceLock<Client> = OnceLock::new();
     let server = current_thread_runtime().block_on(Server::start());
     let kept = current_thread_runtime().block_on(async {
-        let connected = options(&server).lease(LEASE).connect().await.unwrap();
-        take(&CLIENT.get_or_init(|| connected).lock("kept").unwrap()).await
+        let connected = client_builder(&server).lease(LEASE).connect().await.unwrap();
+        acquire_free(&CLIENT.get_or_init(|| connected).lock("kept").unwrap()).await
     });
     thread::sleep(LEASE * 2);
     for _ in 0..2 {
         current_thread_runtime().block_on(async {
             let lock = CLIENT.get().unwrap().lock("a").unwrap();
-            assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+            assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
             let guard = acquire_by_hand_over(&server, &lock).await;
             assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         });
@@ -160,6 +160,6 @@ fn a_client_works_from_another_runtime_while_its_first_is_idle() {
     let first = current_thread_runtime();
     let server = first.block_on(Server::start());
     let lock = first.block_on(client(&server)).lock("a").unwrap();
-    let outcome = current_thread_runtime().block_on(async { take(&lock).await.release().await });
+    let outcome = current_thread_runtime().block_on(async { acquire_free(&lock).await.release().await });
     assert_eq!(outcome.unwrap(), Outcome::Released);
 }

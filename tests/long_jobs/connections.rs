@@ -5,7 +5,9 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_via, client, current_thread_runtime, holder, ms, options, take};
+use leasehold_tests::{
+    acquire_free, builder_via, client, client_builder, client_without_push, current_thread_runtime, ms,
+};
 use tokio::time::sleep;
 
 use crate::{SOON, acquire_by_hand_over, with_timeout};
@@ -15,7 +17,7 @@ const LEASE: Duration = ms(1_500);
 /// Drops all traffic of the open connections without closing them, as a load balancer that has forgotten them does.
 fn black_hole_connections(relay: &Relay) {
     for connection in relay.conns() {
-        connection.hold(Direction::Both);
+        connection.pause(Direction::Both);
     }
 }
 
@@ -34,7 +36,7 @@ async fn try_acquire_and_release_survive_silently_dropped_connections() {
     let relay = Relay::to(&server);
     let lock = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
     black_hole_connections(&relay);
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     black_hole_connections(&relay);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
@@ -44,7 +46,8 @@ async fn renewal_survives_silently_dropped_connections() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let guard =
-        take(&builder_via(&relay, &server).lease(LEASE).connect().await.unwrap().lock("a").unwrap()).await;
+        acquire_free(&builder_via(&relay, &server).lease(LEASE).connect().await.unwrap().lock("a").unwrap())
+            .await;
     black_hole_connections(&relay);
     sleep(LEASE * 2).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -52,10 +55,11 @@ async fn renewal_survives_silently_dropped_connections() {
 
 #[tokio::test]
 async fn a_client_works_with_the_last_connection_that_the_server_allows() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     allow_connections(&mut inspector, 1).await;
-    let guard = take(&options(&server).lease(LEASE).connect().await.unwrap().lock("a").unwrap()).await;
+    let guard =
+        acquire_free(&client_builder(&server).lease(LEASE).connect().await.unwrap().lock("a").unwrap()).await;
     sleep(LEASE * 2).await;
     assert_eq!(inspector.connections().await.len(), 1);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -65,10 +69,10 @@ async fn a_client_works_with_the_last_connection_that_the_server_allows() {
 #[tokio::test]
 async fn a_hold_is_renewed_over_the_remaining_connection_after_the_password_expired() {
     for lost in 0..2 {
-        let server = Server::own().await;
+        let server = Server::dedicated().await;
         let relay = Relay::to(&server);
         let client = builder_via(&relay, &server).lease(LEASE).without_push().connect().await.unwrap();
-        let guard = take(&client.lock("a").unwrap()).await;
+        let guard = acquire_free(&client.lock("a").unwrap()).await;
         server.admin().await.call(&["ACL", "SETUSER", server.user(), "resetpass", ">new"]).await;
         relay.conn(lost).cut();
         sleep(LEASE * 2).await;
@@ -87,13 +91,13 @@ async fn a_waiter_polls_when_the_push_connection_is_refused() {
 
 #[tokio::test]
 async fn a_waiter_polls_when_the_push_connection_cannot_log_in() {
-    let server = Server::own().await;
-    let (first, lock) = (holder(&server).await, client(&server).await.lock("a").unwrap());
-    let first = take(&first.lock("a").unwrap()).await;
+    let server = Server::dedicated().await;
+    let (first, lock) = (client_without_push(&server).await, client(&server).await.lock("a").unwrap());
+    let first = acquire_free(&first.lock("a").unwrap()).await;
     let mut inspector = Inspector::on(&server).await;
     inspector.admin.call(&["ACL", "SETUSER", server.user(), "resetpass", ">new"]).await;
     let release = async {
-        inspector.queue_is("a", 1).await;
+        inspector.wait_for_queue_len("a", 1).await;
         first.release().await.unwrap()
     };
     let guard = with_timeout(async { tokio::try_join!(lock.acquire(), async { Ok(release.await) }) })
@@ -105,13 +109,13 @@ async fn a_waiter_polls_when_the_push_connection_cannot_log_in() {
 
 #[tokio::test]
 async fn a_waiter_that_loses_its_push_connection_polls_and_later_subscribes_again() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let lock = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
-    let first = take(&holder(&server).await.lock("a").unwrap()).await;
+    let first = acquire_free(&client_without_push(&server).await.lock("a").unwrap()).await;
     let mut inspector = Inspector::on(&server).await;
     let release = async {
-        inspector.queue_is("a", 1).await;
+        inspector.wait_for_queue_len("a", 1).await;
         eventually("the waiter subscribes", SOON, async || inspector.channels().await.len() == 1).await;
         relay.refuse();
         inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
@@ -125,9 +129,10 @@ async fn a_waiter_that_loses_its_push_connection_polls_and_later_subscribes_agai
 
 #[tokio::test]
 async fn a_long_write_pause_does_not_pile_up_connections() {
-    let server = Server::own().await;
-    let client = options(&server).without_push().command_timeout(ms(50)).retry(ms(10), ms(50), ms(10));
-    let guard = take(&client.lease(Duration::from_secs(9)).connect().await.unwrap().lock("a").unwrap()).await;
+    let server = Server::dedicated().await;
+    let client = client_builder(&server).without_push().command_timeout(ms(50)).retry(ms(10), ms(50), ms(10));
+    let guard =
+        acquire_free(&client.lease(Duration::from_secs(9)).connect().await.unwrap().lock("a").unwrap()).await;
     let mut inspector = Inspector::on(&server).await;
     inspector.admin.call(&["CLIENT", "PAUSE", "60000", "WRITE"]).await;
     eventually("a renewal is overdue", SOON, async || guard.state().is_at_risk()).await;
@@ -148,7 +153,7 @@ fn a_call_that_timed_out_in_an_idle_runtime_is_never_sent() {
     // The order of the two connections varies, so each is cut more than once.
     for lost in [0, 1, 0, 1] {
         let first = current_thread_runtime();
-        let server = first.block_on(Server::own());
+        let server = first.block_on(Server::dedicated());
         let relay = Relay::to(&server);
         let client = first.block_on(builder_via(&relay, &server).command_timeout(ms(100)).connect()).unwrap();
         let lock = client.lock("a").unwrap();

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use leasehold::Client;
-use leasehold_testkit::{Direction, Relay, Server, patience};
+use leasehold_testkit::{Direction, Relay, Server, scale_timeout};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_via, client, current_thread_runtime, ms, take};
+use leasehold_tests::{acquire_free, builder_via, client, current_thread_runtime, ms};
 use tokio::runtime::Runtime;
 
 use crate::SOON;
@@ -28,7 +28,7 @@ fn program() {
     let client = runtime.block_on(Client::builder(url).prefix(prefix).connect()).unwrap();
     // The client is never dropped, as if it were in a `static`.
     let client: &'static Client = Box::leak(Box::new(client));
-    let hold = async |name: &str| take(&client.lock(name).unwrap()).await;
+    let hold = async |name: &str| acquire_free(&client.lock(name).unwrap()).await;
     match scenario {
         "main" => runtime.block_on(async { drop(hold("a").await) }),
         "outside" => drop(runtime.block_on(hold("a"))),
@@ -78,7 +78,7 @@ fn program() {
 
 async fn assert_exit_releases(scenario: &str) {
     for flavor in ["current", "multi"] {
-        let server = Server::own().await;
+        let server = Server::dedicated().await;
         let relay = Relay::to(&server);
         // The release script is not cached, so the program has to wait for a reply before it can release.
         relay.delay(Direction::ToClient, ms(30));
@@ -90,7 +90,7 @@ async fn assert_exit_releases(scenario: &str) {
         assert!(status.unwrap().success());
         let mut inspector = Inspector::on(&server).await;
         assert!(inspector.stats().await.scripts() > 0, "the program acquired no lock");
-        inspector.nothing_left(Duration::from_secs(5)).await;
+        inspector.wait_until_clean(Duration::from_secs(5)).await;
     }
 }
 
@@ -130,9 +130,9 @@ fn without_a_server_a_drop_does_not_block_and_shutdown_is_bounded() {
             builder_via(&relay, &server).command_timeout(Duration::from_secs(60)).connect().await.unwrap();
         let mut guards = Vec::new();
         for n in 0..40 {
-            guards.push(take(&client.lock(&format!("a{n}")).unwrap()).await);
+            guards.push(acquire_free(&client.lock(&format!("a{n}")).unwrap()).await);
         }
-        relay.hold(Direction::Both);
+        relay.pause(Direction::Both);
         let start = Instant::now();
         drop(guards.pop());
         assert!(start.elapsed() < ms(900), "the drop waited for the server");
@@ -145,18 +145,18 @@ fn without_a_server_a_drop_does_not_block_and_shutdown_is_bounded() {
     });
     let start = Instant::now();
     drop(runtime);
-    assert!(start.elapsed() < patience(SOON), "the shutdown timeout must cover all guards together");
+    assert!(start.elapsed() < scale_timeout(SOON), "the shutdown timeout must cover all guards together");
 }
 
 #[test]
 fn a_dropped_guard_is_released_while_its_runtime_is_idle() {
     let runtime = current_thread_runtime();
-    let server = runtime.block_on(Server::own());
-    drop(runtime.block_on(async { take(&client(&server).await.lock("a").unwrap()).await }));
+    let server = runtime.block_on(Server::dedicated());
+    drop(runtime.block_on(async { acquire_free(&client(&server).await.lock("a").unwrap()).await }));
     thread::scope(|threads| {
         threads.spawn(|| {
             current_thread_runtime()
-                .block_on(async { Inspector::on(&server).await.nothing_left(SOON).await });
+                .block_on(async { Inspector::on(&server).await.wait_until_clean(SOON).await });
         });
     });
 }

@@ -13,22 +13,22 @@ mod zero_wait;
 use std::time::Duration;
 
 use leasehold::{Guard, Lock};
-use leasehold_testkit::{Server, patience};
+use leasehold_testkit::{Server, scale_timeout};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{holder, take};
+use leasehold_tests::{acquire_free, client_without_push};
 
 /// Far longer than any step takes, and shorter than the default lease.
 const SOON: Duration = Duration::from_secs(20);
 
 async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(patience(SOON), future).await.expect("timed out")
+    tokio::time::timeout(scale_timeout(SOON), future).await.expect("timed out")
 }
 
 /// Acquires `lock`, whose name is `a`, by a hand-over from another client.
 async fn acquire_by_hand_over(server: &Server, lock: &Lock) -> Guard {
-    let first = take(&holder(server).await.lock("a").unwrap()).await;
+    let first = acquire_free(&client_without_push(server).await.lock("a").unwrap()).await;
     let release = async {
-        Inspector::on(server).await.queue_is("a", 1).await;
+        Inspector::on(server).await.wait_for_queue_len("a", 1).await;
         first.release().await.unwrap()
     };
     with_timeout(async { tokio::join!(lock.acquire(), release) }).await.0.unwrap()

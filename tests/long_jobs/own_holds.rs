@@ -5,7 +5,7 @@ use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{KINDS, Kind};
 use leasehold_tests::log::Log;
-use leasehold_tests::{client, give_up, ms, take};
+use leasehold_tests::{acquire_free, client, ms, time_out_in_queue};
 
 use crate::with_timeout;
 
@@ -13,8 +13,8 @@ use crate::with_timeout;
 async fn a_try_after_a_drop_acquires() {
     let server = Server::start().await;
     let client = client(&server).await;
-    for kind in KINDS.map(Kind::whole) {
-        let handle = kind.of(&client, &format!("{kind:?}"));
+    for kind in KINDS.map(Kind::exclusive) {
+        let handle = kind.handle(&client, &format!("{kind:?}"));
         for round in 0..200 {
             let hold = handle.try_acquire().await.unwrap();
             assert!(hold.is_some(), "{kind:?} is busy with its own dropped hold in round {round}");
@@ -32,7 +32,7 @@ async fn a_try_after_a_cancelled_try_acquires() {
             _ = lock.try_acquire() => {}
             () = std::future::ready(()) => {}
         }
-        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+        assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
     }
 }
 
@@ -42,7 +42,7 @@ async fn inspect_and_upgrade_do_not_see_a_dropped_hold() {
     let client = client(&server).await;
     let (lock, shared) = (client.lock("a").unwrap(), client.rw_lock("b").unwrap());
     for _ in 0..50 {
-        drop(take(&lock).await);
+        drop(acquire_free(&lock).await);
         assert!(lock.inspect().await.unwrap().is_free());
         let reader = shared.read().await.unwrap();
         drop(shared.read().await.unwrap());
@@ -52,14 +52,16 @@ async fn inspect_and_upgrade_do_not_see_a_dropped_hold() {
 
 #[tokio::test]
 async fn a_task_that_waits_for_its_own_lock_is_warned_once() {
-    let log = Log::keep();
+    let log = Log::capture();
     let server = Server::start().await;
     let lock = client(&server).await.lock("a").unwrap();
     let nested = async |_| tokio::time::timeout(ms(300), lock.run(async |_| ())).await.is_err();
-    let done = with_timeout(lock.run(async |held| (nested(held).await, give_up(&lock).await))).await.unwrap();
+    let done = with_timeout(lock.run(async |held| (nested(held).await, time_out_in_queue(&lock).await)))
+        .await
+        .unwrap();
     assert!(done.output.0, "the nested call must not re-enter");
-    let [warning] = &log.with("waiting for a lock that it acquired")[..] else {
-        panic!("{:?}", log.with(""))
+    let [warning] = &log.containing("waiting for a lock that it acquired")[..] else {
+        panic!("{:?}", log.containing(""))
     };
     for name in [lock.name(), "Held::scope", "Guard::reenter", "Lock::acquire_as"] {
         assert!(warning.contains(name), "{warning}");
@@ -68,26 +70,26 @@ async fn a_task_that_waits_for_its_own_lock_is_warned_once() {
 
 #[tokio::test]
 async fn a_spawned_reader_that_waits_to_write_is_warned() {
-    let log = Log::keep();
+    let log = Log::capture();
     let server = Server::start().await;
     let lock = client(&server).await.rw_lock("a").unwrap();
     let task = tokio::spawn(async move {
         let _reader = lock.read().await.unwrap();
         lock.write().await.map(drop)
     });
-    Inspector::on(&server).await.queue_is("a", 1).await;
-    assert_eq!(log.with("waiting for a lock that it acquired").len(), 1);
+    Inspector::on(&server).await.wait_for_queue_len("a", 1).await;
+    assert_eq!(log.containing("waiting for a lock that it acquired").len(), 1);
     task.abort();
 }
 
 #[tokio::test]
 async fn waiting_for_another_task_or_after_a_release_is_not_warned_about() {
-    let log = Log::keep();
+    let log = Log::capture();
     let server = Server::start().await;
     let lock = client(&server).await.lock("a").unwrap();
-    drop(take(&lock).await);
+    drop(acquire_free(&lock).await);
     let other = lock.clone();
-    let _other_guard = tokio::spawn(async move { take(&other).await }).await.unwrap();
-    give_up(&lock).await;
-    assert_eq!(log.with("waiting for a lock that it acquired"), [""; 0]);
+    let _other_guard = tokio::spawn(async move { acquire_free(&other).await }).await.unwrap();
+    time_out_in_queue(&lock).await;
+    assert_eq!(log.containing("waiting for a lock that it acquired"), [""; 0]);
 }

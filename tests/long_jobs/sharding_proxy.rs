@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Server, ShardingProxy};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, ms, take};
+use leasehold_tests::{acquire_free, client, ms};
 use tokio::task::JoinSet;
 
 use crate::SOON;
@@ -13,7 +13,7 @@ use crate::SOON;
 const LEASE: Duration = ms(1_500);
 
 async fn cluster() -> ([Server; 2], ShardingProxy, [Client; 2]) {
-    let shards = [Server::own().await, Server::own().await];
+    let shards = [Server::dedicated().await, Server::dedicated().await];
     let proxy = ShardingProxy::to(&shards);
     let connect =
         async || Client::builder(proxy.url()).prefix(shards[0].prefix()).lease(LEASE).connect().await;
@@ -23,7 +23,7 @@ async fn cluster() -> ([Server; 2], ShardingProxy, [Client; 2]) {
 
 async fn acquire_forty_concurrently(client: &Client) -> Vec<Guard> {
     let locks = (0..40).map(|n| client.lock(&format!("job:{n}")).unwrap());
-    locks.map(|lock| async move { take(&lock).await }).collect::<JoinSet<_>>().join_all().await
+    locks.map(|lock| async move { acquire_free(&lock).await }).collect::<JoinSet<_>>().join_all().await
 }
 
 #[tokio::test]
@@ -43,14 +43,15 @@ async fn concurrently_acquired_locks_are_exclusive_renewed_and_released() {
     for shard in &shards {
         let mut inspector = Inspector::on(shard).await;
         assert!(inspector.stats().await.scripts() > 0, "one shard has all the locks");
-        inspector.nothing_left(SOON).await;
+        inspector.wait_until_clean(SOON).await;
     }
 }
 
 #[tokio::test]
 async fn holds_that_are_due_together_are_renewed_on_their_own_shards() {
     let (_shards, _proxy, [one, _]) = cluster().await;
-    let guards = [take(&one.lock("job:0").unwrap()).await, take(&one.lock("job:1").unwrap()).await];
+    let guards =
+        [acquire_free(&one.lock("job:0").unwrap()).await, acquire_free(&one.lock("job:1").unwrap()).await];
     tokio::time::sleep(LEASE * 2).await;
     assert!(guards.iter().all(|guard| guard.is_held()), "{guards:?}");
 }
@@ -65,7 +66,7 @@ async fn a_multi_lock_acquires_each_name_on_its_own_shard() {
     }
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
-    let _second = take(&two.lock("job:1").unwrap()).await;
+    let _second = acquire_free(&two.lock("job:1").unwrap()).await;
     assert!(both.try_acquire().await.unwrap().is_busy());
     assert!(
         one.lock("job:0").unwrap().inspect().await.unwrap().is_free(),
@@ -75,7 +76,7 @@ async fn a_multi_lock_acquires_each_name_on_its_own_shard() {
 
 #[tokio::test]
 async fn a_standalone_server_still_gets_batches() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let _guards = acquire_forty_concurrently(&client(&server).await).await;
     assert!(Inspector::on(&server).await.stats().await.scripts() < 30);
 }

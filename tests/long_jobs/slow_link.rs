@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, ErrorKind, Outcome, QuorumClient};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_via, client, holder, ms, take, wait_for_waiters};
+use leasehold_tests::{acquire_free, builder_via, client, client_without_push, ms, wait_for_waiters};
 use tokio::time::sleep;
 
 use crate::{SOON, acquire_by_hand_over, with_timeout};
@@ -27,9 +27,9 @@ async fn until_renewed(guard: &leasehold::Guard, times: u32) {
 
 #[tokio::test]
 async fn the_default_lease_is_renewed_when_replies_become_slower_than_the_timeout() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
-    let guard = take(&builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
+    let guard = acquire_free(&builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
     relay.delay(Direction::ToClient, SLOW);
     sleep(ms(100)).await;
     until_renewed(&guard, 2).await;
@@ -40,10 +40,10 @@ async fn the_default_lease_is_renewed_when_replies_become_slower_than_the_timeou
 #[tokio::test]
 async fn a_late_reply_renews_from_the_time_it_was_requested() {
     const LEASE: Duration = ms(4_000);
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).lease(LEASE).command_timeout(ms(400)).connect().await.unwrap();
-    let guard = take(&client.lock("a").unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap()).await;
     guard.confirm().await.unwrap();
     relay.delay(Direction::ToClient, LEASE / 4);
     let mut inspector = Inspector::on(&server).await;
@@ -60,7 +60,7 @@ async fn a_late_reply_renews_from_the_time_it_was_requested() {
 #[tokio::test]
 async fn a_quorum_hold_is_renewed_by_late_replies() {
     const LEASE: Duration = ms(4_000);
-    let servers = [Server::own().await, Server::own().await, Server::own().await];
+    let servers = [Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     let relays = servers.each_ref().map(Relay::to);
     let builder = QuorumClient::builder(relays.iter().map(Relay::url)).prefix(servers[0].prefix());
     let client =
@@ -75,16 +75,16 @@ async fn a_quorum_hold_is_renewed_by_late_replies() {
 
 #[tokio::test]
 async fn a_client_connects_and_locks_when_every_reply_is_slower_than_the_timeout() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::ToClient, SLOW);
-    let guard = take(&builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
+    let guard = acquire_free(&builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap()).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
 async fn the_default_timeout_adapts_to_a_link_that_becomes_slow_and_an_explicit_one_does_not() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let adaptive = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
     let fixed =
@@ -97,7 +97,7 @@ async fn the_default_timeout_adapts_to_a_link_that_becomes_slow_and_an_explicit_
 
 #[tokio::test]
 async fn a_distant_server_with_a_password_and_a_database_works_with_defaults() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, ms(200));
     let connect = |url: String| Client::builder(&format!("{url}/3")).prefix(server.prefix()).connect();
@@ -106,7 +106,7 @@ async fn a_distant_server_with_a_password_and_a_database_works_with_defaults() {
         assert!(connection.round_trips() <= 4, "the handshake took {}", connection.round_trips());
     }
     let (near, far) = (near.lock("a").unwrap(), far.lock("a").unwrap());
-    let first = take(&near).await;
+    let first = acquire_free(&near).await;
     let release = async {
         wait_for_waiters(&near, 1, SOON).await;
         first.release().await.unwrap()
@@ -118,7 +118,7 @@ async fn a_distant_server_with_a_password_and_a_database_works_with_defaults() {
 
 #[tokio::test]
 async fn a_bounded_wait_is_served_before_a_slow_push_connection_has_opened() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, ms(200));
     let lock = builder_via(&relay, &server).connect().await.unwrap().lock("a").unwrap();
@@ -128,9 +128,9 @@ async fn a_bounded_wait_is_served_before_a_slow_push_connection_has_opened() {
     for connection in commands {
         connection.delay(Direction::Both, ms(200));
     }
-    let first = take(&holder(&server).await.lock("a").unwrap()).await;
+    let first = acquire_free(&client_without_push(&server).await.lock("a").unwrap()).await;
     let release = async {
-        Inspector::on(&server).await.queue_is("a", 1).await;
+        Inspector::on(&server).await.wait_for_queue_len("a", 1).await;
         first.release().await.unwrap()
     };
     let (attempt, _) = tokio::join!(lock.acquire_within(Duration::from_secs(6)), release);
@@ -140,7 +140,7 @@ async fn a_bounded_wait_is_served_before_a_slow_push_connection_has_opened() {
 /// The usual claim time of this lease is 1 s, which is over before the claim arrives.
 #[tokio::test]
 async fn a_distant_waiter_gets_enough_time_to_claim_its_grant() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, SLOW / 2);
     let lock = builder_via(&relay, &server)
@@ -152,7 +152,7 @@ async fn a_distant_waiter_gets_enough_time_to_claim_its_grant() {
         .unwrap();
     let rival = client(&server).await.lock("a").unwrap();
     let contend = async {
-        Inspector::on(&server).await.queue_is("a", 1).await;
+        Inspector::on(&server).await.wait_for_queue_len("a", 1).await;
         // Keep trying until the distant waiter has the guard: the lock must never be free.
         loop {
             assert!(rival.try_acquire().await.unwrap().is_busy(), "the grant expired");

@@ -12,41 +12,45 @@ use crate::{SOON, with_timeout};
 
 #[tokio::test]
 async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let mut inspector = Inspector::on(&server).await;
     for kind in KINDS {
         let name = format!("{kind:?}");
-        let hold =
-            kind.of(&one, &name).acquire_within(Duration::ZERO).await.unwrap().expect("a free lock is busy");
+        let hold = kind
+            .handle(&one, &name)
+            .acquire_within(Duration::ZERO)
+            .await
+            .unwrap()
+            .expect("a free lock is busy");
         assert_eq!(hold.release().await.unwrap(), Outcome::Released);
-        let _rival = kind.rival(&two, &name).take().await;
-        assert!(kind.of(&one, &name).acquire_within(Duration::ZERO).await.unwrap().is_none(), "{kind:?}");
+        let _rival = kind.rival(&two, &name).acquire_free().await;
+        assert!(kind.handle(&one, &name).acquire_within(Duration::ZERO).await.unwrap().is_none(), "{kind:?}");
     }
     assert_eq!(inspector.stats().await.of("zadd"), 0);
 }
 
 #[tokio::test]
 async fn a_latch_reports_whether_it_is_open() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let latch = client(&server).await.latch("a").unwrap();
     assert!(latch.close(1).await.unwrap());
     assert!(!latch.wait_within(Duration::ZERO).await.unwrap());
     assert_eq!(latch.count_down().await.unwrap(), 0);
     assert!(latch.wait_within(Duration::ZERO).await.unwrap());
-    Inspector::on(&server).await.nothing_left(SOON).await;
+    Inspector::on(&server).await.wait_until_clean(SOON).await;
 }
 
 #[tokio::test]
 async fn a_barrier_is_passed_only_by_the_last_party() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let [one, two] =
         [client(&server).await, client(&server).await].map(|client| client.barrier("a", 2).unwrap());
     let mut inspector = Inspector::on(&server).await;
     assert!(!one.wait_within(Duration::ZERO).await.unwrap());
-    inspector.queue_is("a", 0).await;
+    inspector.wait_for_queue_len("a", 0).await;
     let last = async {
-        inspector.queue_is("a", 1).await;
+        inspector.wait_for_queue_len("a", 1).await;
         one.wait_within(Duration::ZERO).await.unwrap()
     };
     let (first, passed) = with_timeout(async { tokio::join!(two.wait(), last) }).await;

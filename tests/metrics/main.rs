@@ -10,7 +10,7 @@ use leasehold::{LostReason, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
 
 /// Long enough to survive a stall on a busy machine. The test waits for a third of it.
@@ -69,12 +69,12 @@ async fn each_metric_changes_and_is_documented() {
 }
 
 async fn trigger_every_metric(totals: &mut Totals) {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap().metrics_class("orders");
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     totals.wait_for("leasehold_acquisitions_total{class=orders,outcome=acquired}", 1.0).await;
     totals.wait_for("leasehold_wait_seconds{class=orders}", 1.0).await;
     totals.wait_for("leasehold_holds{class=orders}", 1.0).await;
@@ -88,7 +88,7 @@ async fn trigger_every_metric(totals: &mut Totals) {
     });
     totals.wait_for("leasehold_waiters{class=orders}", 1.0).await;
     // The push connection is open by the time the waiter is queued.
-    inspector.queue_is("a", 1).await;
+    inspector.wait_for_queue_len("a", 1).await;
     waiter.abort();
     totals.wait_for("leasehold_waiters{class=orders}", 0.0).await;
     totals.wait_for("leasehold_acquisitions_total{class=orders,outcome=cancelled}", 1.0).await;
@@ -120,7 +120,7 @@ async fn trigger_every_metric(totals: &mut Totals) {
     totals.wait_for_nonzero("leasehold_reconnects_total{connection=commands}").await;
     totals.wait_for_nonzero("leasehold_reconnects_total{connection=pushes}").await;
 
-    let gone = take(&client.lock("b").unwrap().renewed(LEASE).unwrap()).await;
+    let gone = acquire_free(&client.lock("b").unwrap().renewed(LEASE).unwrap()).await;
     admin.call(&["DEL", &inspector.key("b")]).await;
     totals.wait_for("leasehold_losses_total{reason=gone}", 1.0).await;
     totals.wait_for("leasehold_renewals_total{outcome=lost}", 1.0).await;
@@ -130,7 +130,7 @@ async fn trigger_every_metric(totals: &mut Totals) {
     drop(gone);
     // A hold is not tracked during its first second, so here the release detects the loss.
     for (n, dropped) in [(2.0, false), (3.0, true)] {
-        let gone = take(&client.lock("b").unwrap()).await;
+        let gone = acquire_free(&client.lock("b").unwrap()).await;
         admin.call(&["DEL", &inspector.key("b")]).await;
         if dropped {
             drop(gone);

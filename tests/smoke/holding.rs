@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, ms, take};
+use leasehold_tests::{acquire_free, client, ms};
 
 use crate::SOON;
 
@@ -12,7 +12,7 @@ use crate::SOON;
 async fn a_renewed_hold_outlives_its_lease() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let guard = take(&client.lock("a").unwrap().renewed(ms(1_200)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(1_200)).unwrap()).await;
     tokio::select! {
         reason = guard.lost() => panic!("lost: {reason}"),
         () = tokio::time::sleep(ms(3_000)) => {}
@@ -26,7 +26,7 @@ async fn fixed_lease_expires_and_can_be_extended() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().fixed(ms(500)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     assert_eq!(guard.lost().await, LostReason::Expired);
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Expired));
     let guard = lock.acquire().await.unwrap();
@@ -42,7 +42,7 @@ async fn max_hold_bounds_work_that_hangs() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock.clone().max_hold(ms(400)).unwrap()).await;
+    let guard = acquire_free(&lock.clone().max_hold(ms(400)).unwrap()).await;
     assert_eq!(guard.lost().await, LostReason::MaxHold);
     eventually("the lock is free before its 30 s lease expires", SOON, async || {
         lock.inspect().await.unwrap().is_free()
@@ -55,7 +55,7 @@ async fn re_entry_keeps_the_token_and_the_last_guard_releases() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let outer = take(&lock).await;
+    let outer = acquire_free(&lock).await;
     let (inner, by_owner) = (outer.reenter(), lock.acquire_as(&outer.owner()).unwrap());
     assert_eq!((inner.token(), by_owner.token()), (outer.token(), outer.token()));
     assert_eq!(outer.release().await.unwrap(), Outcome::StillHeld);
@@ -72,7 +72,7 @@ async fn tokens_increase_and_have_sixteen_digits() {
     let mut last = 0;
     for n in 0..20 {
         let lock = clients[n % 2].lock("a").unwrap();
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         let token = guard.token().sequence();
         assert!(token > last && token.to_string().len() == 16, "{token} after {last}");
         assert_eq!(lock.inspect().await.unwrap().held().unwrap().holder().token(), token);

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use leasehold::{Client, ErrorKind, Holder, Remaining, Seen};
 use leasehold_testkit::Server;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 
 #[tokio::test]
 async fn inspect_and_busy_describe_the_holder() {
     let server = Server::start().await;
-    let one = options(&server).label("web-3").connect().await.unwrap();
-    let guard = take(&one.lock("a").unwrap()).await;
+    let one = client_builder(&server).label("web-3").connect().await.unwrap();
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = client(&server).await.lock("a").unwrap();
     let seen = lock.inspect().await.unwrap();
     let hold = seen.held().unwrap();

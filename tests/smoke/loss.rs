@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, Evicted, LostReason, Outcome, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::{builder_via, client, give_up, take};
+use leasehold_tests::{acquire_free, builder_via, client, time_out_in_queue};
 
 use crate::SOON;
 
@@ -13,11 +13,12 @@ async fn partitioned_holder_learns_of_the_loss_before_another_client_acquires() 
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let relayed = builder_via(&relay, &server).connect().await.unwrap();
-    let guard = take(&relayed.lock("a").unwrap().renewed(Duration::from_millis(1_500)).unwrap()).await;
+    let guard =
+        acquire_free(&relayed.lock("a").unwrap().renewed(Duration::from_millis(1_500)).unwrap()).await;
     let states = guard.states();
     let cancellation = guard.cancellation_token();
     let lock = client(&server).await.lock("a").unwrap();
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     eventually("the hold is at risk", SOON, async || states.get().is_at_risk() || !guard.is_held()).await;
     let next = tokio::time::timeout(SOON, lock.acquire()).await.expect("the lease did not expire").unwrap();
     assert!(
@@ -26,7 +27,7 @@ async fn partitioned_holder_learns_of_the_loss_before_another_client_acquires() 
     );
     assert_eq!(guard.lost().await, LostReason::Unreachable);
     assert!(next.token() > guard.token(), "the next token must fence off the old holder");
-    relay.let_go();
+    relay.resume();
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Unreachable));
     assert!(next.confirm().await.is_ok(), "a stale release removed the next hold");
 }
@@ -36,7 +37,7 @@ async fn deleted_key_is_reported() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock.clone().renewed(Duration::from_millis(900)).unwrap()).await;
+    let guard = acquire_free(&lock.clone().renewed(Duration::from_millis(900)).unwrap()).await;
     server.admin().await.call(&["DEL", lock.name()]).await;
     assert_eq!(
         tokio::time::timeout(SOON, guard.lost()).await.expect("the loss was not reported"),
@@ -50,11 +51,11 @@ async fn deleted_key_is_reported() {
 async fn forced_release_frees_the_inspected_hold_and_notifies_its_holder() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let held = take(&two.lock("warm").unwrap()).await;
+    let held = acquire_free(&two.lock("warm").unwrap()).await;
     // The first wait opens the client's push connection.
-    give_up(&one.lock("warm").unwrap()).await;
+    time_out_in_queue(&one.lock("warm").unwrap()).await;
     drop(held);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let operator = two.lock("a").unwrap();
     let seen = operator.inspect().await.unwrap();
     assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
@@ -71,7 +72,7 @@ async fn hold_survives_reconnects() {
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     relay.cut();
     eventually("the hold is confirmed", SOON, async || guard.confirm().await.is_ok()).await;
     relay.cut();
@@ -88,11 +89,11 @@ async fn unresponsive_server_causes_an_error() {
     let relay = Relay::to(&server);
     let builder = builder_via(&relay, &server).command_timeout(Duration::from_millis(150));
     let client = builder.connect().await.unwrap();
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Acquire)), "{error}");
     assert!(error.may_have_changed_server(), "{error}");
-    relay.let_go();
+    relay.resume();
     let lock = leasehold_tests::client(&server).await.lock("a").unwrap();
     eventually("the hold of the failed attempt is released", SOON, async || {
         lock.inspect().await.unwrap().is_free()
@@ -106,7 +107,7 @@ async fn flushed_scripts_are_reloaded() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     for _ in 0..5 {
-        let guard = take(&client.lock("a").unwrap()).await;
+        let guard = acquire_free(&client.lock("a").unwrap()).await;
         admin.call(&["SCRIPT", "FLUSH"]).await;
         guard.confirm().await.unwrap();
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);

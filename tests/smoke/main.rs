@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::{client, give_up, take, wait_for_waiters};
+use leasehold_tests::{acquire_free, client, time_out_in_queue, wait_for_waiters};
 
 /// Much longer than any step takes, and shorter than the default lease.
 const SOON: Duration = Duration::from_secs(8);
@@ -34,14 +34,14 @@ async fn release_and_drop_free_the_lock() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let first = guard.token();
     assert!(guard.is_held());
     assert!(guard.confirm().await.unwrap() > Duration::from_secs(20));
     assert!(!lock.inspect().await.unwrap().is_free());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(lock.inspect().await.unwrap().is_free());
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     assert!(guard.token() > first);
     drop(guard);
     let guard = lock.acquire().await.unwrap();
@@ -52,7 +52,7 @@ async fn release_and_drop_free_the_lock() {
 async fn a_waiter_of_another_client_is_served_by_push() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let waiter = tokio::spawn({
         let lock = lock.clone();
@@ -62,7 +62,7 @@ async fn a_waiter_of_another_client_is_served_by_push() {
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let guard = waiter.await.unwrap();
     assert!(guard.is_held());
-    let busy = give_up(&one.lock("a").unwrap()).await;
+    let busy = time_out_in_queue(&one.lock("a").unwrap()).await;
     assert_eq!(busy.place(), Some(1));
     assert!(busy.to_string().starts_with("held by "), "{busy}");
     two.close_within(Duration::from_secs(2)).await;

@@ -2,7 +2,7 @@
 
 use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, give_up, take, wait_for_waiters};
+use leasehold_tests::{acquire_free, client, time_out_in_queue, wait_for_waiters};
 
 use crate::SOON;
 
@@ -11,7 +11,7 @@ async fn waiters_of_three_clients_are_served_in_order() {
     let server = Server::start().await;
     let clients = [client(&server).await, client(&server).await, client(&server).await];
     let lock = clients[0].lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let mut waiters = Vec::new();
     for n in 0..6 {
         let waiting = clients[n % 3].lock("a").unwrap();
@@ -39,9 +39,9 @@ async fn a_waiter_that_gives_up_or_is_dropped_leaves_the_queue() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let waiting = two.lock("a").unwrap();
-    assert_eq!(give_up(&waiting).await.place(), Some(1));
+    assert_eq!(time_out_in_queue(&waiting).await.place(), Some(1));
     wait_for_waiters(&lock, 0, SOON).await;
     let dropped = tokio::spawn(async move { waiting.acquire().await });
     wait_for_waiters(&lock, 1, SOON).await;
@@ -55,7 +55,7 @@ async fn a_waiter_that_gives_up_or_is_dropped_leaves_the_queue() {
 async fn wait_until_free_does_not_keep_the_lock() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let observer = tokio::spawn({
         let lock = lock.clone();
@@ -71,8 +71,8 @@ async fn wait_until_free_does_not_keep_the_lock() {
 async fn closing_ends_waits_and_frees_holds() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let held = take(&two.lock("held").unwrap()).await;
-    let guard = take(&one.lock("a").unwrap()).await;
+    let held = acquire_free(&two.lock("held").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let waiter = tokio::spawn({
         let lock = two.lock("a").unwrap();
         async move { lock.acquire().await }

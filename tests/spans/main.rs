@@ -5,7 +5,7 @@
 use std::sync::Mutex;
 
 use leasehold_testkit::Server;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
@@ -15,9 +15,9 @@ static SPAN_NAMES: Mutex<Vec<&str>> = Mutex::new(Vec::new());
 #[tokio::test]
 async fn each_acquisition_has_a_debug_span() {
     tracing::subscriber::set_global_default(DebugSubscriber).unwrap();
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
-    let _tried = take(&client.lock("a").unwrap()).await;
+    let _tried = acquire_free(&client.lock("a").unwrap()).await;
     let _waited = client.lock("b").unwrap().acquire().await.unwrap();
     assert_eq!(*SPAN_NAMES.lock().unwrap(), ["try_acquire", "acquire"]);
 }

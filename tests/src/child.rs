@@ -18,8 +18,7 @@ const ROLE_VAR: &str = "LEASEHOLD_TEST_CHILD";
 
 /// What the child process does.
 #[derive(Clone, Copy, Debug)]
-// RENAME: Role
-pub enum Part {
+pub enum Role {
     /// Acquires the lock and holds it until the process ends.
     Holder,
     /// Starts this many clients. Each waits for the lock and releases it as soon as it is granted.
@@ -36,10 +35,10 @@ impl Child {
     ///
     /// If the test binary cannot be started.
     #[must_use]
-    pub fn start(role: Part, server: &Server, lock: &str, lease: Duration) -> Self {
+    pub fn start(role: Role, server: &Server, lock: &str, lease: Duration) -> Self {
         let (name, count) = match role {
-            Part::Holder => ("holder", 1),
-            Part::Waiters(count) => ("waiters", count),
+            Role::Holder => ("holder", 1),
+            Role::Waiters(count) => ("waiters", count),
         };
         let lease = lease.as_millis();
         let child = Command::new(env::current_exe().expect("cannot find the test binary"))
@@ -73,8 +72,7 @@ impl Child {
     /// # Panics
     ///
     /// If the process has exited.
-    // RENAME: resume
-    pub fn go_on(&self) {
+    pub fn resume(&self) {
         kill_process(self.pid(), Signal::CONT).expect("cannot send SIGCONT");
     }
 
@@ -94,8 +92,7 @@ impl Drop for Child {
 /// # Panics
 ///
 /// If the role is malformed or a lock operation fails.
-// RENAME: run_if_requested
-pub fn play() {
+pub fn run_if_requested() {
     let Ok(role) = env::var(ROLE_VAR) else { return };
     let fields: Vec<&str> = role.split(' ').collect();
     let [role, count, lease, url, prefix, lock] = fields[..] else { panic!("malformed role: {fields:?}") };

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use leasehold_testkit::{Admin, Server, Stats, eventually, keys, patience, stats};
+use leasehold_testkit::{Admin, Server, Stats, eventually, keys, scale_timeout, stats};
 
 /// An unrestricted connection to one server, with queries about its locks.
 pub struct Inspector {
@@ -25,14 +25,13 @@ impl Inspector {
 
     /// Returns a side key of a lock. `suffix` is `queue`, `waiters` or `fence`.
     #[must_use]
-    // RENAME: side_key
-    pub fn side(&self, lock: &str, suffix: &str) -> String {
+    pub fn side_key(&self, lock: &str, suffix: &str) -> String {
         format!("{{{}{lock}}}:{suffix}", self.prefix)
     }
 
     /// Returns the number of owners in the lock's queue.
     pub async fn queued(&mut self, lock: &str) -> usize {
-        let queue = self.side(lock, "queue");
+        let queue = self.side_key(lock, "queue");
         usize::try_from(self.admin.call(&["ZCARD", &queue]).await.int()).unwrap_or(0)
     }
 
@@ -41,13 +40,12 @@ impl Inspector {
     /// # Panics
     ///
     /// After 20 s.
-    // RENAME: wait_for_queue_len
-    pub async fn queue_is(&mut self, lock: &str, expected: usize) {
+    pub async fn wait_for_queue_len(&mut self, lock: &str, expected: usize) {
         let start = Instant::now();
         let mut actual = self.queued(lock).await;
         while actual != expected {
             assert!(
-                start.elapsed() < patience(Duration::from_secs(20)),
+                start.elapsed() < scale_timeout(Duration::from_secs(20)),
                 "{lock} has {actual} waiters, expected {expected}"
             );
             tokio::task::yield_now().await;
@@ -57,9 +55,8 @@ impl Inspector {
 
     /// Waits until no queued client of `lock` is registered as polling. On a busy machine, a client polls while
     /// its push connection opens.
-    // RENAME: wait_until_subscribed
-    pub async fn none_polls(&mut self, lock: &str) {
-        let waiters = self.side(lock, "waiters");
+    pub async fn wait_until_subscribed(&mut self, lock: &str) {
+        let waiters = self.side_key(lock, "waiters");
         eventually("every waiter has subscribed", Duration::from_secs(20), async || {
             let entries = self.admin.call(&["HVALS", &waiters]).await.texts();
             entries.iter().all(|entry| entry.split(' ').nth(1) != Some("p"))
@@ -90,8 +87,7 @@ impl Inspector {
     /// # Panics
     ///
     /// If the server does not report its run ID.
-    // RENAME: mark_settled
-    pub async fn has_settled(&mut self) {
+    pub async fn mark_settled(&mut self) {
         let info = self.admin.call(&["INFO", "server"]).await.text();
         let run_id = info.lines().find_map(|line| line.strip_prefix("run_id:")).expect("INFO has no run_id");
         let key = self.key("leasehold:born");
@@ -122,8 +118,7 @@ impl Inspector {
 
     /// Lists the state that an unused lock must not leave behind: holders, queues, waiter entries, and side
     /// keys without an expiry.
-    // RENAME: leftovers
-    pub async fn left(&mut self) -> Vec<String> {
+    pub async fn leftovers(&mut self) -> Vec<String> {
         let mut leftovers = Vec::new();
         for key in keys(&mut self.admin).await {
             if key.ends_with(":fence") || key.ends_with(":waiters") {
@@ -145,15 +140,14 @@ impl Inspector {
 
     /// Lists the holder, queue and waiter entries of one lock. Use this if other locks on the server are in
     /// use.
-    // RENAME: leftovers_of
-    pub async fn left_of(&mut self, lock: &str) -> Vec<String> {
+    pub async fn leftovers_of(&mut self, lock: &str) -> Vec<String> {
         let mut leftovers = Vec::new();
-        for key in [self.key(lock), self.side(lock, "queue")] {
+        for key in [self.key(lock), self.side_key(lock, "queue")] {
             if self.pttl(&key).await != -2 {
                 leftovers.push(key);
             }
         }
-        let waiters = self.side(lock, "waiters");
+        let waiters = self.side_key(lock, "waiters");
         let fields = self.admin.call(&["HKEYS", &waiters]).await.texts();
         leftovers.extend(fields.into_iter().filter(|field| field.starts_with("w:")));
         leftovers
@@ -164,15 +158,14 @@ impl Inspector {
     /// # Panics
     ///
     /// If leftovers remain after `timeout`. The message lists them.
-    // RENAME: wait_until_clean
-    pub async fn nothing_left(&mut self, timeout: Duration) {
+    pub async fn wait_until_clean(&mut self, timeout: Duration) {
         let start = Instant::now();
         loop {
-            let leftovers = self.left().await;
+            let leftovers = self.leftovers().await;
             if leftovers.is_empty() {
                 return;
             }
-            assert!(start.elapsed() < patience(timeout), "left behind after {timeout:?}: {leftovers:?}");
+            assert!(start.elapsed() < scale_timeout(timeout), "left behind after {timeout:?}: {leftovers:?}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }

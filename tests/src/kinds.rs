@@ -41,8 +41,7 @@ impl Kind {
     ///
     /// If the name is invalid.
     #[must_use]
-    // RENAME: handle
-    pub fn of(self, client: &Client, name: &str) -> Handle {
+    pub fn handle(self, client: &Client, name: &str) -> Handle {
         let semaphore = || client.semaphore(name, PERMITS).expect("invalid name");
         match self {
             Self::Lock => Handle::Lock(client.lock(name).expect("invalid name")),
@@ -58,26 +57,24 @@ impl Kind {
     #[must_use]
     pub fn rival(self, client: &Client, name: &str) -> Handle {
         match self {
-            Self::Lock => Self::Lock.of(client, name),
-            Self::Reader => Self::Writer.of(client, name),
-            Self::Writer => Self::Reader.of(client, name),
-            Self::Permit => Self::Permits.of(client, name),
-            Self::Permits => Self::Permit.of(client, name),
-            Self::All => Self::Lock.of(client, &second_name(name)),
+            Self::Lock => Self::Lock.handle(client, name),
+            Self::Reader => Self::Writer.handle(client, name),
+            Self::Writer => Self::Reader.handle(client, name),
+            Self::Permit => Self::Permits.handle(client, name),
+            Self::Permits => Self::Permit.handle(client, name),
+            Self::All => Self::Lock.handle(client, &second_name(name)),
         }
     }
 
     /// Returns the name of the lock on which this kind queues while its [`rival`](Self::rival) is held.
     #[must_use]
-    // RENAME: queue_name
-    pub fn waits_at(self, name: &str) -> String {
+    pub fn queue_name(self, name: &str) -> String {
         if self == Self::All { second_name(name) } else { name.to_owned() }
     }
 
     /// Returns the mode of the same primitive that excludes all other holders.
     #[must_use]
-    // RENAME: exclusive
-    pub fn whole(self) -> Self {
+    pub fn exclusive(self) -> Self {
         match self {
             Self::Lock | Self::All => self,
             Self::Reader | Self::Writer => Self::Writer,
@@ -216,8 +213,7 @@ impl Handle {
     }
 
     /// Acquires a primitive that is expected to be free.
-    // RENAME: acquire_free
-    pub async fn take(&self) -> Hold {
+    pub async fn acquire_free(&self) -> Hold {
         let attempt = self.try_acquire().await.unwrap_or_else(|error| panic!("{error}"));
         attempt.unwrap_or_else(|| panic!("{self:?} is busy"))
     }
@@ -234,8 +230,7 @@ impl Handle {
     }
 
     /// Returns the current holds on the server.
-    // RENAME: inspect_holds
-    pub async fn seen(&self) -> Vec<SeenHold> {
+    pub async fn inspect_holds(&self) -> Vec<SeenHold> {
         let shares = match self {
             Self::Lock(lock) => return inspect_lock(lock).await,
             Self::Reader(lock) | Self::Writer(lock) => lock.inspect().await,

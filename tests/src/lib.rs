@@ -33,8 +33,7 @@ pub fn current_thread_runtime() -> Runtime {
 }
 
 /// Returns a client builder for `server`, with its restricted user and that user's key prefix.
-// RENAME: client_builder
-pub fn options(server: &Server) -> ClientBuilder {
+pub fn client_builder(server: &Server) -> ClientBuilder {
     Client::builder(&server.url()).prefix(server.prefix())
 }
 
@@ -49,7 +48,7 @@ pub fn builder_via(relay: &Relay, server: &Server) -> ClientBuilder {
 ///
 /// If the connection fails.
 pub async fn client(server: &Server) -> Client {
-    options(server).connect().await.unwrap_or_else(|error| panic!("{error}"))
+    client_builder(server).connect().await.unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Connects a client that never opens a push connection, so that every subscriber on the server is a waiter.
@@ -57,9 +56,8 @@ pub async fn client(server: &Server) -> Client {
 /// # Panics
 ///
 /// If the connection fails.
-// RENAME: client_without_push
-pub async fn holder(server: &Server) -> Client {
-    options(server).without_push().connect().await.unwrap_or_else(|error| panic!("{error}"))
+pub async fn client_without_push(server: &Server) -> Client {
+    client_builder(server).without_push().connect().await.unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// The two command connections of the only client of `relay`, before any reconnect. Their order is not defined.
@@ -76,8 +74,7 @@ pub fn push_connection(relay: &Relay) -> Conn {
 
 /// Returns whether `CI_FULL=1` is set, which enables the slow variants of tests.
 #[must_use]
-// RENAME: is_full_run
-pub fn full() -> bool {
+pub fn is_full_run() -> bool {
     std::env::var("CI_FULL").is_ok_and(|value| value == "1")
 }
 
@@ -86,8 +83,7 @@ pub fn full() -> bool {
 /// # Panics
 ///
 /// If the lock is busy or the request fails.
-// RENAME: acquire_free
-pub async fn take(lock: &Lock) -> Guard {
+pub async fn acquire_free(lock: &Lock) -> Guard {
     match lock.try_acquire().await.unwrap_or_else(|error| panic!("{error}")) {
         Attempt::Acquired(guard) => guard,
         Attempt::Busy(busy) => panic!("busy: {busy}"),
@@ -100,8 +96,7 @@ pub async fn take(lock: &Lock) -> Guard {
 /// # Panics
 ///
 /// If the lock is acquired, or the waiter is not queued within a minute.
-// RENAME: time_out_in_queue
-pub async fn give_up(lock: &Lock) -> Busy {
+pub async fn time_out_in_queue(lock: &Lock) -> Busy {
     for millis in [300, 3_000, 60_000] {
         match lock.acquire_within(Duration::from_millis(millis)).await {
             Ok(Attempt::Busy(busy)) if busy.place().is_some() => return busy,

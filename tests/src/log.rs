@@ -27,8 +27,7 @@ impl Log {
     ///
     /// If the process already has another global subscriber.
     #[must_use]
-    // RENAME: capture
-    pub fn keep() -> Self {
+    pub fn capture() -> Self {
         // With only one subscriber in the process, tracing lets a thread that has none disable a call site for all.
         static ONCE: Once = Once::new();
         ONCE.call_once(|| {
@@ -44,8 +43,7 @@ impl Log {
 
     /// Returns the lines that contain `text`.
     #[must_use]
-    // RENAME: containing
-    pub fn with(&self, text: &str) -> Vec<String> {
+    pub fn containing(&self, text: &str) -> Vec<String> {
         let lines = self.lines();
         lines.iter().filter(|(_, line)| line.contains(text)).map(|(_, line)| line.clone()).collect()
     }
@@ -55,10 +53,9 @@ impl Log {
     /// # Panics
     ///
     /// If the count is different after 20 s.
-    // RENAME: wait_for_count
-    pub async fn until(&self, text: &str, count: usize) {
+    pub async fn wait_for_count(&self, text: &str, count: usize) {
         let what = format!("{count} lines contain {text:?}");
-        eventually(&what, Duration::from_secs(20), async || self.with(text).len() == count).await;
+        eventually(&what, Duration::from_secs(20), async || self.containing(text).len() == count).await;
     }
 
     /// Returns the lines at error level.

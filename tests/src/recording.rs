@@ -10,8 +10,7 @@ use crate::store::Store;
 
 /// A lock that records its operations. It supports every kind except multi-locks.
 #[derive(Clone)]
-// RENAME: RecordingLock
-pub struct Told {
+pub struct RecordingLock {
     /// The wrapped lock.
     pub lock: Handle,
     /// The mode in which it is acquired.
@@ -24,8 +23,7 @@ pub struct Told {
 
 /// How long an acquisition waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: AcquireMode
-pub enum How {
+pub enum AcquireMode {
     /// Does not wait.
     Try,
     /// Waits at most this long.
@@ -34,12 +32,11 @@ pub enum How {
     Wait,
 }
 
-impl Told {
+impl RecordingLock {
     /// Returns a lock with the same recorder and store, but another name or kind.
     #[must_use]
-    // RENAME: sibling
-    pub fn of(&self, client: &Client, name: &str, kind: Kind, lease: Duration) -> Self {
-        Self { lock: kind.of(client, name).renewed(lease), kind, ..self.clone() }
+    pub fn sibling(&self, client: &Client, name: &str, kind: Kind, lease: Duration) -> Self {
+        Self { lock: kind.handle(client, name).renewed(lease), kind, ..self.clone() }
     }
 
     /// Wraps `lock`.
@@ -50,7 +47,7 @@ impl Told {
 
     fn record_start(&self, op: &str) {
         let (share, of) = self.kind.share();
-        self.recorder.note(op, Event::Acquire { lock: self.lock.name().to_owned(), share, of });
+        self.recorder.record(op, Event::Acquire { lock: self.lock.name().to_owned(), share, of });
     }
 
     /// Acquires the lock. Returns `None` if it is busy. Dropping the future records a cancellation.
@@ -62,15 +59,15 @@ impl Told {
     /// # Panics
     ///
     /// If the lock is a multi-lock.
-    pub async fn acquire(&self, mode: How) -> Result<Option<Turn>, Error> {
-        let op = self.recorder.op();
+    pub async fn acquire(&self, mode: AcquireMode) -> Result<Option<RecordingGuard>, Error> {
+        let op = self.recorder.next_op_id();
         self.record_start(&op);
         let mut pending =
             PendingAcquire { recorder: &self.recorder, op: &op, reason: Some("cancelled".to_owned()) };
         let attempt = match mode {
-            How::Try => self.lock.try_acquire().await,
-            How::Within(limit) => self.lock.acquire_within(limit).await,
-            How::Wait => self.lock.acquire().await.map(Some),
+            AcquireMode::Try => self.lock.try_acquire().await,
+            AcquireMode::Within(limit) => self.lock.acquire_within(limit).await,
+            AcquireMode::Wait => self.lock.acquire().await.map(Some),
         };
         match attempt {
             Ok(Some(hold)) => {
@@ -78,7 +75,7 @@ impl Told {
                 drop(pending);
                 let Hold::One(guard) = hold else { panic!("multi-locks cannot be recorded") };
                 self.record_acquired(&op, &guard);
-                Ok(Some(Turn { guard: Some(guard), op, lock: self.clone(), writes: 0 }))
+                Ok(Some(RecordingGuard { guard: Some(guard), op, lock: self.clone(), writes: 0 }))
             }
             Ok(None) => {
                 pending.reason = Some("busy".to_owned());
@@ -95,7 +92,7 @@ impl Told {
         let at = Recorder::now();
         let until = at + micros(guard.remaining());
         let (holder, token) = (guard.owner_id(), guard.token().sequence());
-        self.recorder.note_at(at, op, Event::Acquired { holder, token, until });
+        self.recorder.record_at(at, op, Event::Acquired { holder, token, until });
     }
 }
 
@@ -109,22 +106,21 @@ struct PendingAcquire<'a> {
 impl Drop for PendingAcquire<'_> {
     fn drop(&mut self) {
         if let Some(why) = self.reason.take() {
-            self.recorder.note(self.op, Event::GaveUp { why });
+            self.recorder.record(self.op, Event::GaveUp { why });
         }
     }
 }
 
 /// A guard that records its operations.
-// RENAME: RecordingGuard
-pub struct Turn {
+pub struct RecordingGuard {
     /// `None` once the release has started.
     guard: Option<Guard>,
     op: String,
-    lock: Told,
+    lock: RecordingLock,
     writes: usize,
 }
 
-impl Turn {
+impl RecordingGuard {
     /// Returns the wrapped guard.
     ///
     /// # Panics
@@ -136,22 +132,21 @@ impl Turn {
 
     /// Returns whether the lock is still held, and records the result.
     #[expect(clippy::must_use_candidate, reason = "callers often need only the recorded event")]
-    // RENAME: check_held
-    pub fn look(&self) -> bool {
+    pub fn check_held(&self) -> bool {
         let at = Recorder::now();
         let remaining = self.guard().remaining();
         if let HoldState::Lost(reason) = self.guard().state() {
-            self.lock.recorder.note(&self.op, Event::Lost { reason: format!("{reason:?}") });
+            self.lock.recorder.record(&self.op, Event::Lost { reason: format!("{reason:?}") });
             return false;
         }
-        self.lock.recorder.note_at(at, &self.op, Event::Held { until: at + micros(remaining) });
+        self.lock.recorder.record_at(at, &self.op, Event::Held { until: at + micros(remaining) });
         true
     }
 
     /// Waits until the hold is lost, and records the reason.
     pub async fn lost(&self) {
         let reason = self.guard().lost().await;
-        self.lock.recorder.note(&self.op, Event::Lost { reason: format!("{reason:?}") });
+        self.lock.recorder.record(&self.op, Event::Lost { reason: format!("{reason:?}") });
     }
 
     /// Downgrades a write hold to a read hold. The history shows a release and a new acquisition.
@@ -160,9 +155,9 @@ impl Turn {
     ///
     /// Returns the errors of [`Guard::downgrade`]. The hold is recorded as a reader even then.
     pub async fn downgrade(&mut self) -> Result<(), Error> {
-        self.lock.recorder.note(&self.op, Event::Release);
+        self.lock.recorder.record(&self.op, Event::Release);
         self.lock.kind = Kind::Reader;
-        self.op = self.lock.recorder.op();
+        self.op = self.lock.recorder.next_op_id();
         self.lock.record_start(&self.op);
         let changed = self.guard().downgrade().await;
         self.lock.record_acquired(&self.op, self.guard());
@@ -188,18 +183,18 @@ impl Turn {
     /// Never. Only this method removes the guard.
     pub async fn release(mut self) -> Result<Outcome, Error> {
         let guard = self.guard.take().expect("already released");
-        self.lock.recorder.note(&self.op, Event::Release);
+        self.lock.recorder.record(&self.op, Event::Release);
         let outcome = guard.release().await;
         let description = outcome.as_ref().map_or_else(ToString::to_string, |outcome| format!("{outcome:?}"));
-        self.lock.recorder.note(&self.op, Event::Released { outcome: description });
+        self.lock.recorder.record(&self.op, Event::Released { outcome: description });
         outcome
     }
 }
 
-impl Drop for Turn {
+impl Drop for RecordingGuard {
     fn drop(&mut self) {
         if self.guard.is_some() {
-            self.lock.recorder.note(&self.op, Event::Release);
+            self.lock.recorder.record(&self.op, Event::Release);
         }
     }
 }

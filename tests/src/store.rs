@@ -19,7 +19,7 @@ pub struct Store(Client);
 impl Store {
     /// Connects to `server` as its unrestricted user.
     pub async fn on(server: &Server) -> Self {
-        Self::at(&server.open_url()).await
+        Self::connect(&server.admin_url()).await
     }
 
     /// Connects to the server at `url`.
@@ -27,8 +27,7 @@ impl Store {
     /// # Panics
     ///
     /// If the connection fails.
-    // RENAME: connect
-    pub async fn at(url: &str) -> Self {
+    pub async fn connect(url: &str) -> Self {
         let mut builder = Builder::from_config(Config::from_url(url).expect("invalid store URL"));
         builder.set_policy(ReconnectPolicy::new_constant(0, 20));
         builder.with_connection_config(|connection| connection.connection_timeout = TIMEOUT);
@@ -46,16 +45,16 @@ impl Store {
         let fence = RedisFence::new(self.0.clone(), token.resource()).timeout(TIMEOUT);
         let read = FencedCommand::new("GET").key(&list);
         let Ok((claim, before)) = fence.claim_and_call(token, mark, read).await else { return };
-        recorder.note(op, Event::Claimed);
+        recorder.record(op, Event::Claimed);
         tokio::task::yield_now().await;
-        recorder.note(op, Event::Write { id: id.to_owned() });
+        recorder.record(op, Event::Write { id: id.to_owned() });
         let after = format!("{}{id} ", before.as_string().unwrap_or_default());
         let accepted = match claim.call(FencedCommand::new("SET").key(&list).arg(after)).await {
             Ok(_) => Some(true),
             Err(FenceError::Store(_)) => None,
             Err(_) => Some(false),
         };
-        recorder.note(op, Event::Wrote { id: id.to_owned(), accepted });
+        recorder.record(op, Event::Wrote { id: id.to_owned(), accepted });
     }
 
     /// Records the final contents of the lists of `locks` in the history.
@@ -63,15 +62,14 @@ impl Store {
     /// # Panics
     ///
     /// If the store cannot be read.
-    // RENAME: record_contents
-    pub async fn tell(&self, locks: &[String], recorder: &Recorder) {
+    pub async fn record_contents(&self, locks: &[String], recorder: &Recorder) {
         for lock in locks {
             let get =
                 fred::types::CustomCommand::new_static("GET", fred::types::ClusterHash::FirstKey, false);
             let list: Option<String> =
                 self.0.custom(get, vec![list_key(lock)]).await.expect("cannot read from the store");
             let writes = list.unwrap_or_default().split_whitespace().map(str::to_owned).collect();
-            recorder.note("", Event::Stored { lock: lock.clone(), writes });
+            recorder.record("", Event::Stored { lock: lock.clone(), writes });
         }
     }
 }

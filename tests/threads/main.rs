@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_via, client, take};
+use leasehold_tests::{acquire_free, builder_via, client};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -21,7 +21,7 @@ async fn until_threads(count: usize) {
 
 #[tokio::test]
 async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     until_threads(0).await;
     // Twice, because the next client starts a new thread.
@@ -30,20 +30,20 @@ async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
         for n in 0..5 {
             let client = client(&server).await;
             for lock in 0..100 {
-                guards.push(take(&client.lock(&format!("a{n}-{lock}")).unwrap()).await);
+                guards.push(acquire_free(&client.lock(&format!("a{n}-{lock}")).unwrap()).await);
             }
         }
         let distant = builder_via(&relay, &server).command_timeout(SOON);
-        guards.push(take(&distant.connect().await.unwrap().lock("distant").unwrap()).await);
+        guards.push(acquire_free(&distant.connect().await.unwrap().lock("distant").unwrap()).await);
         until_threads(1).await;
 
-        relay.hold(Direction::ToServer);
+        relay.pause(Direction::ToServer);
         drop(guards);
         let mut inspector = Inspector::on(&server).await;
-        eventually("one release is pending", SOON, async || inspector.left().await.len() == 1).await;
+        eventually("one release is pending", SOON, async || inspector.leftovers().await.len() == 1).await;
         until_threads(1).await;
-        relay.let_go();
-        inspector.nothing_left(SOON).await;
+        relay.resume();
+        inspector.wait_until_clean(SOON).await;
         until_threads(0).await;
     }
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use leasehold::{Client, ClientBuilder, Error, QuorumClient};
 use leasehold_testkit::{Direction, Relay, Server};
-use leasehold_tests::{builder_via, client, ms, options};
+use leasehold_tests::{builder_via, client, client_builder, ms};
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -36,7 +36,7 @@ fn with_unrelated_ca(url: &str) -> ClientBuilder {
 /// server's address and the error, or `None` if the server runs in a container and cannot read the files.
 async fn certificate_error(params: CertificateParams) -> Option<(String, Error)> {
     let server = Server::builder().tls().start().await;
-    if server.shut_in() {
+    if server.skip_in_container() {
         return None;
     }
     let key = KeyPair::generate().unwrap();
@@ -47,7 +47,7 @@ async fn certificate_error(params: CertificateParams) -> Option<(String, Error)>
     let command = ["CONFIG", "SET", "tls-cert-file", file, "tls-key-file", file];
     assert_eq!(server.admin().await.call(&command).await.error(), None);
     std::fs::remove_file(&path).unwrap();
-    let error = connect_error(options(&server).authorities(certificate.as_bytes())).await;
+    let error = connect_error(client_builder(&server).authorities(certificate.as_bytes())).await;
     Some((server.address().to_owned(), error))
 }
 
@@ -68,9 +68,9 @@ async fn web_server() -> String {
 
 #[tokio::test]
 async fn refused_connection() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     server.kill().await;
-    let error = connect_error(options(&server)).await;
+    let error = connect_error(client_builder(&server)).await;
     assert_eq!(error.to_string(), format!("cannot connect to {}: connection refused", server.address()));
 }
 
@@ -83,9 +83,9 @@ async fn missing_unix_socket() {
 
 #[tokio::test]
 async fn connect_timeout() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     server.pause().await;
-    let error = connect_error(options(&server).connect_timeout(ms(200))).await;
+    let error = connect_error(client_builder(&server).connect_timeout(ms(200))).await;
     assert_message(&error, &format!("cannot connect to {}: timed out", server.address()));
     server.resume().await;
 }
@@ -95,7 +95,7 @@ async fn command_timeout() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).command_timeout(ms(300)).connect().await.unwrap();
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
     assert_message(&error, &format!("{} did not reply in time; check", relay.address()));
 }
@@ -151,7 +151,7 @@ async fn certificate_for_another_host() {
 
 #[tokio::test]
 async fn tls_to_a_plain_port() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let builder = with_unrelated_ca(&format!("rediss://{}", server.address())).connect_timeout(ms(300));
     let error = connect_error(builder).await;
     let expected = format!(
@@ -180,7 +180,7 @@ async fn port_of_another_service() {
 
 #[tokio::test]
 async fn server_out_of_memory() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     assert_eq!(server.admin().await.call(&["CONFIG", "SET", "maxmemory", "1"]).await.error(), None);
     let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();

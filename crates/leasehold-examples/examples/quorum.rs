@@ -19,7 +19,7 @@ const LEASE: Duration = Duration::from_secs(2);
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut servers = Vec::new();
     for _ in 0..5 {
-        servers.push(Server::own().await);
+        servers.push(Server::dedicated().await);
     }
     println!("started five independent servers: {}", addresses(&servers));
 

@@ -21,6 +21,6 @@ pub async fn server_from_url(url: Option<String>) -> Result<(String, Option<Serv
     if let Some(url) = url.or_else(|| env::var("LEASEHOLD_URL").ok()) {
         return Ok((url, None));
     }
-    let server = Server::builder().own().try_start().await?;
-    Ok((server.open_url(), Some(server)))
+    let server = Server::builder().dedicated().try_start().await?;
+    Ok((server.admin_url(), Some(server)))
 }

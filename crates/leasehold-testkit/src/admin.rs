@@ -7,7 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::reply::Reply;
-use crate::wait::patience;
+use crate::wait::scale_timeout;
 
 /// A connection for sending raw commands, usually as the admin user.
 pub struct Admin {
@@ -32,7 +32,7 @@ impl Admin {
                 _ => Ok(admin),
             }
         };
-        match tokio::time::timeout(patience(Duration::from_secs(5)), connect).await {
+        match tokio::time::timeout(scale_timeout(Duration::from_secs(5)), connect).await {
             Ok(connected) => connected,
             Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "no reply to AUTH")),
         }

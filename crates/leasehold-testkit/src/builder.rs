@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::error::Error;
-use crate::notice::say;
+use crate::notice::print_notice;
 use crate::server::Server;
 use crate::source;
 use crate::wait::eventually;
@@ -19,14 +19,13 @@ impl Builder {
     #[must_use]
     pub fn arg(mut self, name: &str, value: &str) -> Self {
         self.0.directives.push((name.trim_start_matches('-').to_owned(), value.to_owned()));
-        self.own()
+        self.dedicated()
     }
 
     /// Starts a dedicated server even if `LEASEHOLD_TEST_ADDRESS` names a shared one. Tests that restart, pause or kill
     /// the server, or count its commands, need this.
     #[must_use]
-    // RENAME: dedicated
-    pub fn own(mut self) -> Self {
+    pub fn dedicated(mut self) -> Self {
         self.0.dedicated = true;
         self
     }
@@ -35,7 +34,7 @@ impl Builder {
     #[must_use]
     pub fn source(mut self, name: &'static str) -> Self {
         self.0.source = Some(name);
-        self.own()
+        self.dedicated()
     }
 
     /// Replaces the restricted user's `ACL SETUSER` rule. `<prefix>` is a placeholder for [`Server::prefix`].
@@ -59,14 +58,14 @@ impl Builder {
     #[must_use]
     pub fn password(mut self, password: &str) -> Self {
         self.0.password = Some(password.to_owned());
-        self.own()
+        self.dedicated()
     }
 
     /// Makes [`Server::url`] use a Unix socket.
     #[must_use]
     pub fn unix(mut self) -> Self {
         self.0.unix = true;
-        self.own()
+        self.dedicated()
     }
 
     /// Makes [`Server::url`] use TLS. The certificate is signed by a CA that is generated for this server.
@@ -107,14 +106,14 @@ impl Builder {
     /// # Panics
     /// If no server can be started, or if the test would be skipped while `LEASEHOLD_REQUIRE_ALL` is set.
     pub async fn with_clock(self) -> Option<(Server, Clock)> {
-        match self.own().try_with_clock().await {
+        match self.dedicated().try_with_clock().await {
             Ok(started) => Some(started),
             Err(error) => {
                 assert!(
                     std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(),
                     "cannot step the server's clock, and LEASEHOLD_REQUIRE_ALL forbids skipping the test: {error}"
                 );
-                say(&format!("SKIPPED: cannot step the server's clock: {error}"));
+                print_notice(&format!("SKIPPED: cannot step the server's clock: {error}"));
                 None
             }
         }
@@ -163,9 +162,8 @@ impl Server {
     ///
     /// # Panics
     /// If no server can be started. The message says what to install.
-    // RENAME: dedicated
-    pub async fn own() -> Self {
-        Self::builder().own().start().await
+    pub async fn dedicated() -> Self {
+        Self::builder().dedicated().start().await
     }
 
     /// Starts a replica of this server with the same users, and waits for the initial sync. To simulate a failover,
@@ -181,8 +179,7 @@ impl Server {
     ///
     /// # Panics
     /// If the replica cannot be started or does not sync.
-    // RENAME: replica_with_clock
-    pub async fn replica_by(&self, clock: &Clock) -> Self {
+    pub async fn replica_with_clock(&self, clock: &Clock) -> Self {
         self.start_replica(Some(clock)).await
     }
 

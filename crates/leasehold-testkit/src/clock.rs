@@ -46,8 +46,7 @@ impl Clock {
     ///
     /// # Panics
     /// If scripts do not see the new time within 30 seconds.
-    // RENAME: set_ahead
-    pub async fn ahead(&self, server: &Server, offset: Duration) {
+    pub async fn set_ahead(&self, server: &Server, offset: Duration) {
         self.step(server, micros(offset)).await;
     }
 
@@ -55,8 +54,7 @@ impl Clock {
     ///
     /// # Panics
     /// If scripts do not see the new time within 30 seconds.
-    // RENAME: set_behind
-    pub async fn behind(&self, server: &Server, offset: Duration) {
+    pub async fn set_behind(&self, server: &Server, offset: Duration) {
         self.step(server, -micros(offset)).await;
     }
 

@@ -10,8 +10,7 @@ use crate::user::{User, Users};
 ///
 /// This is exactly the rule that leasehold documents. The testkit does not depend on leasehold, so an integration test
 /// checks that the two match.
-// RENAME: ACL_RULE
-pub const RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
+pub const ACL_RULE: &str = "~<prefix>* ~{<prefix>* &<prefix>push:* \
     +evalsha +eval +ping +subscribe +client|setname +client|id +info +select \
     +client|tracking +client|caching \
     +time +exists +type +pttl +pexpire +del \
@@ -59,7 +58,7 @@ impl Config {
 
     /// Returns the restricted user's ACL rule for `prefix`.
     pub(crate) fn acl_rule(&self, prefix: &str) -> String {
-        self.acl_rule.as_deref().unwrap_or(RULE).replace("<prefix>", prefix)
+        self.acl_rule.as_deref().unwrap_or(ACL_RULE).replace("<prefix>", prefix)
     }
 
     /// Returns the configuration file for a server whose data directory is `dir`.

@@ -54,14 +54,14 @@ pub use admin::Admin;
 pub use aof::AofPosition;
 pub use builder::Builder;
 pub use clock::Clock;
-pub use config::RULE;
+pub use config::ACL_RULE;
 pub use error::Error;
 #[cfg(feature = "history")]
 pub use history::{Event, History, Hold, Line, Recorder, Write};
 pub use inspect::{Stats, keys, stats};
-pub use notice::say;
+pub use notice::print_notice;
 pub use proxy::{Fault, Proxy, ProxyCounts, Push, PushFault, Request, ShardingProxy};
 pub use relay::{Conn, Direction, Relay};
 pub use reply::Reply;
 pub use server::Server;
-pub use wait::{eventually, patience};
+pub use wait::{eventually, scale_timeout};

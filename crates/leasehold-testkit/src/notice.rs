@@ -3,8 +3,7 @@
 use std::io::Write as _;
 
 /// Prints a line to stderr, bypassing the test harness's output capture.
-// RENAME: print_notice
-pub fn say(line: &str) {
+pub fn print_notice(line: &str) {
     // A closed stderr must not fail the test.
     let _ = writeln!(std::io::stderr(), "leasehold-testkit: {line}");
 }

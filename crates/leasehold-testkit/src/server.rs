@@ -8,7 +8,7 @@ use crate::admin::Admin;
 use crate::aof::AofPosition;
 use crate::config::Config;
 use crate::error::Error;
-use crate::notice::say;
+use crate::notice::print_notice;
 use crate::source::{self, Endpoint, Instance};
 use crate::user::Users;
 
@@ -86,8 +86,7 @@ impl Server {
     ///
     /// Prefer [`url`](Self::url), which also tests that the documented ACL rule is sufficient.
     #[must_use]
-    // RENAME: admin_url
-    pub fn open_url(&self) -> String {
+    pub fn admin_url(&self) -> String {
         format!("redis://{}{}", self.users().admin.url_userinfo(), self.plain_address())
     }
 
@@ -110,8 +109,7 @@ impl Server {
 
     /// Returns the PEM certificate of the CA that signed the server's certificate, or `None` without TLS.
     #[must_use]
-    // RENAME: ca_certificate
-    pub fn authority(&self) -> Option<&str> {
+    pub fn ca_certificate(&self) -> Option<&str> {
         self.ca_certificate.as_deref()
     }
 
@@ -149,11 +147,10 @@ impl Server {
     /// Tests cannot access a container's files, and the container cannot connect to other test servers. Simulated power
     /// failures and replicas therefore do not work there.
     #[must_use]
-    // RENAME: skip_in_container
-    pub fn shut_in(&self) -> bool {
+    pub fn skip_in_container(&self) -> bool {
         let in_container = self.source == "container";
         if in_container {
-            say("SKIPPED: a test does not work with a server in a container");
+            print_notice("SKIPPED: a test does not work with a server in a container");
         }
         in_container
     }
@@ -192,8 +189,7 @@ impl Server {
     ///
     /// # Panics
     /// If the server is not a local process that was configured with `.arg("appendonly", "yes")`.
-    // RENAME: aof_position
-    pub async fn synced(&self) -> AofPosition {
+    pub async fn aof_position(&self) -> AofPosition {
         or_panic("read the append-only file of", self.instance.lock().await.aof_position())
     }
 

@@ -4,8 +4,7 @@ use std::time::{Duration, Instant};
 
 /// Multiplies `timeout` by `LEASEHOLD_TEST_PATIENCE`, which defaults to 1. Set the variable on slow machines.
 #[must_use]
-// RENAME: scale_timeout
-pub fn patience(timeout: Duration) -> Duration {
+pub fn scale_timeout(timeout: Duration) -> Duration {
     let factor = std::env::var("LEASEHOLD_TEST_PATIENCE").ok().and_then(|value| value.parse::<f64>().ok());
     timeout.mul_f64(factor.filter(|factor| factor.is_finite() && *factor > 0.0).unwrap_or(1.0))
 }
@@ -17,7 +16,7 @@ pub fn patience(timeout: Duration) -> Duration {
 /// `condition`.
 pub async fn eventually(condition: &str, timeout: Duration, mut check: impl AsyncFnMut() -> bool) {
     let start = Instant::now();
-    let timeout = patience(timeout);
+    let timeout = scale_timeout(timeout);
     loop {
         let timed_out = start.elapsed() >= timeout;
         if check().await {

@@ -22,7 +22,7 @@ fn is_child() -> bool {
 #[tokio::test]
 async fn killed_test_leaves_no_server_or_directory() -> std::io::Result<()> {
     if is_child() {
-        let server = Server::own().await;
+        let server = Server::dedicated().await;
         let dir = server.admin().await.call(&["CONFIG", "GET", "dir"]).await.texts().pop();
         println!("\nserver {} {} {}", server.address(), dir.unwrap_or_default(), server.source());
         tokio::time::sleep(Duration::from_secs(60)).await;
@@ -50,7 +50,7 @@ async fn shared_server_isolates_tests_and_cleans_up() -> std::io::Result<()> {
         let (one, two) = (Server::start().await, Server::start().await);
         assert_eq!(one.address(), two.address());
         assert_ne!((one.prefix(), one.url()), (two.prefix(), two.url()));
-        let dedicated = Server::own().await;
+        let dedicated = Server::dedicated().await;
         assert_ne!(dedicated.address(), one.address());
         dedicated.restart().await;
         let mut admin = one.admin().await;
@@ -61,10 +61,10 @@ async fn shared_server_isolates_tests_and_cleans_up() -> std::io::Result<()> {
         assert_eq!(admin.call(&["ACL", "USERS"]).await.array().len(), 5);
         return Ok(());
     }
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     server.admin().await.call(&["SET", "other", "1"]).await;
     let output = child("shared_server_isolates_tests_and_cleans_up")?
-        .env("LEASEHOLD_TEST_ADDRESS", server.open_url())
+        .env("LEASEHOLD_TEST_ADDRESS", server.admin_url())
         .env_remove("LEASEHOLD_TEST_SERVER")
         .output()?;
     let stderr = String::from_utf8_lossy(&output.stderr);

@@ -21,7 +21,7 @@ struct Fixture {
 
 impl Fixture {
     async fn start() -> Self {
-        let server = Server::own().await;
+        let server = Server::dedicated().await;
         let proxy = Proxy::to(&server);
         let client = login(&server, &proxy).await;
         Self { server, proxy, client }
@@ -36,10 +36,10 @@ impl Fixture {
 
 #[tokio::test]
 async fn drops_a_request_or_its_reply() {
-    for (fault, ran) in [(Fault::Lost, 1), (Fault::Unanswered, 2)] {
+    for (fault, ran) in [(Fault::Lost, 1), (Fault::ReplyLost, 2)] {
         let mut fixture = Fixture::start().await;
         // Affects the second script call. Other commands are not counted.
-        fixture.proxy.strike(1, fault.clone());
+        fixture.proxy.inject(1, fault.clone());
         assert_eq!(fixture.client.call(&INCREMENT).await.int(), 1);
         assert_eq!(fixture.client.call(&["PING"]).await.text(), "PONG");
         assert!(fixture.client.try_call(&INCREMENT).await.is_err(), "{fault:?}: the connection must be cut");
@@ -50,8 +50,8 @@ async fn drops_a_request_or_its_reply() {
             ran + 1,
             "{fault:?}: the fault must be injected only once"
         );
-        let counts = fixture.proxy.seen();
-        assert_eq!((counts.scripts, counts.struck), (3, 1));
+        let counts = fixture.proxy.counts();
+        assert_eq!((counts.scripts, counts.faults), (3, 1));
         assert!(counts.requests > 3);
     }
 }
@@ -59,32 +59,32 @@ async fn drops_a_request_or_its_reply() {
 #[tokio::test]
 async fn delayed_request_arrives_after_the_client_disconnects() {
     let mut fixture = Fixture::start().await;
-    fixture.proxy.strike(0, Fault::Late(Duration::from_secs(2)));
+    fixture.proxy.inject(0, Fault::Delayed(Duration::from_secs(2)));
     let result = tokio::time::timeout(Duration::from_millis(100), fixture.client.try_call(&INCREMENT)).await;
     assert!(result.is_err());
     assert_eq!(fixture.count().await, 0);
     let Fixture { server, proxy, client } = fixture;
     drop(client);
-    proxy.settled(TIMEOUT).await;
+    proxy.wait_until_drained(TIMEOUT).await;
     assert_eq!(server.admin().await.call(&["GET", "t:n"]).await.int(), 1);
 }
 
 #[tokio::test]
 async fn duplicated_request_gets_one_reply() {
     let mut fixture = Fixture::start().await;
-    fixture.proxy.strike(0, Fault::Twice);
+    fixture.proxy.inject(0, Fault::Duplicated);
     assert_eq!(fixture.client.call(&INCREMENT).await.int(), 1);
     assert_eq!(fixture.client.call(&INCREMENT).await.int(), 3, "the duplicate reply must be discarded");
-    fixture.proxy.strike(2, Fault::Again(Duration::from_millis(50)));
+    fixture.proxy.inject(2, Fault::Replayed(Duration::from_millis(50)));
     assert_eq!(fixture.client.call(&INCREMENT).await.int(), 4);
-    fixture.proxy.settled(TIMEOUT).await;
+    fixture.proxy.wait_until_drained(TIMEOUT).await;
     assert_eq!(fixture.count().await, 5, "the copy must arrive on a separate connection");
 }
 
 #[tokio::test]
 async fn runs_a_command_before_a_request() {
     let mut fixture = Fixture::start().await;
-    fixture.proxy.strike(0, Fault::Overtaken(["SET", "t:n", "10"].map(str::to_owned).into()));
+    fixture.proxy.inject(0, Fault::PrecededBy(["SET", "t:n", "10"].map(str::to_owned).into()));
     assert_eq!(fixture.client.call(&INCREMENT).await.int(), 11);
 }
 
@@ -99,10 +99,10 @@ async fn received(fault: PushFault) -> Vec<String> {
     for n in 0..3 {
         assert_eq!(admin.call(&["PUBLISH", "t:push:x", &n.to_string()]).await.int(), 1);
     }
-    eventually("all messages have reached the proxy", TIMEOUT, async || fixture.proxy.seen().pushes == 3)
+    eventually("all messages have reached the proxy", TIMEOUT, async || fixture.proxy.counts().pushes == 3)
         .await;
     // Wait for the delayed message.
-    fixture.proxy.settled(TIMEOUT).await;
+    fixture.proxy.wait_until_drained(TIMEOUT).await;
     admin.call(&["PUBLISH", "t:push:x", "end"]).await;
     loop {
         let text = fixture.client.next().await.array().last().map(Reply::text).unwrap_or_default();
@@ -118,7 +118,7 @@ async fn drops_delays_duplicates_and_swaps_pushes() {
     // Much longer than the other messages need to overtake the first.
     let delay = Duration::from_secs(2);
     assert_eq!(received(PushFault::Lost).await, ["1", "2"]);
-    assert_eq!(received(PushFault::Late(delay)).await, ["1", "2", "0"]);
-    assert_eq!(received(PushFault::Twice).await, ["0", "0", "1", "2"]);
+    assert_eq!(received(PushFault::Delayed(delay)).await, ["1", "2", "0"]);
+    assert_eq!(received(PushFault::Duplicated).await, ["0", "0", "1", "2"]);
     assert_eq!(received(PushFault::Swapped(TIMEOUT)).await, ["1", "0", "2"]);
 }

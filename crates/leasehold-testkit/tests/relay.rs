@@ -17,16 +17,16 @@ async fn pauses_one_direction_of_one_connection() -> std::io::Result<()> {
     let (mut one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
     let key = format!("{}n", server.prefix());
 
-    relay.conn(0).hold(Direction::ToClient);
+    relay.conn(0).pause(Direction::ToClient);
     assert!(times_out(&mut one, &["INCR", &key]).await);
     assert_eq!(two.call(&["GET", &key]).await.int(), 1, "the command must reach the server");
-    relay.conn(0).let_go();
+    relay.conn(0).resume();
     assert_eq!(one.next().await.int(), 1);
 
-    relay.conn(0).hold(Direction::ToServer);
+    relay.conn(0).pause(Direction::ToServer);
     assert!(times_out(&mut one, &["INCR", &key]).await);
     assert_eq!(two.call(&["GET", &key]).await.int(), 1, "the command must not reach the server");
-    relay.let_go();
+    relay.resume();
     assert_eq!(one.next().await.int(), 2);
     Ok(())
 }
@@ -38,11 +38,11 @@ async fn cut_discards_buffered_bytes() -> std::io::Result<()> {
     let (mut one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
     let key = format!("{}n", server.prefix());
 
-    relay.conn(0).hold(Direction::ToServer);
+    relay.conn(0).pause(Direction::ToServer);
     assert!(times_out(&mut one, &["INCR", &key]).await);
     relay.conn(0).cut();
     assert!(one.try_next().await.is_err());
-    relay.let_go();
+    relay.resume();
     assert!(two.call(&["GET", &key]).await.is_nil());
     let numbers = relay.conns().iter().map(leasehold_testkit::Conn::number).collect::<Vec<_>>();
     assert_eq!(numbers, [1]);
@@ -53,10 +53,10 @@ async fn cut_discards_buffered_bytes() -> std::io::Result<()> {
 async fn pause_applies_to_new_connections() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     let login = tokio::time::timeout(Duration::from_millis(100), server.login(&relay.address())).await;
     assert!(login.is_err(), "the login must time out");
-    relay.let_go();
+    relay.resume();
     server.login(&relay.address()).await?;
     Ok(())
 }
@@ -80,18 +80,18 @@ async fn refuse_keeps_open_connections_and_cut_closes_them() -> std::io::Result<
 
 #[tokio::test]
 async fn finds_a_connection_by_its_client_list_entry() -> std::io::Result<()> {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let (_one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
     two.call(&["SUBSCRIBE", &format!("{}push:a", server.prefix())]).await;
-    let push = relay.conn_of(&mut server.admin().await, "sub=1").await;
+    let push = relay.find_conn(&mut server.admin().await, "sub=1").await;
     assert_eq!(push.map(|conn| conn.number()), Some(1));
     Ok(())
 }
 
 #[tokio::test]
 async fn commands_are_counted() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let before = stats(&mut admin).await;
     admin.call(&["EVAL", "return redis.call('INCR', KEYS[1])", "1", "t:n"]).await;

@@ -6,7 +6,7 @@ use leasehold_testkit::{Admin, Relay, Server, keys};
 
 #[tokio::test]
 async fn restarts_empty_on_the_same_port() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     admin.call(&["SET", "t:a", "1"]).await;
     assert_eq!(keys(&mut admin).await, ["t:a"]);
@@ -25,7 +25,7 @@ async fn keeps_data_across_a_restart_with_aof() {
 
 #[tokio::test]
 async fn pause_delays_replies_and_kill_closes_the_port() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     server.pause().await;
     let result = tokio::time::timeout(Duration::from_millis(100), admin.try_call(&["PING"])).await;
@@ -74,12 +74,12 @@ async fn supports_password_login_and_unix_sockets() -> std::io::Result<()> {
 #[tokio::test]
 async fn power_failure_loses_unsynced_writes() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
-    if server.shut_in() {
+    if server.skip_in_container() {
         return;
     }
     let mut admin = server.admin().await;
     admin.call(&["SET", "t:a", "1"]).await;
-    let position = server.synced().await;
+    let position = server.aof_position().await;
     admin.call(&["SET", "t:a", "2"]).await;
     server.restart().await;
     assert_eq!(
@@ -93,8 +93,8 @@ async fn power_failure_loses_unsynced_writes() {
 
 #[tokio::test]
 async fn promoted_replica_serves_clients_without_later_writes() {
-    let server = Server::own().await;
-    if server.shut_in() {
+    let server = Server::dedicated().await;
+    if server.skip_in_container() {
         return;
     }
     let relay = Relay::to(&server);
@@ -105,7 +105,7 @@ async fn promoted_replica_serves_clients_without_later_writes() {
     assert!(replica.admin().await.call(&["SET", "t:a", "9"]).await.error().is_some());
     replica.promote().await;
     admin.call(&["SET", "t:a", "2"]).await;
-    relay.lead_to(&replica);
+    relay.redirect_to(&replica);
     let client = server.login(&relay.address()).await;
     let mut client =
         client.unwrap_or_else(|error| panic!("the replica must accept the primary's users: {error}"));
@@ -118,14 +118,14 @@ async fn clock_steps_in_both_directions() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let mut admin = server.admin().await;
     admin.call(&["SET", "t:a", "1", "PX", "30000"]).await;
-    clock.behind(&server, Duration::from_secs(60)).await;
+    clock.set_behind(&server, Duration::from_secs(60)).await;
     assert!(admin.call(&["PTTL", "t:a"]).await.int() > 60_000);
-    clock.ahead(&server, Duration::from_secs(60)).await;
+    clock.set_ahead(&server, Duration::from_secs(60)).await;
     assert!(admin.call(&["GET", "t:a"]).await.is_nil());
     server.restart().await;
     admin = server.admin().await;
     let time = async |admin: &mut Admin| admin.call(&["TIME"]).await.array()[0].int();
     let time_ahead = time(&mut admin).await;
-    clock.ahead(&server, Duration::ZERO).await;
+    clock.set_ahead(&server, Duration::ZERO).await;
     assert!(time_ahead - time(&mut admin).await > 30, "the clock offset must survive a restart");
 }

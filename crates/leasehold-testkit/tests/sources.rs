@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use leasehold_testkit::{Server, keys, say};
+use leasehold_testkit::{Server, keys, print_notice};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -35,7 +35,7 @@ async fn check_lifecycle(server: &Server) {
 /// Checks that a client that trusts the generated CA can connect with TLS.
 async fn check_tls(server: &Server) -> std::io::Result<()> {
     assert!(server.url().starts_with("rediss://"));
-    let pem = server.authority().unwrap_or_default().as_bytes();
+    let pem = server.ca_certificate().unwrap_or_default().as_bytes();
     let ca = CertificateDer::from_pem_slice(pem).map_err(std::io::Error::other)?;
     let mut roots = RootCertStore::empty();
     roots.add(ca).map_err(std::io::Error::other)?;
@@ -57,7 +57,7 @@ async fn check_tls(server: &Server) -> std::io::Result<()> {
 #[tokio::test]
 async fn binary_source() -> std::io::Result<()> {
     let Ok(server) = Server::builder().source("binary").tls().try_start().await else {
-        say("SKIPPED: no server binary on the PATH");
+        print_notice("SKIPPED: no server binary on the PATH");
         return Ok(());
     };
     check_tls(&server).await?;
@@ -70,13 +70,13 @@ async fn container_source() -> std::io::Result<()> {
     let start = Instant::now();
     match Server::builder().source("container").tls().try_start().await {
         Ok(server) => {
-            say(&format!("a container was ready after {:?}", start.elapsed()));
+            print_notice(&format!("a container was ready after {:?}", start.elapsed()));
             check_tls(&server).await?;
             check_lifecycle(&server).await;
         }
         // CI starts a container engine and sets this variable. Elsewhere a missing engine is not a failure.
         Err(error) if std::env::var_os("LEASEHOLD_TEST_IMAGE").is_none() => {
-            say(&format!("SKIPPED, no container was tested: {error}"));
+            print_notice(&format!("SKIPPED, no container was tested: {error}"));
         }
         Err(error) => panic!("{error}"),
     }
@@ -92,7 +92,7 @@ async fn package_source() -> std::io::Result<()> {
             check_lifecycle(&server).await;
         }
         Err(error) if std::env::var_os("CI").is_none() => {
-            say(&format!("SKIPPED, no package was tested: {error}"));
+            print_notice(&format!("SKIPPED, no package was tested: {error}"));
         }
         Err(error) => panic!("{error}"),
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use leasehold_testkit::Server;
-use leasehold_tests::cancel::{Cut, poll_up_to};
+use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 
@@ -18,16 +18,16 @@ const MAX_POLLS: usize = 60;
 async fn for_each_kind_in_isolation(test: impl AsyncFn(&mut Fixture)) {
     for kind in KINDS {
         println!("{kind:?}");
-        let mut fixture = Fixture::on(Server::own().await, kind).await;
+        let mut fixture = Fixture::on(Server::dedicated().await, kind).await;
         // Load the scripts and open the push connection, since both need extra polls.
         fixture.until_free().await;
-        let conflicting = fixture.rival().take().await;
+        let conflicting = fixture.rival().acquire_free().await;
         let handle = fixture.handle();
         let warm = tokio::spawn(async move { drop(handle.acquire().await.unwrap()) });
         fixture.until_queued().await;
         drop(conflicting);
         warm.await.unwrap();
-        fixture.inspector.nothing_left(TIMEOUT).await;
+        fixture.inspector.wait_until_clean(TIMEOUT).await;
         test(&mut fixture).await;
     }
 }
@@ -35,7 +35,7 @@ async fn for_each_kind_in_isolation(test: impl AsyncFn(&mut Fixture)) {
 #[tokio::test]
 async fn every_kind_cancels_at_any_poll_when_free() {
     for_each_kind_in_isolation(async |fixture: &mut Fixture| {
-        for when in [Cut::AtOnce, Cut::WhenWoken] {
+        for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
             for polls in 1..=MAX_POLLS {
                 assert!(polls < MAX_POLLS, "the call never completes");
                 let handle = fixture.handle();
@@ -44,7 +44,7 @@ async fn every_kind_cancels_at_any_poll_when_free() {
                     handle.acquire().await.unwrap().release().await.unwrap()
                 });
                 let done = done.await.is_some();
-                fixture.inspector.nothing_left(TIMEOUT).await;
+                fixture.inspector.wait_until_clean(TIMEOUT).await;
                 if done {
                     assert!(polls > 2, "the call was never cancelled");
                     break;
@@ -58,11 +58,11 @@ async fn every_kind_cancels_at_any_poll_when_free() {
 #[tokio::test]
 async fn every_kind_cancels_at_any_poll_when_contended() {
     for_each_kind_in_isolation(async |fixture: &mut Fixture| {
-        for when in [Cut::AtOnce, Cut::WhenWoken] {
+        for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
             for polls in 1..=MAX_POLLS {
                 assert!(polls < MAX_POLLS, "the call never completes");
                 let done = poll_contended(fixture, when, polls).await;
-                fixture.inspector.nothing_left(TIMEOUT).await;
+                fixture.inspector.wait_until_clean(TIMEOUT).await;
                 if done {
                     assert!(polls > 2, "the call was never cancelled");
                     break;
@@ -75,12 +75,12 @@ async fn every_kind_cancels_at_any_poll_when_contended() {
 
 /// Polls an acquire up to `polls` times and returns whether it completed. A conflicting hold is released once
 /// the acquire is queued or has ended.
-async fn poll_contended(fixture: &Fixture, when: Cut, polls: usize) -> bool {
-    let conflicting = fixture.rival().take().await;
+async fn poll_contended(fixture: &Fixture, when: CancelPoint, polls: usize) -> bool {
+    let conflicting = fixture.rival().acquire_free().await;
     let ended = Arc::new(AtomicBool::new(false));
     let release = tokio::spawn({
         let (mut inspector, name, ended) =
-            (Inspector::on(&fixture.server).await, fixture.kind.waits_at("a"), ended.clone());
+            (Inspector::on(&fixture.server).await, fixture.kind.queue_name("a"), ended.clone());
         async move {
             while inspector.queued(&name).await == 0 && !ended.load(Ordering::Acquire) {
                 tokio::task::yield_now().await;

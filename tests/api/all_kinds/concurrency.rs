@@ -30,7 +30,7 @@ async fn assert_no_lost_update(kinds: &'static [Kind]) {
                 let (mut rng, mut rounds) = (Rng::new(n * 4 + task), 0);
                 for _ in 0..25 {
                     let kind = *rng.one_of(kinds);
-                    let handle = kind.of(&client, "a");
+                    let handle = kind.handle(&client, "a");
                     let hold = if rng.once_in(2) {
                         handle.try_acquire().await.unwrap()
                     } else {

@@ -38,14 +38,14 @@ async fn assert_not_overtaken(many: Kind, one: Kind) {
     let client = client(&server).await;
     let (history, mut looping) = (History::default(), JoinSet::new());
     for _ in 0..20 {
-        let (history, handle) = (history.clone(), many.of(&client, "a"));
+        let (history, handle) = (history.clone(), many.handle(&client, "a"));
         looping.spawn(async move {
             loop {
                 history.acquire_once(&handle).await;
             }
         });
     }
-    let handle = one.of(&client, "a");
+    let handle = one.handle(&client, "a");
     let mut samples = Vec::new();
     for round in 0..20 {
         let entered = tokio::time::timeout(TIMEOUT * 2, history.acquire_once(&handle))

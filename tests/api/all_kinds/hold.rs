@@ -14,19 +14,19 @@ async fn every_kind_acquires_excludes_and_releases() {
         let (handle, rival) = (fixture.handle(), fixture.rival());
         let mut last = Vec::new();
         for _ in 0..2 {
-            assert!(handle.seen().await.is_empty() && rival.seen().await.is_empty());
-            let hold = handle.take().await;
+            assert!(handle.inspect_holds().await.is_empty() && rival.inspect_holds().await.is_empty());
+            let hold = handle.acquire_free().await;
             assert_eq!((hold.is_held(), hold.state()), (true, HoldState::Safe));
             assert!(rival.try_acquire().await.unwrap().is_none());
             let holds = hold.holds();
-            assert_eq!(handle.seen().await.len(), holds.len());
+            assert_eq!(handle.inspect_holds().await.len(), holds.len());
             assert!(tokens(&hold) > last, "tokens increase");
             last = tokens(&hold);
             assert!(hold.confirm().await.unwrap() > Duration::ZERO);
             assert_eq!(hold.release().await.unwrap(), Outcome::Released);
             assert!(holds.iter().all(|held| held.state() == HoldState::Released));
         }
-        let conflicting = rival.take().await;
+        let conflicting = rival.acquire_free().await;
         assert!(handle.try_acquire().await.unwrap().is_none());
         assert_eq!(conflicting.release().await.unwrap(), Outcome::Released);
     })
@@ -36,9 +36,9 @@ async fn every_kind_acquires_excludes_and_releases() {
 #[tokio::test]
 async fn every_kind_is_renewed_while_its_guard_lives() {
     for_each_kind(|fixture: Fixture| async move {
-        let hold = fixture.handle().renewed(Duration::from_secs(12)).take().await;
+        let hold = fixture.handle().renewed(Duration::from_secs(12)).acquire_free().await;
         eventually("every hold is renewed", TIMEOUT, async || {
-            let seen = fixture.kind.of(&fixture.two, "a").seen().await;
+            let seen = fixture.kind.handle(&fixture.two, "a").inspect_holds().await;
             assert!(!seen.is_empty(), "the hold expired");
             seen.iter().all(|hold| {
                 let renewed = hold.renewed_ago().unwrap() + Duration::from_secs(1);
@@ -54,9 +54,9 @@ async fn every_kind_is_renewed_while_its_guard_lives() {
 #[tokio::test]
 async fn inspect_shows_the_holder_of_every_kind() {
     for_each_kind(|fixture: Fixture| async move {
-        let hold = fixture.handle().label("report").fixed(Duration::from_secs(60)).take().await;
+        let hold = fixture.handle().label("report").fixed(Duration::from_secs(60)).acquire_free().await;
         tokio::time::sleep(Duration::from_millis(20)).await; // so that the hold has a measurable age
-        let seen = fixture.kind.of(&fixture.two, "a").seen().await;
+        let seen = fixture.kind.handle(&fixture.two, "a").inspect_holds().await;
         let holds = hold.holds();
         assert_eq!(seen.len(), holds.len());
         for (seen, held) in seen.iter().zip(&holds) {
@@ -77,9 +77,9 @@ async fn inspect_shows_the_holder_of_every_kind() {
 #[tokio::test]
 async fn force_release_ends_only_the_inspected_hold() {
     for_each_kind(|fixture: Fixture| async move {
-        let operator = fixture.kind.of(&fixture.two, "a");
-        let hold = fixture.handle().take().await;
-        let seen = operator.seen().await;
+        let operator = fixture.kind.handle(&fixture.two, "a");
+        let hold = fixture.handle().acquire_free().await;
+        let seen = operator.inspect_holds().await;
         for one in &seen {
             assert_eq!(operator.force_release(one).await.unwrap(), Evicted::Freed);
             assert_eq!(
@@ -88,7 +88,7 @@ async fn force_release_ends_only_the_inspected_hold() {
                 "the hold is already gone"
             );
         }
-        let next = fixture.kind.whole().of(&fixture.two, "a").take().await;
+        let next = fixture.kind.exclusive().handle(&fixture.two, "a").acquire_free().await;
         for one in &seen {
             assert_eq!(
                 operator.force_release(one).await.unwrap(),

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use leasehold::{ErrorKind, Evicted, Held, HoldState, LostReason, Outcome, SeenHold};
-use leasehold_testkit::{Server, eventually, patience};
+use leasehold_testkit::{Server, eventually, scale_timeout};
 use leasehold_tests::client;
 use leasehold_tests::kinds::{Hold, KINDS};
 
@@ -15,7 +15,8 @@ use crate::support::{DropFlag, TIMEOUT};
 /// Asserts that every accessor reports the loss, and that the state changes only once.
 async fn assert_lost(hold: Hold, reason: LostReason) {
     let mut states: Vec<_> = hold.holds().iter().map(Held::states).collect();
-    let reported = tokio::time::timeout(patience(TIMEOUT), hold.lost()).await.expect("the loss is reported");
+    let reported =
+        tokio::time::timeout(scale_timeout(TIMEOUT), hold.lost()).await.expect("the loss is reported");
     assert_eq!(reported, reason);
     assert!(!hold.is_held());
     assert_eq!(hold.state(), HoldState::Lost(reason));
@@ -43,7 +44,7 @@ async fn assert_lost(hold: Hold, reason: LostReason) {
 async fn deleted_hold_is_lost_as_gone() {
     for_each_kind(|mut fixture: Fixture| async move {
         // The next renewal detects the loss.
-        let hold = fixture.handle().renewed(Duration::from_secs(12)).take().await;
+        let hold = fixture.handle().renewed(Duration::from_secs(12)).acquire_free().await;
         fixture.delete_record().await;
         assert_lost(hold, LostReason::Gone).await;
         fixture.until_free().await;
@@ -58,9 +59,9 @@ async fn force_released_hold_is_lost_as_taken() {
         let other = fixture.two.lock("other").unwrap().acquire().await.unwrap();
         let waited = fixture.one.lock("other").unwrap().acquire_within(Duration::from_secs(3)).await;
         assert!(waited.unwrap().is_busy());
-        let hold = fixture.handle().renewed(Duration::from_secs(3_600)).take().await;
-        let operator = fixture.kind.of(&fixture.two, "a");
-        let seen = operator.seen().await.pop().unwrap();
+        let hold = fixture.handle().renewed(Duration::from_secs(3_600)).acquire_free().await;
+        let operator = fixture.kind.handle(&fixture.two, "a");
+        let seen = operator.inspect_holds().await.pop().unwrap();
         assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
         assert_lost(hold, LostReason::Taken).await;
         drop(other);
@@ -71,7 +72,7 @@ async fn force_released_hold_is_lost_as_taken() {
 #[tokio::test]
 async fn expired_hold_is_lost_and_admits_a_waiter() {
     for_each_kind(|fixture: Fixture| async move {
-        let hold = fixture.handle().fixed(Duration::from_secs(3)).take().await;
+        let hold = fixture.handle().fixed(Duration::from_secs(3)).acquire_free().await;
         let rival = fixture.rival();
         let next = tokio::spawn(async move { rival.acquire().await.unwrap() });
         assert_lost(hold, LostReason::Expired).await;
@@ -84,7 +85,7 @@ async fn expired_hold_is_lost_and_admits_a_waiter() {
 #[tokio::test]
 async fn max_hold_ends_every_kind() {
     for_each_kind(|fixture: Fixture| async move {
-        let hold = fixture.handle().max_hold(Duration::from_millis(400)).take().await;
+        let hold = fixture.handle().max_hold(Duration::from_millis(400)).acquire_free().await;
         assert_lost(hold, LostReason::MaxHold).await;
         fixture.until_free().await;
     })
@@ -94,11 +95,11 @@ async fn max_hold_ends_every_kind() {
 #[tokio::test]
 async fn close_ends_holds_and_waits_of_every_kind() {
     for_each_kind(|mut fixture: Fixture| async move {
-        let hold = fixture.handle().take().await;
-        let conflicting = fixture.kind.rival(&fixture.two, "b").take().await;
-        let waiter = fixture.kind.of(&fixture.one, "b");
+        let hold = fixture.handle().acquire_free().await;
+        let conflicting = fixture.kind.rival(&fixture.two, "b").acquire_free().await;
+        let waiter = fixture.kind.handle(&fixture.one, "b");
         let waiter = tokio::spawn(async move { waiter.acquire().await.map(drop) });
-        fixture.inspector.queue_is(&fixture.kind.waits_at("b"), 1).await;
+        fixture.inspector.wait_for_queue_len(&fixture.kind.queue_name("b"), 1).await;
         fixture.one.close_within(TIMEOUT).await;
         assert_eq!(waiter.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
         assert_eq!(hold.lost().await, LostReason::Closed);
@@ -112,17 +113,17 @@ async fn close_ends_holds_and_waits_of_every_kind() {
 
 #[tokio::test]
 async fn holds_on_a_dead_server_are_lost_as_unreachable() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut holds = Vec::new();
     for (n, kind) in KINDS.into_iter().enumerate() {
         let lease = Duration::from_secs(4);
-        holds.push(kind.of(&client, &format!("a{n}")).renewed(lease).take().await);
+        holds.push(kind.handle(&client, &format!("a{n}")).renewed(lease).acquire_free().await);
     }
     server.kill().await;
     for hold in holds {
         let reason =
-            tokio::time::timeout(patience(TIMEOUT), hold.lost()).await.expect("the loss is reported");
+            tokio::time::timeout(scale_timeout(TIMEOUT), hold.lost()).await.expect("the loss is reported");
         assert_eq!(reason, LostReason::Unreachable, "{hold:?}");
     }
 }
@@ -130,12 +131,13 @@ async fn holds_on_a_dead_server_are_lost_as_unreachable() {
 /// The server restarts without its data while every kind is held.
 #[tokio::test]
 async fn holds_acquired_after_a_restart_are_renewed() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
-    let handles = KINDS.map(|kind| kind.of(&client, &format!("{kind:?}")).renewed(Duration::from_secs(12)));
+    let handles =
+        KINDS.map(|kind| kind.handle(&client, &format!("{kind:?}")).renewed(Duration::from_secs(12)));
     let mut holds = Vec::new();
     for handle in &handles {
-        holds.push(handle.take().await);
+        holds.push(handle.acquire_free().await);
     }
     server.restart().await;
     eventually("the server is reachable", TIMEOUT, async || {
@@ -147,11 +149,11 @@ async fn holds_acquired_after_a_restart_are_renewed() {
     }
     let mut holds = Vec::new();
     for handle in &handles {
-        holds.push(handle.take().await);
+        holds.push(handle.acquire_free().await);
     }
     for handle in &handles {
         eventually("the hold is renewed", TIMEOUT, async || {
-            let seen = handle.seen().await;
+            let seen = handle.inspect_holds().await;
             let was_renewed = |hold: &SeenHold| {
                 hold.holder().held_for().unwrap() > hold.renewed_ago().unwrap() + Duration::from_secs(1)
             };
@@ -181,7 +183,7 @@ async fn run_drops_the_work_of_every_kind_on_loss() {
                 .await
         });
         eventually("the work starts", TIMEOUT, async || {
-            !fixture.kind.of(&fixture.two, "a").seen().await.is_empty()
+            !fixture.kind.handle(&fixture.two, "a").inspect_holds().await.is_empty()
         })
         .await;
         fixture.delete_record().await;

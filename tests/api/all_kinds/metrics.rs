@@ -53,10 +53,10 @@ async fn exercise_every_kind() {
     let (one, two) = (client(&server).await, client(&server).await);
     for kind in KINDS {
         let name = format!("{kind:?}");
-        let handle = kind.of(&one, &name).metrics_class(&name);
-        let hold = handle.take().await;
+        let handle = kind.handle(&one, &name).metrics_class(&name);
+        let hold = handle.acquire_free().await;
         let _ = hold.release().await.unwrap();
-        let conflicting = kind.whole().of(&two, &name).take().await;
+        let conflicting = kind.exclusive().handle(&two, &name).acquire_free().await;
         assert!(handle.try_acquire().await.unwrap().is_none());
         let _ = conflicting.release().await.unwrap();
         let _ = handle.acquire().await.unwrap().release().await.unwrap();

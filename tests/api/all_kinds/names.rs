@@ -72,6 +72,6 @@ async fn every_kind_rejects_names_with_invalid_hash_tags() {
         assert!(errors.iter().all(|error| error.kind() == ErrorKind::Invalid), "{name}: {errors:?}");
     }
     for kind in KINDS {
-        drop(kind.of(&client, &format!("{{{kind:?}}}:abc:key")).take().await);
+        drop(kind.handle(&client, &format!("{{{kind:?}}}:abc:key")).acquire_free().await);
     }
 }

@@ -11,7 +11,7 @@ use crate::support::TIMEOUT;
 #[tokio::test]
 async fn last_guard_releases_a_reentered_hold() {
     for_each_kind(|fixture: Fixture| async move {
-        let hold = fixture.handle().take().await;
+        let hold = fixture.handle().acquire_free().await;
         let again = hold.reenter();
         assert_eq!(tokens(&again), tokens(&hold));
         assert_eq!(hold.release().await.unwrap(), Outcome::StillHeld, "one guard remains");
@@ -28,7 +28,7 @@ async fn last_guard_releases_a_reentered_hold() {
 #[tokio::test]
 async fn acquire_reenters_only_inside_a_scope() {
     for_each_kind(|fixture: Fixture| async move {
-        let hold = fixture.handle().take().await;
+        let hold = fixture.handle().acquire_free().await;
         let again = fixture.handle().try_acquire().await.unwrap();
         assert_eq!(again.is_some(), matches!(fixture.kind, Kind::Reader | Kind::Permit));
         assert!(
@@ -37,7 +37,7 @@ async fn acquire_reenters_only_inside_a_scope() {
         );
         hold.scope(async {
             for again in [
-                fixture.handle().take().await,
+                fixture.handle().acquire_free().await,
                 fixture.handle().acquire().await.unwrap(),
                 fixture.handle().acquire_within(TIMEOUT).await.unwrap().unwrap(),
             ] {
@@ -53,7 +53,7 @@ async fn acquire_reenters_only_inside_a_scope() {
 
 /// Returns the remaining lease of each hold, as the server reports it.
 async fn remaining_leases(fixture: &Fixture) -> Vec<Duration> {
-    let seen = fixture.kind.of(&fixture.two, "a").seen().await;
+    let seen = fixture.kind.handle(&fixture.two, "a").inspect_holds().await;
     let left = seen.iter().map(|hold| match hold.remaining() {
         Remaining::For(span) => span,
         other => panic!("{other:?}"),
@@ -65,13 +65,13 @@ async fn remaining_leases(fixture: &Fixture) -> Vec<Duration> {
 async fn reentry_does_not_change_the_lease() {
     for_each_kind(|fixture: Fixture| async move {
         let lease = Duration::from_secs(60);
-        let hold = fixture.handle().fixed(lease).take().await;
+        let hold = fixture.handle().fixed(lease).acquire_free().await;
         let assert_remaining = async |min: Duration, max: Duration| {
             let left = remaining_leases(&fixture).await;
             assert!(left.iter().all(|left| (min..=max).contains(left)), "{left:?}");
         };
         for other in [Duration::from_secs(1), Duration::from_secs(600)] {
-            let entered = hold.scope(async { fixture.handle().renewed(other).take().await }).await;
+            let entered = hold.scope(async { fixture.handle().renewed(other).acquire_free().await }).await;
             assert_remaining(lease / 2, lease).await;
             assert_eq!(entered.release().await.unwrap(), Outcome::StillHeld);
             assert_remaining(lease / 2, lease).await;
@@ -90,7 +90,7 @@ async fn reentry_does_not_change_the_lease() {
 #[tokio::test]
 async fn owner_reenters_only_its_own_kind() {
     for_each_kind(|fixture: Fixture| async move {
-        let hold = fixture.handle().take().await;
+        let hold = fixture.handle().acquire_free().await;
         let Hold::One(guard) = &hold else { return };
         let owner = guard.owner();
         let (lock, rw_lock) = (fixture.one.lock("a").unwrap(), fixture.one.rw_lock("a").unwrap());

@@ -25,7 +25,7 @@ impl Fixture {
 
     /// Returns the first client's handle.
     pub(crate) fn handle(&self) -> Handle {
-        self.kind.of(&self.one, "a")
+        self.kind.handle(&self.one, "a")
     }
 
     /// Returns a handle of the second client that conflicts with the first client's.
@@ -41,12 +41,12 @@ impl Fixture {
 
     /// Waits until one waiter is queued behind the conflicting hold.
     pub(crate) async fn until_queued(&mut self) {
-        self.inspector.queue_is(&self.kind.waits_at("a"), 1).await;
+        self.inspector.wait_for_queue_len(&self.kind.queue_name("a"), 1).await;
     }
 
     /// Waits until the second client can acquire the name exclusively.
     pub(crate) async fn until_free(&self) {
-        let exclusive = self.kind.whole().of(&self.two, "a");
+        let exclusive = self.kind.exclusive().handle(&self.two, "a");
         let next = tokio::time::timeout(TIMEOUT, exclusive.acquire()).await.expect("the name is free");
         let _ = next.unwrap().release().await.unwrap();
     }

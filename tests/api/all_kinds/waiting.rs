@@ -13,12 +13,12 @@ use crate::support::{TIMEOUT, idle_client};
 #[tokio::test]
 async fn timed_out_wait_leaves_the_queue() {
     for_each_kind(|mut fixture: Fixture| async move {
-        let conflicting = fixture.rival().take().await;
+        let conflicting = fixture.rival().acquire_free().await;
         let start = Instant::now();
         let limit = Duration::from_secs(3);
         assert!(fixture.handle().acquire_within(limit).await.unwrap().is_none());
         assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
-        fixture.inspector.queue_is(&fixture.kind.waits_at("a"), 0).await;
+        fixture.inspector.wait_for_queue_len(&fixture.kind.queue_name("a"), 0).await;
         assert!(conflicting.confirm().await.is_ok());
     })
     .await;
@@ -28,7 +28,7 @@ async fn timed_out_wait_leaves_the_queue() {
 async fn waiter_acquires_on_release() {
     for_each_kind(|mut fixture: Fixture| async move {
         // The lease is long enough that only the release can admit the waiter.
-        let conflicting = fixture.rival().fixed(Duration::from_secs(3_600)).take().await;
+        let conflicting = fixture.rival().fixed(Duration::from_secs(3_600)).acquire_free().await;
         let handle = fixture.handle();
         let waiter = tokio::spawn(async move { handle.acquire_within(TIMEOUT * 4).await.unwrap() });
         fixture.until_queued().await;
@@ -48,7 +48,7 @@ async fn waiter_acquires_on_release() {
 #[tokio::test]
 async fn full_queue_fails_immediately_for_every_kind() {
     for_each_kind(|mut fixture: Fixture| async move {
-        let conflicting = fixture.rival().take().await;
+        let conflicting = fixture.rival().acquire_free().await;
         let handle = fixture.handle().max_waiters(1);
         let first = tokio::spawn({
             let handle = handle.clone();
@@ -76,7 +76,7 @@ async fn acquire_exclusive(client: &Client, kind: &str) -> Guard {
 
 #[tokio::test]
 async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (a, b) = (idle_client(&server).await, idle_client(&server).await);
     for kind in ["lock", "rw", "semaphore"] {
@@ -89,7 +89,7 @@ async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
                 let b = b.clone();
                 async move { acquire_exclusive(&b, kind).await }
             });
-            Inspector::on(&server).await.queue_is(kind, 1).await;
+            Inspector::on(&server).await.wait_for_queue_len(kind, 1).await;
             assert_eq!(holder.release().await.unwrap(), Outcome::Released);
             assert_eq!(waiter.await.unwrap().release().await.unwrap(), Outcome::Released);
             calls = stats(&mut admin).await - before;

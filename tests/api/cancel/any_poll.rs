@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use leasehold::{Client, Lock, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::cancel::{Cut, poll_up_to};
+use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{acquire_free, client, client_without_push};
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
 use crate::support::task_count;
@@ -43,25 +43,25 @@ async fn make_call(call: Call, lock: &Lock) {
 
 #[tokio::test]
 async fn cancel_at_any_poll_on_a_free_lock() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     // The first call gets a NOSCRIPT reply and needs extra polls, so make it now.
-    drop(take(&client.lock("warm").unwrap()).await);
-    inspector.nothing_left(TIMEOUT).await;
+    drop(acquire_free(&client.lock("warm").unwrap()).await);
+    inspector.wait_until_clean(TIMEOUT).await;
     let tasks = task_count();
     for call in CALLS {
-        for when in [Cut::AtOnce, Cut::WhenWoken] {
+        for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
             let mut polls = 1;
             while poll_up_to(polls, when, make_call(call, &client.lock("a").unwrap())).await.is_none() {
-                inspector.nothing_left(TIMEOUT).await;
+                inspector.wait_until_clean(TIMEOUT).await;
                 until_tasks_at_most(tasks).await;
                 polls += 1;
                 assert!(polls < MAX_POLLS, "{call:?} never completes");
             }
             println!("{call:?} {when:?}: done with poll {polls}");
             assert!(polls > 1, "{call:?} was never cancelled");
-            inspector.nothing_left(TIMEOUT).await;
+            inspector.wait_until_clean(TIMEOUT).await;
         }
     }
     assert_usable(&client, &mut inspector).await;
@@ -69,11 +69,11 @@ async fn cancel_at_any_poll_on_a_free_lock() {
 
 #[tokio::test]
 async fn cancel_at_any_poll_on_a_contended_lock() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (holder, waiting) = (client(&server).await, client(&server).await);
     for call in CALLS {
-        for when in [Cut::AtOnce, Cut::WhenWoken] {
+        for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
             let mut polls = 1;
             while contended(&server, &holder, &waiting, call, when, polls).await.is_none() {
                 polls += 1;
@@ -89,9 +89,9 @@ async fn cancel_at_any_poll_on_a_contended_lock() {
 /// A client's first wait also opens its push connection.
 #[tokio::test]
 async fn cancel_at_any_poll_of_the_first_wait() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let holder = client(&server).await;
-    for when in [Cut::AtOnce, Cut::WhenWoken] {
+    for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
         let mut polls = 1;
         loop {
             let waiting = client(&server).await;
@@ -116,12 +116,12 @@ async fn contended(
     holder: &Client,
     waiting: &Client,
     call: Call,
-    when: Cut,
+    when: CancelPoint,
     polls: usize,
 ) -> Option<()> {
     let mut inspector = Inspector::on(server).await;
     let tasks = task_count();
-    let guard = take(&holder.lock("a").unwrap()).await;
+    let guard = acquire_free(&holder.lock("a").unwrap()).await;
     let ended = Arc::new(AtomicBool::new(false));
     let release = tokio::spawn({
         let mut inspector = Inspector::on(server).await;
@@ -136,7 +136,7 @@ async fn contended(
     let done = poll_up_to(polls, when, make_call(call, &waiting.lock("a").unwrap())).await;
     ended.store(true, Ordering::Release);
     let _ = release.await.unwrap();
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
     // A client's first wait opens its push connection, which keeps a few tasks.
     until_tasks_at_most(tasks + 8).await;
     done
@@ -145,30 +145,30 @@ async fn contended(
 /// Asserts that the client can still wait for a contended lock and acquire it.
 async fn assert_usable(client: &Client, inspector: &mut Inspector) {
     let lock = client.lock("probe").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let waiter = tokio::spawn(async move { drop(lock.acquire().await.unwrap()) });
-    inspector.queue_is("probe", 1).await;
+    inspector.wait_for_queue_len("probe", 1).await;
     drop(guard);
     tokio::time::timeout(TIMEOUT, waiter).await.expect("the lock is handed over").unwrap();
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// A cancelled release finishes in the background.
 #[tokio::test]
 async fn cancel_at_any_poll_of_a_release() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
-    drop(take(&client.lock("warm").unwrap()).await);
-    inspector.nothing_left(TIMEOUT).await;
+    drop(acquire_free(&client.lock("warm").unwrap()).await);
+    inspector.wait_until_clean(TIMEOUT).await;
     let tasks = task_count();
-    for when in [Cut::AtOnce, Cut::WhenWoken] {
+    for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
         for polls in 1.. {
-            let guard = take(&client.lock("a").unwrap()).await;
+            let guard = acquire_free(&client.lock("a").unwrap()).await;
             let held = guard.held();
             let done = poll_up_to(polls, when, guard.release()).await;
             assert!(!held.is_held(), "the hold ends at the first poll of the release");
-            inspector.nothing_left(TIMEOUT).await;
+            inspector.wait_until_clean(TIMEOUT).await;
             until_tasks_at_most(tasks).await;
             if let Some(outcome) = done {
                 assert_eq!(outcome.unwrap(), Outcome::Released);
@@ -178,25 +178,25 @@ async fn cancel_at_any_poll_of_a_release() {
         }
     }
     // A release that is never polled.
-    let guard = take(&client.lock("a").unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap()).await;
     drop(guard.release());
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// A cancelled adoption frees the lock, because the previous holder has already given it up.
 #[tokio::test]
 async fn cancel_at_any_poll_of_an_adoption() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (sender, client) = (client(&server).await, client(&server).await);
     for name in ["warm", "a"] {
-        for when in [Cut::AtOnce, Cut::WhenWoken] {
+        for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
             for polls in 1..MAX_POLLS {
-                let given = take(&sender.lock(name).unwrap()).await.hand_off().unwrap();
+                let given = acquire_free(&sender.lock(name).unwrap()).await.hand_off().unwrap();
                 // The first adoption gets a NOSCRIPT reply and needs extra polls, so let it finish.
                 let polls = if name == "warm" { MAX_POLLS } else { polls };
                 let done = poll_up_to(polls, when, async { drop(client.adopt(&given).await.unwrap()) }).await;
-                inspector.nothing_left(TIMEOUT).await;
+                inspector.wait_until_clean(TIMEOUT).await;
                 if done.is_some() {
                     assert!(polls > 1, "the call was never cancelled");
                     break;
@@ -210,15 +210,15 @@ async fn cancel_at_any_poll_of_an_adoption() {
 /// A cancelled `confirm` does not affect the hold.
 #[tokio::test]
 async fn cancel_at_any_poll_of_a_confirm() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let client = holder(&server).await;
+    let client = client_without_push(&server).await;
     let lock = client.lock("a").unwrap().renewed(Duration::from_secs(2)).unwrap();
-    drop(take(&lock).await);
-    inspector.nothing_left(TIMEOUT).await;
+    drop(acquire_free(&lock).await);
+    inspector.wait_until_clean(TIMEOUT).await;
     let tasks = task_count();
-    for when in [Cut::AtOnce, Cut::WhenWoken] {
-        let guard = take(&lock).await;
+    for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
+        let guard = acquire_free(&lock).await;
         for polls in 1.. {
             let done = poll_up_to(polls, when, guard.confirm()).await;
             assert!(guard.is_held(), "{when:?} {polls}");
@@ -233,6 +233,6 @@ async fn cancel_at_any_poll_of_a_confirm() {
         tokio::time::sleep(Duration::from_secs(3)).await;
         assert!(guard.is_held(), "{when:?}");
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-        inspector.nothing_left(TIMEOUT).await;
+        inspector.wait_until_clean(TIMEOUT).await;
     }
 }

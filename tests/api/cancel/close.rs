@@ -4,37 +4,37 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, LostReason};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::cancel::{Cut, poll_up_to};
+use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{acquire_free, client, client_without_push};
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
 use crate::support::task_count;
 
 #[tokio::test]
 async fn close_leaves_no_subscription_connection_or_task() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let other = holder(&server).await;
-    let other_guard = take(&other.lock("b").unwrap()).await;
+    let other = client_without_push(&server).await;
+    let other_guard = acquire_free(&other.lock("b").unwrap()).await;
     let (tasks, connections) = (task_count(), inspector.connections().await.len());
     for _ in 0..3 {
         let closing = client(&server).await;
-        let guard = take(&closing.lock("a").unwrap()).await;
+        let guard = acquire_free(&closing.lock("a").unwrap()).await;
         // Queue some waiters, then cancel a few more at different polls.
         let mut waiters = tokio::task::JoinSet::new();
         for name in ["a", "b", "b"] {
             let lock = closing.lock(name).unwrap();
             waiters.spawn(async move { lock.acquire().await.map(drop).unwrap_err() });
         }
-        inspector.queue_is("a", 1).await;
-        inspector.queue_is("b", 2).await;
-        inspector.none_polls("a").await;
-        inspector.none_polls("b").await;
+        inspector.wait_for_queue_len("a", 1).await;
+        inspector.wait_for_queue_len("b", 2).await;
+        inspector.wait_until_subscribed("a").await;
+        inspector.wait_until_subscribed("b").await;
         for polls in 1..5 {
             let lock = closing.lock("b").unwrap();
             // A queued waiter is not woken again, so the timeout ends the later iterations.
-            let acquire = poll_up_to(polls, Cut::AtOnce, lock.acquire());
+            let acquire = poll_up_to(polls, CancelPoint::AfterPoll, lock.acquire());
             let result = tokio::time::timeout(Duration::from_millis(50), acquire).await;
             assert!(!matches!(result, Ok(Some(_))), "{polls}");
         }
@@ -64,19 +64,19 @@ async fn close_leaves_no_subscription_connection_or_task() {
 /// A client has one channel however many locks it waits for, and closing the client removes it.
 #[tokio::test]
 async fn finished_waits_leave_no_extra_channel() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (other, closing) = (holder(&server).await, client(&server).await);
+    let (other, closing) = (client_without_push(&server).await, client(&server).await);
     for round in 0..3 {
         let mut guards = Vec::new();
         let mut waiters = Vec::new();
         for n in 0..20 {
             let name = format!("{round}-{n}");
-            guards.push(take(&other.lock(&name).unwrap()).await);
+            guards.push(acquire_free(&other.lock(&name).unwrap()).await);
             let lock = closing.lock(&name).unwrap();
             waiters.push(tokio::spawn(async move { lock.acquire().await.map(drop) }));
-            inspector.queue_is(&name, 1).await;
-            inspector.none_polls(&name).await;
+            inspector.wait_for_queue_len(&name, 1).await;
+            inspector.wait_until_subscribed(&name).await;
         }
         for (n, waiter) in waiters.into_iter().enumerate() {
             if n % 2 == 0 {
@@ -99,16 +99,16 @@ async fn finished_waits_leave_no_extra_channel() {
 /// Dropping the last handle cleans up like `close_within`, but in the background.
 #[tokio::test]
 async fn last_drop_leaves_no_subscription_connection_or_task() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other = client(&server).await;
-    let other_guard = take(&other.lock("b").unwrap()).await;
+    let other_guard = acquire_free(&other.lock("b").unwrap()).await;
     let (tasks, connections) = (task_count(), inspector.connections().await.len());
     let dropped = client(&server).await;
-    let guard = take(&dropped.lock("a").unwrap()).await;
+    let guard = acquire_free(&dropped.lock("a").unwrap()).await;
     let lock = dropped.lock("b").unwrap();
     let waiter = tokio::spawn(async move { lock.acquire().await.map(drop) });
-    inspector.queue_is("b", 1).await;
+    inspector.wait_for_queue_len("b", 1).await;
     waiter.abort();
     drop((guard, dropped));
     assert!(waiter.await.unwrap_err().is_cancelled());
@@ -134,14 +134,14 @@ fn waiter_outlives_the_runtime_that_created_the_client() {
     let server = second.block_on(Server::start());
     let (lock, guard) = first.block_on(async {
         let lock = client(&server).await.lock("a").unwrap();
-        (lock.clone(), take(&lock).await)
+        (lock.clone(), acquire_free(&lock).await)
     });
     let waiting = second.spawn({
         let lock = lock.clone();
         async move { lock.acquire().await.map(|guard| guard.token()) }
     });
     let mut inspector = second.block_on(Inspector::on(&server));
-    second.block_on(inspector.queue_is("a", 1));
+    second.block_on(inspector.wait_for_queue_len("a", 1));
     drop(first);
     let token = guard.token();
     drop(guard);

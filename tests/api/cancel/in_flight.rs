@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, ErrorKind, Lock, LostReason, Outcome};
 use leasehold_testkit::{Direction, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, command_connections, take};
+use leasehold_tests::{acquire_free, client, command_connections};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 
@@ -54,15 +54,15 @@ async fn cancel_acquire(method: Method, lock: &Lock) {
 
 /// Cancels an acquire by each method while the relay holds back `direction`, and checks the cleanup.
 async fn assert_cleaned_up(direction: Direction, methods: &[Method]) {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, waiting) = client_with_relay(&server, Duration::from_secs(1)).await;
-    drop(take(&waiting.lock("warm").unwrap()).await);
-    inspector.nothing_left(TIMEOUT).await;
+    drop(acquire_free(&waiting.lock("warm").unwrap()).await);
+    inspector.wait_until_clean(TIMEOUT).await;
     for method in methods {
         let lock = waiting.lock("a").unwrap();
         let before = inspector.stats().await.of("set");
-        relay.hold(direction);
+        relay.pause(direction);
         let delay = tokio::time::sleep(RELAY_DELAY);
         cancel_acquire(*method, &lock).await;
         if direction == Direction::ToClient {
@@ -78,11 +78,11 @@ async fn assert_cleaned_up(direction: Direction, methods: &[Method]) {
             .await;
         }
         delay.await;
-        relay.let_go();
-        inspector.nothing_left(TIMEOUT).await;
+        relay.resume();
+        inspector.wait_until_clean(TIMEOUT).await;
         // The delayed request ran before its cleanup or not at all.
         assert!(inspector.stats().await.of("set") <= before + 1, "{method:?}: acquired more than once");
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released, "{method:?}");
     }
 }
@@ -107,40 +107,40 @@ async fn cancel_while_the_request_is_delayed() {
 /// The cleanup of a cancelled release or acquire continues long after the caller's deadline.
 #[tokio::test]
 async fn cleanup_outlasts_the_callers_deadline() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, waiting) = client_with_relay(&server, Duration::from_millis(200)).await;
     let lock = waiting.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     // The outage lasts longer than all retries of one command, so the first cleanup requests are lost too.
-    relay.hold(Direction::ToServer);
+    relay.pause(Direction::ToServer);
     assert!(tokio::time::timeout(CANCEL_AFTER, guard.release()).await.is_err());
     tokio::time::sleep(Duration::from_secs(1)).await;
     relay.cut();
-    relay.let_go();
-    inspector.nothing_left(TIMEOUT).await;
+    relay.resume();
+    inspector.wait_until_clean(TIMEOUT).await;
 
-    let _ = take(&lock).await.release().await.unwrap();
-    relay.hold(Direction::ToClient);
+    let _ = acquire_free(&lock).await.release().await.unwrap();
+    relay.pause(Direction::ToClient);
     let error = lock.acquire_within(CANCEL_AFTER).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::TimedOut, "{error}");
     tokio::time::sleep(Duration::from_secs(1)).await;
     relay.cut();
-    relay.let_go();
-    inspector.nothing_left(TIMEOUT).await;
+    relay.resume();
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The server runs the acquire but the reply is lost. The error says that the server may have changed, and
 /// the cleanup removes that hold without touching the next one.
 #[tokio::test]
 async fn timed_out_acquire_is_undone() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other: Client = client(&server).await;
     let (relay, waiting) = client_with_relay(&server, Duration::from_millis(300)).await;
-    drop(take(&waiting.lock("warm").unwrap()).await);
-    inspector.nothing_left(TIMEOUT).await;
-    relay.hold(Direction::ToClient);
+    drop(acquire_free(&waiting.lock("warm").unwrap()).await);
+    inspector.wait_until_clean(TIMEOUT).await;
+    relay.pause(Direction::ToClient);
     let error = waiting.lock("a").unwrap().try_acquire().await.unwrap_err();
     println!("{error}");
     assert_eq!(error.kind(), ErrorKind::TimedOut, "{error}");
@@ -148,39 +148,39 @@ async fn timed_out_acquire_is_undone() {
     assert!(error.to_string().contains("may have been applied"), "{error}");
     // The cleanup goes over a new connection.
     relay.cut();
-    relay.let_go();
+    relay.resume();
     eventually("the abandoned hold is removed", TIMEOUT, async || inspector.holder("a").await.is_none())
         .await;
     // A repeated cleanup does not touch this hold.
-    let guard = take(&other.lock("a").unwrap()).await;
+    let guard = acquire_free(&other.lock("a").unwrap()).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let _ = take(&waiting.lock("b").unwrap()).await.release().await.unwrap();
+    let _ = acquire_free(&waiting.lock("b").unwrap()).await.release().await.unwrap();
     assert_eq!(inspector.holder("a").await, Some(guard.owner_id()));
     assert!(guard.confirm().await.is_ok());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// No lease expires a queue entry, and other waiters of the same client would keep it alive. The cleanup
 /// therefore has to retry for as long as the outage lasts.
 #[tokio::test]
 async fn cancelled_waiter_leaves_the_queue_after_a_long_outage() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let guard = take(&client(&server).await.lock("a").unwrap()).await;
+    let guard = acquire_free(&client(&server).await.lock("a").unwrap()).await;
     let (relay, waiting) = client_with_relay(&server, Duration::from_millis(200)).await;
     let lease = Duration::from_millis(300);
     let lock = waiting.lock("a").unwrap().renewed(lease).unwrap();
     let wait = tokio::spawn(async move { lock.acquire().await });
-    inspector.queue_is("a", 1).await;
-    relay.hold(Direction::ToServer);
+    inspector.wait_for_queue_len("a", 1).await;
+    relay.pause(Direction::ToServer);
     wait.abort();
     assert!(wait.await.unwrap_err().is_cancelled());
     tokio::time::sleep(lease * 5).await;
     assert_eq!(inspector.queued("a").await, 1, "the cleanup cannot have reached the server yet");
     relay.cut();
-    relay.let_go();
-    inspector.queue_is("a", 0).await;
+    relay.resume();
+    inspector.wait_for_queue_len("a", 0).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
@@ -188,17 +188,17 @@ async fn cancelled_waiter_leaves_the_queue_after_a_long_outage() {
 /// the server is unchanged.
 #[tokio::test]
 async fn force_release_with_a_lost_reply_reports_a_possible_change() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let holder = client(&server).await;
     // Load the scripts.
-    let _ = take(&holder.lock("warm").unwrap()).await.release().await.unwrap();
-    let guard = take(&holder.lock("a").unwrap()).await;
+    let _ = acquire_free(&holder.lock("warm").unwrap()).await.release().await.unwrap();
+    let guard = acquire_free(&holder.lock("a").unwrap()).await;
     let (relay, operator) = client_with_relay(&server, Duration::from_secs(5)).await;
     let lock = operator.lock("a").unwrap();
     let seen = lock.inspect().await.unwrap();
     for connection in command_connections(&relay) {
-        connection.hold(Direction::ToClient);
+        connection.pause(Direction::ToClient);
     }
     let force = tokio::spawn(async move { lock.force_release(&seen).await });
     eventually("the holder is evicted", TIMEOUT, async || inspector.holder("a").await.is_none()).await;

@@ -4,26 +4,26 @@ use std::time::Duration;
 
 use leasehold::{Attempt, Outcome};
 use leasehold_testkit::{Direction, Server, eventually};
-use leasehold_tests::cancel::{Cut, poll_up_to};
+use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 
 /// Each call receives its own reply, although the calls before it were cancelled.
 #[tokio::test]
 async fn cancelled_calls_do_not_shift_replies() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let mut guards = Vec::new();
     for n in 0..20 {
         let lock = one.lock(&format!("a{n}")).unwrap().label(&format!("l{n}")).unwrap();
-        guards.push(take(&lock).await);
+        guards.push(acquire_free(&lock).await);
     }
     let lock = |n: usize| two.lock(&format!("a{}", n % 20)).unwrap();
     for n in 0..1_000 {
-        drop(poll_up_to(1 + n % 2, Cut::AtOnce, lock(n * 7).inspect()).await);
-        drop(poll_up_to(1 + n % 3, Cut::AtOnce, lock(n * 3).try_acquire()).await);
+        drop(poll_up_to(1 + n % 2, CancelPoint::AfterPoll, lock(n * 7).inspect()).await);
+        drop(poll_up_to(1 + n % 3, CancelPoint::AfterPoll, lock(n * 3).try_acquire()).await);
         let seen = lock(n).inspect().await.unwrap();
         let label = seen.held().and_then(|hold| hold.holder().label().map(str::to_owned));
         assert_eq!(label, Some(format!("l{}", n % 20)), "{n}");
@@ -36,13 +36,13 @@ async fn cancelled_calls_do_not_shift_replies() {
 /// The reply to a successful acquire arrives after the lease has expired.
 #[tokio::test]
 async fn late_reply_never_yields_an_expired_guard() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, TIMEOUT * 2).await;
     let lock = client.lock("a").unwrap().fixed(Duration::from_secs(3)).unwrap();
-    let _ = take(&lock).await.release().await.unwrap();
+    let _ = acquire_free(&lock).await.release().await.unwrap();
     for waits in [false, true] {
-        relay.hold(Direction::ToClient);
+        relay.pause(Direction::ToClient);
         let lock = lock.clone();
         let acquire = tokio::spawn(async move {
             if waits { lock.acquire().await.map(Attempt::Acquired) } else { lock.try_acquire().await }
@@ -50,12 +50,12 @@ async fn late_reply_never_yields_an_expired_guard() {
         eventually("the server grants the lock", TIMEOUT, async || inspector.holder("a").await.is_some())
             .await;
         eventually("the lease expires", TIMEOUT, async || inspector.holder("a").await.is_none()).await;
-        relay.let_go();
+        relay.resume();
         match acquire.await.unwrap() {
             Ok(Attempt::Acquired(guard)) => assert!(guard.remaining() > Duration::ZERO, "{guard:?}"),
             other => assert!(!waits, "{other:?}"),
         }
-        inspector.nothing_left(TIMEOUT).await;
+        inspector.wait_until_clean(TIMEOUT).await;
     }
 }
 
@@ -63,13 +63,13 @@ async fn late_reply_never_yields_an_expired_guard() {
 /// the deadline arithmetic must not panic and no key may remain.
 #[tokio::test]
 async fn short_leases_with_slow_replies_do_not_panic() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, TIMEOUT).await;
     for n in 0..12 {
         let lease = Duration::from_millis(200 + u64::from(n) * 5);
         let lock = client.lock("a").unwrap().renewed(lease).unwrap();
-        relay.hold(Direction::ToClient);
+        relay.pause(Direction::ToClient);
         let acquire = tokio::spawn(async move {
             let guard = lock.acquire().await?;
             let left = guard.remaining();
@@ -77,8 +77,8 @@ async fn short_leases_with_slow_replies_do_not_panic() {
             guard.release().await
         });
         tokio::time::sleep(lease * n / 8).await;
-        relay.let_go();
+        relay.resume();
         println!("{lease:?}: {:?}", acquire.await.unwrap());
     }
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }

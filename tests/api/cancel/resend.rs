@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Fault, Proxy, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 use crate::support::{load_scripts, options_at};
@@ -21,15 +21,15 @@ async fn client_with_proxy(server: &Server) -> (Proxy, Client) {
 /// Only the library resends a request, not the Redis client below it, and the resend has the same owner.
 #[tokio::test]
 async fn resent_acquire_creates_one_hold() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (proxy, client) = client_with_proxy(&server).await;
     let lock = client.lock("a").unwrap();
-    for (fault, requests) in [(Fault::Unanswered, 2), (Fault::Lost, 2), (Fault::Twice, 1)] {
-        let before = proxy.seen().scripts;
-        proxy.strike(before, fault.clone());
+    for (fault, requests) in [(Fault::ReplyLost, 2), (Fault::Lost, 2), (Fault::Duplicated, 1)] {
+        let before = proxy.counts().scripts;
+        proxy.inject(before, fault.clone());
         let guard = lock.acquire().await.unwrap();
-        assert_eq!(proxy.seen().scripts - before, requests, "{fault:?}");
+        assert_eq!(proxy.counts().scripts - before, requests, "{fault:?}");
         let (key, owner) = (inspector.key("a"), guard.owner_id());
         assert_eq!(inspector.admin.call(&["HGET", &key, &owner]).await.text(), "1", "{fault:?}");
         assert_eq!(guard.release().await.unwrap(), Outcome::Released, "{fault:?}");
@@ -40,56 +40,56 @@ async fn resent_acquire_creates_one_hold() {
 /// The server pauses for longer than the command timeout, then executes every request that was sent.
 #[tokio::test]
 async fn acquire_during_a_server_pause_creates_one_hold() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let client = options(&server).command_timeout(Duration::from_millis(300)).connect().await.unwrap();
+    let client = client_builder(&server).command_timeout(Duration::from_millis(300)).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
-    drop(take(&lock).await);
-    inspector.nothing_left(TIMEOUT).await;
+    drop(acquire_free(&lock).await);
+    inspector.wait_until_clean(TIMEOUT).await;
     assert_eq!(inspector.admin.call(&["CLIENT", "PAUSE", "1500", "ALL"]).await.error(), None);
     let guard = lock.acquire().await.unwrap();
     assert_eq!(inspector.holder("a").await, Some(guard.owner_id()));
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// A waiter of the releasing client is normally notified by the reply to the release. Here that reply is
 /// lost.
 #[tokio::test]
 async fn grant_in_a_lost_release_reply_is_recovered() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (proxy, client) = client_with_proxy(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    inspector.queue_is("a", 1).await;
-    proxy.strike(proxy.seen().scripts, Fault::Unanswered);
+    inspector.wait_for_queue_len("a", 1).await;
+    proxy.inject(proxy.counts().scripts, Fault::ReplyLost);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let next =
         tokio::time::timeout(TIMEOUT, waiter).await.expect("the waiter acquires before its recheck").unwrap();
-    assert_eq!(proxy.seen().struck, 1);
+    assert_eq!(proxy.counts().faults, 1);
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The client has no local shortcut: its next waiter acquires only after the server has run the release.
 #[tokio::test]
 async fn release_in_flight_admits_no_waiter() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other = client(&server).await;
     let (relay, client) = client_with_relay(&server, Duration::from_secs(20)).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    inspector.queue_is("a", 1).await;
-    relay.hold(Direction::ToServer);
+    inspector.wait_for_queue_len("a", 1).await;
+    relay.pause(Direction::ToServer);
     let releasing = tokio::spawn(guard.release());
     tokio::time::sleep(Duration::from_millis(300)).await;
     assert!(!waiter.is_finished() && !releasing.is_finished());
     assert!(other.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
-    relay.let_go();
+    relay.resume();
     assert_eq!(releasing.await.unwrap().unwrap(), Outcome::Released);
     let next = tokio::time::timeout(TIMEOUT, waiter).await.expect("the waiter acquires").unwrap();
     eventually("the waiter holds the lock", TIMEOUT, async || {

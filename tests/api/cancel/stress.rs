@@ -7,7 +7,7 @@ use leasehold::{Client, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use tokio::task::JoinSet;
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
@@ -58,7 +58,7 @@ async fn acquire_once(client: &Client, rng: &mut Rng, lock_index: usize, killed:
 }
 
 async fn storm(killed: Killed) {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let mut clients: Vec<Client> = Vec::new();
     for _ in 0..3 {
@@ -93,7 +93,7 @@ async fn storm(killed: Killed) {
     };
     let (served, ()) = tokio::join!(workers.join_all(), killer);
     assert!(served.iter().all(|served| *served >= 3), "{served:?}");
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
     // Each client's push connection keeps a few tasks.
     until_tasks_at_most(tasks + 3 * 8).await;
     for client in clients {
@@ -117,22 +117,22 @@ async fn random_cancellation_with_broken_connections_leaves_nothing() {
 /// The waiters in front of and behind the cancelled ones are served in order, and the queue ends up empty.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn thousand_waiters_cancel_at_once() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let mut first = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    inspector.queue_is("a", 1).await;
+    inspector.wait_for_queue_len("a", 1).await;
     let mut leaving = JoinSet::new();
     for _ in 0..1_000 {
         let lock = two.lock("a").unwrap();
         leaving.spawn(async move { lock.acquire().await.map(drop) });
     }
-    inspector.queue_is("a", 1_001).await;
+    inspector.wait_for_queue_len("a", 1_001).await;
     let lock = one.lock("a").unwrap();
     let mut last = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    inspector.queue_is("a", 1_002).await;
+    inspector.wait_for_queue_len("a", 1_002).await;
     leaving.abort_all();
     // Release while the cancellations are in progress.
     let _ = guard.release().await.unwrap();
@@ -141,7 +141,7 @@ async fn thousand_waiters_cancel_at_once() {
     let _ = guard.release().await.unwrap();
     let guard = tokio::time::timeout(TIMEOUT, &mut last).await.expect("the last waiter acquires").unwrap();
     let _ = guard.release().await.unwrap();
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
     while let Some(result) = leaving.join_next().await {
         assert!(result.is_err_and(|error| error.is_cancelled()), "the waiter was aborted");
     }

@@ -5,7 +5,7 @@ use std::time::Instant;
 use leasehold::{Attempt, ErrorKind, Outcome};
 use leasehold_testkit::{Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold, until_free};
 use crate::support::{exists, key, ms, options_at, pttl, until_queued};
@@ -17,7 +17,7 @@ async fn lock_can_be_acquired_again_after_release() {
     let lock = client.lock("a").unwrap();
     for _ in 0..2 {
         assert_eq!(lock.acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
-        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+        assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
     }
 }
 
@@ -25,7 +25,7 @@ async fn lock_can_be_acquired_again_after_release() {
 async fn acquire_within_returns_busy_at_its_timeout() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let start = Instant::now();
     let Attempt::Busy(_) = two.lock("a").unwrap().acquire_within(ms(900)).await.unwrap() else {
         panic!("two holders")
@@ -61,7 +61,7 @@ async fn aborted_acquire_is_not_renewed() {
 
 #[tokio::test]
 async fn acquire_fails_when_the_server_is_down() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     server.kill().await;
@@ -76,7 +76,7 @@ async fn waiter_acquires_when_a_fixed_lease_expires() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let start = Instant::now();
-    let expired = take(&one.lock("a").unwrap().fixed(ms(2_000)).unwrap()).await;
+    let expired = acquire_free(&one.lock("a").unwrap().fixed(ms(2_000)).unwrap()).await;
     let next = two.lock("a").unwrap().acquire().await.unwrap();
     // The waiter acquires when the 2 s lease expires, not at its own recheck after 30 s. The holder's
     // deadline is earlier by a safety margin.
@@ -98,7 +98,7 @@ async fn hold_of_a_disconnected_client_expires() {
     let relay = Relay::to(&server);
     let dead = options_at(&relay.url(), &server).lease(ms(1_000));
     let dead = dead.connect().await.unwrap();
-    let guard = take(&dead.lock("a").unwrap()).await;
+    let guard = acquire_free(&dead.lock("a").unwrap()).await;
     let other = client(&server).await.lock("a").unwrap();
     eventually("the hold is renewed while its client is connected", TIMEOUT, async || {
         let hold = current_hold(&other).await;
@@ -117,12 +117,12 @@ async fn hold_of_a_disconnected_client_expires() {
 async fn is_held_works_from_any_task() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     assert!(guard.is_held());
     let view = guard.held();
     assert!(tokio::spawn(async move { view.is_held() }).await.unwrap(), "another task sees the hold");
     let lock = two.lock("a").unwrap();
-    let theirs = take(&two.lock("b").unwrap()).await;
+    let theirs = acquire_free(&two.lock("b").unwrap()).await;
     assert_ne!(current_hold(&lock).await.holder().owner(), theirs.owner_id());
     let view = guard.held();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -134,26 +134,26 @@ async fn stale_release_reports_the_loss() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let stale = take(&one.lock("a").unwrap()).await;
+    let stale = acquire_free(&one.lock("a").unwrap()).await;
     admin.call(&["DEL", &key(&server, "a")]).await;
-    let guard = take(&two.lock("a").unwrap()).await;
+    let guard = acquire_free(&two.lock("a").unwrap()).await;
     assert!(matches!(stale.release().await.unwrap(), Outcome::Lost(_)), "the release reports the loss");
     assert!(guard.confirm().await.is_ok(), "the new hold is untouched");
 }
 
 #[tokio::test]
 async fn waits_for_different_locks_share_one_channel() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client(&server).await, options(&server).connect().await.unwrap());
-    let held = [take(&one.lock("a").unwrap()).await, take(&one.lock("b").unwrap()).await];
+    let (one, two) = (client(&server).await, client_builder(&server).connect().await.unwrap());
+    let held = [acquire_free(&one.lock("a").unwrap()).await, acquire_free(&one.lock("b").unwrap()).await];
     let waiters = ["a", "b"].map(|name| {
         let lock = two.lock(name).unwrap();
         tokio::spawn(async move { lock.acquire_within(TIMEOUT).await.unwrap() })
     });
     for name in ["a", "b"] {
         until_queued(&one.lock(name).unwrap(), 1).await;
-        inspector.none_polls(name).await;
+        inspector.wait_until_subscribed(name).await;
     }
     assert_eq!(inspector.channels().await.len(), 1, "one channel for both names");
     for guard in held {
@@ -166,12 +166,12 @@ async fn waits_for_different_locks_share_one_channel() {
 
 #[tokio::test]
 async fn try_acquire_costs_one_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     // Load the scripts, which costs an extra call each.
-    assert_eq!(take(&one.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);
-    let guard = take(&one.lock("a").unwrap()).await;
+    assert_eq!(acquire_free(&one.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let before = stats(&mut admin).await;
     for _ in 0..50 {
         drop(assert_busy(&two.lock("a").unwrap()).await);
@@ -182,7 +182,7 @@ async fn try_acquire_costs_one_command() {
     let before = stats(&mut admin).await;
     for n in 0..50 {
         // Awaited, because the releases of dropped guards may be batched.
-        let guard = take(&one.lock(&format!("b{n}")).unwrap()).await;
+        let guard = acquire_free(&one.lock(&format!("b{n}")).unwrap()).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
     drop(guard);

@@ -2,7 +2,7 @@
 
 use leasehold::{Evicted, Guard, Lock};
 use leasehold_testkit::{Admin, Server};
-use leasehold_tests::{options, take};
+use leasehold_tests::{acquire_free, client_builder};
 use tokio::task::JoinSet;
 
 use crate::lock::support::current_hold;
@@ -21,9 +21,9 @@ async fn assert_anonymous(admin: &mut Admin, lock: &Lock, guard: &Guard) {
 async fn anonymous_hold_stores_no_holder_details() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let client = options(&server).label("web-3").connect().await.unwrap();
+    let client = client_builder(&server).label("web-3").connect().await.unwrap();
     let lock = client.lock("a").unwrap().anonymous().confirm_first();
-    let first = take(&lock).await;
+    let first = acquire_free(&lock).await;
     assert_anonymous(&mut admin, &lock, &first).await;
     let (second, _) = tokio::join!(lock.acquire(), async {
         until_queued(&lock, 1).await;
@@ -34,14 +34,14 @@ async fn anonymous_hold_stores_no_holder_details() {
     let evicted = lock.force_release(&lock.inspect().await.unwrap()).await.unwrap();
     assert!(matches!(evicted, Evicted::Freed), "{evicted:?}");
     // The lock has had a waiter, so this acquire takes the script's slow path.
-    assert_anonymous(&mut admin, &lock, &take(&lock).await).await;
+    assert_anonymous(&mut admin, &lock, &acquire_free(&lock).await).await;
 }
 
 #[tokio::test]
 async fn anonymous_adoption_clears_the_previous_details() {
     let server = Server::start().await;
-    let lock = options(&server).label("web-3").connect().await.unwrap().lock("a").unwrap();
-    let given = take(&lock).await.hand_off().unwrap();
+    let lock = client_builder(&server).label("web-3").connect().await.unwrap().lock("a").unwrap();
+    let given = acquire_free(&lock).await.hand_off().unwrap();
     let _guard = lock.clone().anonymous().adopt(&given).await.unwrap();
     assert_eq!(current_hold(&lock).await.holder().label(), None);
 }
@@ -50,13 +50,13 @@ async fn anonymous_adoption_clears_the_previous_details() {
 async fn anonymous_and_labelled_acquires_share_a_batch() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let client = options(&server).label("web-3").connect().await.unwrap();
+    let client = client_builder(&server).label("web-3").connect().await.unwrap();
     let mut tasks = JoinSet::new();
     // Enough locks to fill batches of the maximum size.
     for n in 0..1_100 {
         let (lock, labelled) = (client.lock(&format!("own-{n}")).unwrap(), n % 2 == 0);
         let lock = if labelled { lock } else { lock.anonymous() };
-        tasks.spawn(async move { (take(&lock).await, lock, labelled) });
+        tasks.spawn(async move { (acquire_free(&lock).await, lock, labelled) });
     }
     for (guard, lock, labelled) in tasks.join_all().await {
         if labelled {

@@ -13,7 +13,7 @@ const ROUNDS: usize = 8;
 
 #[tokio::test]
 async fn concurrent_operations_are_batched_and_stay_exclusive() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let before = stats(&mut admin).await.of("evalsha");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use leasehold::{Attempt, Lock, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, full, take};
+use leasehold_tests::{acquire_free, client, is_full_run};
 use tokio::task::JoinSet;
 
 use crate::lock::support::TIMEOUT;
@@ -83,12 +83,12 @@ async fn hundred_clients_lose_no_update() {
 /// 16 tasks run 2,000 rounds each, or 10,000 with `CI_FULL=1`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_tries_lose_no_update() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = patient_client(&server).await;
     let count = Count::default();
     let won = Count::default();
     let mut tasks = JoinSet::new();
-    let rounds = if full() { 10_000 } else { 2_000 };
+    let rounds = if is_full_run() { 10_000 } else { 2_000 };
     for _ in 0..16 {
         let lock = client.lock("a").unwrap();
         let (count, won) = (count.clone(), won.clone());
@@ -106,7 +106,7 @@ async fn concurrent_tries_lose_no_update() {
     assert!(won.get() > 100, "{}", won.get());
     assert_eq!(count.get(), won.get(), "no lost update");
     // Renewal still works after the churn: a new hold outlives its lease.
-    let guard = take(&client.lock("a").unwrap().renewed(ms(1_500)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(1_500)).unwrap()).await;
     tokio::time::sleep(ms(4_000)).await;
     assert!(guard.confirm().await.is_ok());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -115,7 +115,7 @@ async fn concurrent_tries_lose_no_update() {
 /// 32 tasks of two clients run 5,000 operations on 5 locks.
 #[tokio::test]
 async fn heavy_contention_uses_one_channel_per_client() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = patient_client(&server).await;
     let other = patient_client(&server).await;
@@ -151,7 +151,7 @@ async fn heavy_contention_uses_one_channel_per_client() {
 async fn aborted_waiters_do_not_disturb_the_queue() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let mut waiters = Vec::new();
     for n in 0..6_u64 {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Guard, Lock, Outcome};
 use leasehold_fencing::{Reissue, Token};
 use leasehold_testkit::{Admin, Server, keys};
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 
 use crate::lock::support::{counter_key, quorum_client};
 use crate::support::{exists, pttl, until_queued};
@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const DAY_MICROS: u64 = 86_400_000_000;
 
 async fn acquire_and_release(lock: &Lock) -> u64 {
-    let guard = take(lock).await;
+    let guard = acquire_free(lock).await;
     let token = guard.token().sequence();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     token
@@ -44,7 +44,7 @@ async fn used_memory(admin: &mut Admin) -> i64 {
 #[tokio::test]
 async fn counters_of_a_thousand_new_names_a_second_stay_under_25_mb() {
     const NAMES: i64 = 5_000;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (mut admin, client) = (server.admin().await, client(&server).await);
     acquire_and_release(&client.lock("loads-the-scripts").unwrap()).await;
     let before = used_memory(&mut admin).await;
@@ -71,7 +71,7 @@ async fn a_counter_ahead_of_the_clock_outlives_its_token_on_every_path() {
     let (mut admin, client) = (server.admin().await, client(&server).await);
     let (lock, counter) = (client.lock("a").unwrap(), counter_key(&server, "a"));
 
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let mut last = raise(&guard, guard.token().sequence() + 2 * DAY_MICROS).await;
     assert_outlives(&mut admin, &counter, last, "raise").await;
     let mut check = async |guard: &Guard, step: &str| {
@@ -93,7 +93,7 @@ async fn a_counter_ahead_of_the_clock_outlives_its_token_on_every_path() {
     check(&guard, "hand-over").await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     check(&guard, "acquire").await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
@@ -133,7 +133,7 @@ async fn tokens_rise_while_a_clock_that_was_set_back_catches_up() {
     let mut last = acquire_and_release(&lock).await;
     // Each step after the first moves the clock forward by more than the retention.
     for hours in [72, 36, 1] {
-        clock.behind(&server, HOUR * hours).await;
+        clock.set_behind(&server, HOUR * hours).await;
         let token = acquire_and_release(&lock).await;
         assert!(token > last, "{hours} h behind: {token} after {last}");
         last = token;
@@ -147,14 +147,14 @@ async fn tokens_rise_after_a_hold_that_outlasts_its_counter() {
     let mut ahead = Duration::ZERO;
     for next in ["raise", "adopt", "acquire"] {
         let lock = client.lock(next).unwrap().fixed(HOUR).unwrap();
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         let first = guard.token().sequence();
         ahead += MINUTE * 2;
-        clock.ahead(&server, ahead).await;
+        clock.set_ahead(&server, ahead).await;
         assert!(!exists(&mut admin, &counter_key(&server, next)).await, "the counter has expired");
         // A step back within the retention.
         ahead -= Duration::from_secs(55);
-        clock.ahead(&server, ahead).await;
+        clock.set_ahead(&server, ahead).await;
         let second = match next {
             "raise" => raise(&guard, first).await,
             "adopt" => client.adopt(&guard.hand_off().unwrap()).await.unwrap().token().sequence(),
@@ -172,7 +172,7 @@ async fn adopt_and_raise_exceed_the_token_of_the_hold_without_counter_or_clock()
     let server = Server::start().await;
     let (mut admin, client) = (server.admin().await, client(&server).await);
     let (lock, counter) = (client.lock("a").unwrap(), counter_key(&server, "a"));
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let first = raise(&guard, guard.token().sequence() + DAY_MICROS).await;
     admin.call(&["DEL", &counter]).await;
     let second = raise(&guard, first).await;
@@ -185,8 +185,8 @@ async fn adopt_and_raise_exceed_the_token_of_the_hold_without_counter_or_clock()
 #[tokio::test]
 async fn a_quorum_member_whose_clock_is_behind_keeps_the_agreed_token() {
     let Some((fast, clock)) = Server::builder().with_clock().await else { return };
-    clock.ahead(&fast, HOUR * 48).await;
-    let servers = [fast, Server::own().await, Server::own().await];
+    clock.set_ahead(&fast, HOUR * 48).await;
+    let servers = [fast, Server::dedicated().await, Server::dedicated().await];
     // Two servers are left, so the one that is behind is part of every majority.
     servers[2].kill().await;
     let client = quorum_client(&servers).await;
@@ -204,7 +204,7 @@ async fn a_plain_token_removes_the_expiry_that_another_client_set() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let first = acquire_and_release(&client(&server).await.lock("a").unwrap()).await;
-    let plain = options(&server).plain_tokens().connect().await.unwrap();
+    let plain = client_builder(&server).plain_tokens().connect().await.unwrap();
     assert_eq!(acquire_and_release(&plain.lock("a").unwrap()).await, first + 1);
     assert_eq!(pttl(&mut admin, &counter_key(&server, "a")).await, -1);
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Attempt, ErrorKind, LostReason, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{TIMEOUT, assert_busy, record};
@@ -45,9 +45,9 @@ async fn stale_release_leaves_the_current_hold() {
     let (one, two) = (client(&server).await, client(&server).await);
     let key = key(&server, "a");
     // Delete the first hold's record without its holder noticing.
-    let stale = take(&one.lock("a").unwrap()).await;
+    let stale = acquire_free(&one.lock("a").unwrap()).await;
     admin.call(&["DEL", &key]).await;
-    let current = take(&two.lock("a").unwrap()).await;
+    let current = acquire_free(&two.lock("a").unwrap()).await;
     let before = record(&mut admin, &key).await;
     assert!(stale.is_held(), "the loss is not detected yet");
     assert_eq!(stale.release().await.unwrap(), Outcome::Lost(LostReason::Taken));
@@ -63,9 +63,9 @@ async fn stale_drop_leaves_the_current_hold() {
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let key = key(&server, "a");
-    let stale = take(&one.lock("a").unwrap()).await;
+    let stale = acquire_free(&one.lock("a").unwrap()).await;
     admin.call(&["DEL", &key]).await;
-    let current = take(&two.lock("a").unwrap()).await;
+    let current = acquire_free(&two.lock("a").unwrap()).await;
     drop(stale);
     one.close_within(TIMEOUT).await; // waits for the background release
     assert!(current.confirm().await.unwrap() > ms(20_000));
@@ -77,7 +77,7 @@ async fn release_after_expiry_leaves_the_next_hold() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let expired = take(&one.lock("a").unwrap().fixed(ms(300)).unwrap()).await;
+    let expired = acquire_free(&one.lock("a").unwrap().fixed(ms(300)).unwrap()).await;
     let next = two.lock("a").unwrap().acquire().await.unwrap();
     assert!(!expired.is_held(), "the loss is reported before another client acquires");
     let before = record(&mut admin, &key(&server, "a")).await;
@@ -92,7 +92,7 @@ async fn two_guards_from_one_handle_have_different_owners() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let first = take(&lock.clone().fixed(ms(300)).unwrap()).await;
+    let first = acquire_free(&lock.clone().fixed(ms(300)).unwrap()).await;
     assert_eq!(loss_reason(&first).await, LostReason::Expired);
     let second = lock.acquire().await.unwrap();
     assert_ne!(first.owner_id(), second.owner_id());
@@ -102,7 +102,7 @@ async fn two_guards_from_one_handle_have_different_owners() {
     // The same with a drop in place of the release.
     let third = lock.clone().fixed(ms(300)).unwrap();
     assert_eq!(second.release().await.unwrap(), Outcome::Released);
-    let third = take(&third).await;
+    let third = acquire_free(&third).await;
     assert_eq!(loss_reason(&third).await, LostReason::Expired);
     let fourth = lock.acquire().await.unwrap();
     drop(third);
@@ -118,20 +118,20 @@ async fn operations_on_a_deleted_key_report_the_loss() {
     let key = key(&server, "a");
     let lock = client.lock("a").unwrap();
 
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     admin.call(&["DEL", &key]).await;
     let error = guard.confirm().await.unwrap_err();
     assert_eq!((error.kind(), error.lost_reason()), (ErrorKind::Lost, Some(LostReason::Gone)));
     assert!(!guard.is_held());
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
 
-    let guard = take(&lock.clone().fixed(Duration::from_secs(20)).unwrap()).await;
+    let guard = acquire_free(&lock.clone().fixed(Duration::from_secs(20)).unwrap()).await;
     admin.call(&["DEL", &key]).await;
     let error = guard.extend_to(Duration::from_secs(40)).await.unwrap_err();
     assert_eq!((error.kind(), error.lost_reason()), (ErrorKind::Lost, Some(LostReason::Gone)));
     assert!(!exists(&mut admin, &key).await, "the extension recreated the key");
 
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     admin.call(&["DEL", &key]).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
     assert!(!exists(&mut admin, &key).await);
@@ -143,7 +143,7 @@ async fn renewal_does_not_recreate_a_deleted_key() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let guard = take(&client.lock("a").unwrap().renewed(ms(900)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(900)).unwrap()).await;
     admin.call(&["DEL", &key]).await;
     assert_eq!(loss_reason(&guard).await, LostReason::Gone);
     assert!(!exists(&mut admin, &key).await);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Evicted, HoldState, LostReason, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::lock::support::{TIMEOUT, record};
 use crate::support::{exists, key, ms, until_queued};
@@ -14,10 +14,10 @@ use crate::support::{exists, key, ms, until_queued};
 async fn force_release_lets_another_client_acquire() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let held = take(&one.lock("a").unwrap()).await;
+    let held = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
-    let next = take(&lock).await;
+    let next = acquire_free(&lock).await;
     assert!(matches!(held.release().await.unwrap(), Outcome::Lost(_)));
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
     assert!(!one.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
@@ -32,7 +32,7 @@ async fn force_release_frees_only_the_inspected_hold() {
     let key = key(&server, "a");
 
     let free = operator.inspect().await.unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     assert_eq!(
         operator.force_release(&free).await.unwrap(),
         Evicted::Changed,
@@ -43,7 +43,7 @@ async fn force_release_frees_only_the_inspected_hold() {
     assert_eq!(operator.force_release(&old).await.unwrap(), Evicted::Changed, "the lock is already free");
 
     // A new hold by the same client is still a different hold.
-    let later = take(&lock).await;
+    let later = acquire_free(&lock).await;
     let before = record(&mut admin, &key).await;
     assert_eq!(operator.force_release(&old).await.unwrap(), Evicted::Changed);
     assert_eq!(record(&mut admin, &key).await, before, "a later hold is untouched");
@@ -53,7 +53,7 @@ async fn force_release_frees_only_the_inspected_hold() {
     assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Freed);
     assert!(!exists(&mut admin, &key).await);
     assert_eq!(operator.force_release(&seen).await.unwrap(), Evicted::Changed, "the hold is already gone");
-    let next = take(&operator).await;
+    let next = acquire_free(&operator).await;
     assert!(matches!(later.release().await.unwrap(), Outcome::Lost(_)));
     assert!(next.confirm().await.is_ok());
 }
@@ -63,17 +63,17 @@ async fn eviction_is_reported_by_push() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     // The first wait opens the client's push connection.
-    let first = take(&two.lock("warm").unwrap()).await;
+    let first = acquire_free(&two.lock("warm").unwrap()).await;
     let warm = one.lock("warm").unwrap();
     let waiter = tokio::spawn(async move { warm.acquire().await.unwrap() });
     let mut inspector = Inspector::on(&server).await;
-    inspector.queue_is("warm", 1).await;
-    inspector.none_polls("warm").await;
+    inspector.wait_for_queue_len("warm", 1).await;
+    inspector.wait_until_subscribed("warm").await;
     drop(first);
     drop(waiter.await.unwrap());
 
     // Renewals are 10 s apart.
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let cancelled = guard.cancellation_token();
     let states = guard.states();
     let operator = two.lock("a").unwrap();
@@ -93,10 +93,10 @@ async fn eviction_is_reported_by_push() {
 async fn eviction_without_push_is_reported_at_the_next_renewal() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap().renewed(ms(1_200)).unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap().renewed(ms(1_200)).unwrap()).await;
     let operator = two.lock("a").unwrap();
     assert_eq!(operator.force_release(&operator.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
-    let next = take(&operator).await;
+    let next = acquire_free(&operator).await;
     assert_eq!(tokio::time::timeout(TIMEOUT, guard.lost()).await.unwrap(), LostReason::Taken);
     assert!(next.confirm().await.is_ok());
 }
@@ -105,7 +105,7 @@ async fn eviction_without_push_is_reported_at_the_next_renewal() {
 async fn force_release_serves_the_next_waiter() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let stuck = take(&one.lock("a").unwrap()).await;
+    let stuck = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let waiter = tokio::spawn({
         let lock = lock.clone();

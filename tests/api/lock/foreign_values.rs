@@ -3,7 +3,7 @@
 
 use leasehold::{Attempt, ErrorKind, Evicted, Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::{Admin, Server, eventually, keys};
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::lock::support::{TIMEOUT, record};
 use crate::support::{exists, key, ms, pttl, side_key, until_queued};
@@ -50,7 +50,11 @@ async fn data_at_the_name_is_an_error() {
         assert_eq!(pttl(&mut admin, &key).await, -1, "{kind}: the value was given an expiry");
     }
     admin.call(&["DEL", &key]).await;
-    assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released, "the name is usable again");
+    assert_eq!(
+        acquire_free(&lock).await.release().await.unwrap(),
+        Outcome::Released,
+        "the name is usable again"
+    );
 }
 
 #[tokio::test]
@@ -59,7 +63,7 @@ async fn overwritten_hold_is_lost_and_the_data_is_kept() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let guard = take(&client.lock("a").unwrap().renewed(ms(900)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(900)).unwrap()).await;
     admin.call(&["SET", &key, "data"]).await;
     tokio::time::timeout(TIMEOUT, guard.lost()).await.expect("the next renewal reports the loss");
     drop(guard);
@@ -83,7 +87,7 @@ async fn side_key_of_the_wrong_type_is_named_in_the_error() {
     assert!(error.to_string().contains(&fence), "{error}");
     assert!(!exists(&mut admin, &key(&server, "a")).await, "no holder is written without a token");
 
-    let held = take(&client.lock("b").unwrap()).await;
+    let held = acquire_free(&client.lock("b").unwrap()).await;
     let queue = side("b", "queue");
     set(&mut admin, &queue).await;
     let lock = client.lock("b").unwrap();
@@ -97,7 +101,7 @@ async fn side_key_of_the_wrong_type_is_named_in_the_error() {
         "a broken side key does not prevent the release"
     );
 
-    let held = take(&client.lock("c").unwrap()).await;
+    let held = acquire_free(&client.lock("c").unwrap()).await;
     let waiters = side("c", "waiters");
     set(&mut admin, &waiters).await;
     let lock = client.lock("c").unwrap();
@@ -120,7 +124,7 @@ async fn foreign_record_without_expiry_is_an_error() {
     let error =
         tokio::time::timeout(TIMEOUT, lock.acquire()).await.expect("the acquire returns").unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Foreign, "{error}");
-    assert!(error.to_string().contains("never expires"), "{error}");
+    assert!(error.to_string().contains("expiry"), "{error}");
     let Seen::Foreign(seen) = lock.inspect().await.unwrap() else { panic!("foreign") };
     assert_eq!((seen.kind(), seen.remaining()), ("hash", Remaining::NoExpiry));
     assert!(seen.value().contains("4f5a:1"), "{}", seen.value());
@@ -129,7 +133,7 @@ async fn foreign_record_without_expiry_is_an_error() {
 
 #[tokio::test]
 async fn every_key_has_an_expiry_at_every_stage() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let assert_all_expire = async |admin: &mut Admin, stage: &str| {
@@ -138,7 +142,7 @@ async fn every_key_has_an_expiry_at_every_stage() {
         }
     };
     let lock = two.lock("a").unwrap();
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     assert_all_expire(&mut admin, "acquire").await;
     let waiter = tokio::spawn({
         let lock = lock.clone();

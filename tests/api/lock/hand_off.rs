@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{ErrorKind, HandOff, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
 use crate::support::{ms, options_at, until_queued};
@@ -14,7 +14,7 @@ use crate::support::{ms, options_at, until_queued};
 async fn hand_off_transfers_a_hold_without_freeing_it() {
     let server = Server::start().await;
     let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let held = guard.held();
     let next = tokio::spawn({
         let lock = three.lock("a").unwrap();
@@ -49,7 +49,7 @@ async fn hand_off_transfers_a_hold_without_freeing_it() {
 async fn repeated_hand_offs_keep_the_lock() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let mut guard = take(&one.lock("a").unwrap().fixed(TIMEOUT).unwrap()).await;
+    let mut guard = acquire_free(&one.lock("a").unwrap().fixed(TIMEOUT).unwrap()).await;
     for step in 0..20 {
         let before = guard.token();
         let given = guard.hand_off().unwrap();
@@ -62,11 +62,11 @@ async fn repeated_hand_offs_keep_the_lock() {
 
 #[tokio::test]
 async fn hand_off_is_adopted_at_most_once() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = two.lock("a").unwrap();
-    let given = take(&one.lock("a").unwrap()).await.hand_off().unwrap();
+    let given = acquire_free(&one.lock("a").unwrap()).await.hand_off().unwrap();
     let before = stats(&mut admin).await;
     let error = two.lock("b").unwrap().adopt(&given).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Invalid);
@@ -88,7 +88,7 @@ async fn rejected_hand_off_keeps_the_hold() {
     let client = client(&server).await;
     let lease = Duration::from_secs(5);
     let lock = client.lock("a").unwrap().fixed(lease).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let inner = guard.reenter();
     for guard in [&guard, &inner] {
         let error = guard.hand_off().unwrap_err();
@@ -105,25 +105,25 @@ async fn rejected_hand_off_keeps_the_hold() {
     assert!(given.remaining() > lease / 3);
     drop(lock.adopt(&given).await.unwrap());
 
-    let lost = take(&client.lock("b").unwrap().fixed(ms(200)).unwrap()).await;
+    let lost = acquire_free(&client.lock("b").unwrap().fixed(ms(200)).unwrap()).await;
     lost.lost().await;
     assert_eq!(lost.hand_off().unwrap_err().lost_reason(), Some(LostReason::Expired));
 }
 
 #[tokio::test]
 async fn adoption_with_a_lost_reply_issues_one_token() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
     let one = client(&server).await;
     let two = options_at(&relay.url(), &server).connect().await.unwrap();
     // Load the script first. Otherwise the delayed reply would be NOSCRIPT and nothing would run.
-    drop(two.adopt(&take(&one.lock("warm").unwrap()).await.hand_off().unwrap()).await.unwrap());
-    let guard = take(&one.lock("a").unwrap()).await;
+    drop(two.adopt(&acquire_free(&one.lock("warm").unwrap()).await.hand_off().unwrap()).await.unwrap());
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let previous_owner = guard.owner_id();
     let given = guard.hand_off().unwrap();
     let before = inspector.stats().await.of("incr");
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     let adopting = tokio::spawn({
         let two = two.clone();
         async move { two.adopt(&given).await }
@@ -133,10 +133,10 @@ async fn adoption_with_a_lost_reply_issues_one_token() {
     })
     .await;
     relay.cut();
-    relay.let_go();
+    relay.resume();
     let adopted = adopting.await.unwrap().unwrap();
     assert_eq!(inspector.holder("a").await, Some(adopted.owner_id()));
     assert_eq!(inspector.stats().await.of("incr"), before + 1, "one token");
     assert_eq!(adopted.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }

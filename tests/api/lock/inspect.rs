@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use leasehold::{Attempt, ErrorKind, Holder, Lock, Outcome, Remaining, Seen};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
 use crate::support::{key, ms, pttl, until_queued};
@@ -13,9 +13,9 @@ use crate::support::{key, ms, pttl, until_queued};
 async fn inspect_reports_holder_age_lease_and_waiters() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let one = options(&server).label("web-3").lease(Duration::from_secs(20)).connect().await.unwrap();
+    let one = client_builder(&server).label("web-3").lease(Duration::from_secs(20)).connect().await.unwrap();
     let two = client(&server).await;
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     tokio::time::sleep(ms(30)).await; // so that the hold has a measurable age
     let hold = current_hold(&lock).await;
@@ -52,7 +52,7 @@ async fn inspect_reports_the_last_renewal() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(ms(1_200)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let mut oldest = Duration::ZERO;
     eventually("a renewal resets the time since the last renewal", TIMEOUT, async || {
         let ago = current_hold(&lock).await.renewed_ago().unwrap();
@@ -69,7 +69,7 @@ async fn inspect_reports_the_last_renewal() {
 async fn handed_over_hold_shows_its_label_once_claimed() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap().label("first").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap().label("first").unwrap()).await;
     let lock = two.lock("a").unwrap().label("second").unwrap();
     assert_eq!(current_hold(&lock).await.holder().label(), Some("first"));
     let waiter = tokio::spawn({
@@ -91,9 +91,9 @@ async fn handed_over_hold_shows_its_label_once_claimed() {
 #[tokio::test]
 async fn busy_reports_holder_lease_and_queue_position() {
     let server = Server::start().await;
-    let one = options(&server).label("web-3").connect().await.unwrap();
+    let one = client_builder(&server).label("web-3").connect().await.unwrap();
     let (two, three) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let busy = assert_busy(&two.lock("a").unwrap()).await;
     let Some(Holder::Client(holder)) = busy.holder() else { panic!("{busy:?}") };
     assert_eq!(holder.owner(), guard.owner_id());
@@ -124,7 +124,7 @@ async fn removed_expiry_is_reported_and_restored() {
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let key = key(&server, "a");
-    let guard = take(&one.lock("a").unwrap().renewed(Duration::from_secs(6)).unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap().renewed(Duration::from_secs(6)).unwrap()).await;
     assert_eq!(admin.call(&["PERSIST", &key]).await.int(), 1);
     let lock = two.lock("a").unwrap();
     assert_eq!(current_hold(&lock).await.remaining(), Remaining::NoExpiry);
@@ -142,7 +142,7 @@ async fn inspect_agrees_across_clients() {
     for lock in &locks {
         assert!(lock.inspect().await.unwrap().is_free());
     }
-    let guard = take(&locks[0]).await;
+    let guard = acquire_free(&locks[0]).await;
     for lock in &locks {
         assert!(!lock.inspect().await.unwrap().is_free());
     }
@@ -154,16 +154,16 @@ async fn inspect_agrees_across_clients() {
 
 #[tokio::test]
 async fn inspect_distinguishes_free_held_and_unreachable() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let (mine, theirs) = (one.lock("a").unwrap(), two.lock("a").unwrap());
     assert!(matches!(mine.inspect().await.unwrap(), Seen::Free { waiters: 0 }));
-    let guard = take(&mine).await;
+    let guard = acquire_free(&mine).await;
     for lock in [&mine, &theirs] {
         let seen = lock.inspect().await.unwrap();
         assert_eq!(seen.held().unwrap().holder().owner(), guard.owner_id());
     }
-    assert!(!is_held_by(&theirs, &take(&two.lock("b").unwrap()).await.owner_id()).await);
+    assert!(!is_held_by(&theirs, &acquire_free(&two.lock("b").unwrap()).await.owner_id()).await);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(theirs.inspect().await.unwrap().is_free());
     server.kill().await;

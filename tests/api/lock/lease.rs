@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::{exists, key, loss_reason, ms, pttl};
@@ -24,7 +24,7 @@ async fn key_expiry_matches_the_lease() {
     let client = client(&server).await;
     let key = key(&server, "a");
     let lock = client.lock("a").unwrap().renewed(ms(1_000)).unwrap();
-    let hour = take(&lock.clone().fixed(Duration::from_secs(3_600)).unwrap()).await;
+    let hour = acquire_free(&lock.clone().fixed(Duration::from_secs(3_600)).unwrap()).await;
     assert!((3_590_000..=3_600_000).contains(&pttl(&mut admin, &key).await));
     assert_eq!(hour.release().await.unwrap(), Outcome::Released);
     assert_eq!(pttl(&mut admin, &key).await, -2);
@@ -40,7 +40,7 @@ async fn earlier_lease_does_not_affect_the_next_hold() {
     let client = client(&server).await;
     let key = key(&server, "a");
     let lock = client.lock("a").unwrap().renewed(ms(3_000)).unwrap();
-    let short = take(&lock.clone().fixed(ms(1_200)).unwrap()).await;
+    let short = acquire_free(&lock.clone().fixed(ms(1_200)).unwrap()).await;
     assert!(pttl(&mut admin, &key).await <= 1_200);
     assert_eq!(loss_reason(&short).await, LostReason::Expired);
     let guard = lock.acquire().await.unwrap();
@@ -48,7 +48,7 @@ async fn earlier_lease_does_not_affect_the_next_hold() {
     assert_held_for(&guard, ms(4_500)).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     // Now a fixed hold after a renewed one.
-    let fixed = take(&lock.fixed(ms(1_200)).unwrap()).await;
+    let fixed = acquire_free(&lock.fixed(ms(1_200)).unwrap()).await;
     assert_eq!(loss_reason(&fixed).await, LostReason::Expired, "the fixed hold is not renewed");
 }
 
@@ -58,7 +58,7 @@ async fn fixed_hold_has_a_token_and_expires() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let guard = take(&client.lock("a").unwrap().fixed(ms(1_000)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().fixed(ms(1_000)).unwrap()).await;
     assert!(guard.token().sequence() > 0);
     assert!((1..=1_000).contains(&pttl(&mut admin, &key).await));
     eventually("the key expires with the lease", TIMEOUT, async || !exists(&mut admin, &key).await).await;
@@ -73,7 +73,7 @@ async fn fixed_hold_is_never_renewed() {
     let key = key(&server, "a");
     // First with only the background checks, then with `confirm` calls, which postpone those checks.
     for confirms in [false, true] {
-        let guard = take(&client.lock("a").unwrap().fixed(ms(1_500)).unwrap()).await;
+        let guard = acquire_free(&client.lock("a").unwrap().fixed(ms(1_500)).unwrap()).await;
         let mut last = i64::MAX;
         while guard.is_held() {
             let now = pttl(&mut admin, &key).await;
@@ -95,7 +95,7 @@ async fn renewed_hold_outlives_many_leases_with_a_bounded_ttl() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let guard = take(&client.lock("a").unwrap().renewed(ms(1_000)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(1_000)).unwrap()).await;
     let (mut rises, mut last) = (0, i64::MAX);
     eventually("five renewals", TIMEOUT, async || {
         let now = pttl(&mut admin, &key).await;
@@ -120,7 +120,7 @@ async fn repeated_extensions_do_not_accumulate() {
         client.lock("a").unwrap().fixed(ms(2_000)).unwrap(),
         client.lock("a").unwrap().renewed(ms(2_000)).unwrap(),
     ] {
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         for _ in 0..100 {
             let remaining = guard.extend_to(Duration::from_secs(10)).await.unwrap();
             assert!(remaining <= Duration::from_secs(10));
@@ -137,7 +137,7 @@ async fn extension_counts_from_now_and_never_shortens() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let guard = take(&client.lock("a").unwrap().fixed(Duration::from_secs(60)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().fixed(Duration::from_secs(60)).unwrap()).await;
     let remaining = guard.extend_to(Duration::from_secs(5)).await.unwrap();
     assert!(remaining > Duration::from_secs(30), "the result is the actual remaining lease");
     assert!(pttl(&mut admin, &key).await > 40_000);
@@ -156,7 +156,7 @@ async fn extended_fixed_hold_expires_at_the_new_deadline() {
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().fixed(ms(1_000)).unwrap();
     let start = Instant::now();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     guard.extend_to(ms(2_500)).await.unwrap();
     assert_eq!(loss_reason(&guard).await, LostReason::Expired);
     assert!(start.elapsed() > ms(1_500), "the hold outlived its original lease");
@@ -170,7 +170,7 @@ async fn extended_fixed_hold_expires_at_the_new_deadline() {
 async fn extended_renewed_hold_is_still_renewed() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let guard = take(&client.lock("a").unwrap().renewed(ms(1_500)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(1_500)).unwrap()).await;
     guard.extend_to(ms(3_000)).await.unwrap();
     assert_held_for(&guard, ms(5_000)).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -183,7 +183,7 @@ async fn max_hold_ends_a_hung_hold_and_admits_the_next() {
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap().renewed(ms(1_000)).unwrap().max_hold(ms(2_200)).unwrap();
     let start = Instant::now();
-    let hung = take(&lock).await;
+    let hung = acquire_free(&lock).await;
     assert_busy(&two.lock("a").unwrap()).await;
     let next = two.lock("a").unwrap().acquire().await.unwrap();
     assert!(start.elapsed() > ms(2_000), "the hold was renewed until its limit");
@@ -204,7 +204,7 @@ async fn max_hold_releases_without_waiting_for_the_lease() {
     // The lease is 30 s, so only a release by the library can free the lock this soon.
     for lock in [client.lock("a").unwrap(), client.lock("a").unwrap().fixed(Duration::from_secs(30)).unwrap()]
     {
-        let guard = take(&lock.max_hold(ms(400)).unwrap()).await;
+        let guard = acquire_free(&lock.max_hold(ms(400)).unwrap()).await;
         assert_eq!(loss_reason(&guard).await, LostReason::MaxHold);
         eventually("the lock is released", TIMEOUT, async || !exists(&mut admin, &key).await).await;
     }
@@ -215,7 +215,7 @@ async fn max_hold_is_not_moved_by_extension_or_reentry() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().max_hold(ms(800)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     assert!(guard.extend_to(Duration::from_secs(60)).await.unwrap() <= ms(800));
     assert!(guard.remaining() <= ms(800), "the remaining time is capped by the limit");
     let (inner, another) = (guard.reenter(), guard.reenter());
@@ -229,7 +229,7 @@ async fn max_hold_is_not_moved_by_extension_or_reentry() {
 async fn max_hold_is_detected_while_the_runtime_is_blocked() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let guard = take(&client.lock("a").unwrap().max_hold(ms(200)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().max_hold(ms(200)).unwrap()).await;
     std::thread::sleep(ms(250));
     assert_eq!(guard.state(), HoldState::Lost(LostReason::MaxHold));
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::MaxHold));
@@ -241,7 +241,7 @@ async fn remaining_never_exceeds_the_server_ttl() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let guard = take(&client.lock("a").unwrap().renewed(ms(2_000)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(ms(2_000)).unwrap()).await;
     for _ in 0..400 {
         let start = Instant::now();
         let local = guard.remaining();

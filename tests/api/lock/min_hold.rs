@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Attempt, Client, Evicted, Holder, LostReason, Outcome, Remaining, Seen};
 use leasehold_testkit::{Direction, Relay, Server};
-use leasehold_tests::{client, options, push_connection, take};
+use leasehold_tests::{acquire_free, client, client_builder, push_connection};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::{ms, options_at, until_queued};
@@ -13,10 +13,10 @@ use crate::support::{ms, options_at, until_queued};
 #[tokio::test]
 async fn early_release_leaves_the_lock_resting() {
     let server = Server::start().await;
-    let one = options(&server).label("web-1").connect().await.unwrap();
+    let one = client_builder(&server).label("web-1").connect().await.unwrap();
     let two = client(&server).await;
     let lock = one.lock("report").unwrap().min_hold(Duration::from_secs(60)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let owner = guard.owner_id();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
@@ -53,7 +53,7 @@ async fn waiter_acquires_when_min_hold_ends() {
     for (name, waiting) in [("other client", &two), ("same client", &one)] {
         let lock = one.lock(name).unwrap().min_hold(min_hold).unwrap();
         let start = Instant::now();
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         let waiter = tokio::spawn({
             let lock = waiting.lock(name).unwrap();
             async move { lock.acquire_within(TIMEOUT).await.unwrap() }
@@ -82,7 +82,7 @@ async fn second_waiter_is_woken_when_a_lock_rests() {
         let two = options_at(&relay.url(), &server).connect().await.unwrap();
         let name = format!("leaves {leaves}");
         let lock = one.lock(&name).unwrap().min_hold(ms(1_500)).unwrap();
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         let spawn_acquire = |client: &Client| {
             let lock = client.lock(&name).unwrap();
             tokio::spawn(async move { lock.acquire().await.map(drop).unwrap() })
@@ -92,7 +92,7 @@ async fn second_waiter_is_woken_when_a_lock_rests() {
         let second = spawn_acquire(&three);
         until_queued(&lock, 2).await;
         if !leaves {
-            push_connection(&relay).hold(Direction::ToClient);
+            push_connection(&relay).pause(Direction::ToClient);
         }
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         if leaves {
@@ -102,7 +102,7 @@ async fn second_waiter_is_woken_when_a_lock_rests() {
             .await
             .expect("the second waiter is woken")
             .unwrap();
-        relay.let_go();
+        relay.resume();
     }
 }
 

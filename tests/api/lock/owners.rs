@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use leasehold::{Attempt, Client, ErrorKind, Guard, Held, LostReason, Outcome, Owner};
 use leasehold_testkit::Server;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, until_free};
@@ -49,7 +49,7 @@ async fn views_and_owners_do_not_keep_the_lock() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let (view, owner) = (guard.held(), guard.owner());
     let copies = (view.clone(), owner.clone());
     drop(copies);
@@ -69,7 +69,7 @@ async fn guard_can_be_released_from_any_task_or_thread() {
     for n in 0..40 {
         let lock = client.lock(&format!("a{n}")).unwrap();
         moved.spawn(async move {
-            let guard = tokio::spawn(async move { take(&lock).await }).await.unwrap();
+            let guard = tokio::spawn(async move { acquire_free(&lock).await }).await.unwrap();
             if n % 2 == 0 {
                 return tokio::spawn(guard.release()).await.unwrap().unwrap();
             }
@@ -90,9 +90,9 @@ async fn guard_can_be_released_from_any_task_or_thread() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn ten_thousand_tasks_do_not_block_the_runtime() {
     const NAMES: usize = 500;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     // The last of 10,000 concurrent commands waits a long time for its reply.
-    let client = options(&server).command_timeout(Duration::from_secs(30)).connect().await.unwrap();
+    let client = client_builder(&server).command_timeout(Duration::from_secs(30)).connect().await.unwrap();
     let inside: Arc<Vec<AtomicBool>> = Arc::new((0..NAMES).map(|_| AtomicBool::new(false)).collect());
     // Stalls if all workers are blocked.
     let ticks = Arc::new(AtomicUsize::new(0));
@@ -131,7 +131,7 @@ async fn every_hold_has_a_unique_owner() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let clone = one.clone();
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let busy = assert_busy(&clone.lock("a").unwrap()).await;
     assert_eq!(
         busy.holder().unwrap().client().unwrap().owner(),
@@ -142,7 +142,7 @@ async fn every_hold_has_a_unique_owner() {
     let mut uuids = HashSet::new();
     for n in 0..150 {
         let client = [&one, &clone, &two][n % 3];
-        let guard = take(&client.lock(&format!("b{n}")).unwrap()).await;
+        let guard = acquire_free(&client.lock(&format!("b{n}")).unwrap()).await;
         let owner = guard.owner_id();
         uuids.insert(owner.split_once(':').unwrap().0.to_owned());
         assert!(owners.insert(owner), "an owner ID was reused");
@@ -155,7 +155,7 @@ async fn owner_is_valid_for_one_hold_of_one_lock() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let owner = guard.owner();
     let other = client.lock("b").unwrap();
     let error = other.acquire_as(&owner).unwrap_err();
@@ -163,7 +163,7 @@ async fn owner_is_valid_for_one_hold_of_one_lock() {
     assert!(error.to_string().contains(lock.name()), "the error names the owner's lock: {error}");
 
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    let again = take(&lock).await;
+    let again = acquire_free(&lock).await;
     assert_eq!(
         lock.acquire_as(&owner).unwrap_err().kind(),
         ErrorKind::Invalid,
@@ -171,7 +171,7 @@ async fn owner_is_valid_for_one_hold_of_one_lock() {
     );
     assert_eq!(again.release().await.unwrap(), Outcome::Released);
 
-    let lost = take(&lock.clone().fixed(ms(300)).unwrap()).await;
+    let lost = acquire_free(&lock.clone().fixed(ms(300)).unwrap()).await;
     let owner = lost.owner();
     assert_eq!(loss_reason(&lost).await, LostReason::Expired);
     let error = lock.acquire_as(&owner).unwrap_err();

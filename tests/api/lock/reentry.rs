@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::{key, loss_reason, ms, pttl};
 
 #[tokio::test]
 async fn reentry_is_explicit_and_counted_locally() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap();
-    let outer = take(&lock).await;
+    let outer = acquire_free(&lock).await;
     assert!(assert_busy(&lock).await.holder().is_some(), "the same task does not re-enter implicitly");
 
     let before = stats(&mut admin).await;
@@ -37,12 +37,12 @@ async fn reentry_is_explicit_and_counted_locally() {
 async fn acquire_as_reenters_the_hold() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let again = one.lock("a").unwrap().acquire_as(&guard.owner()).unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::StillHeld);
     assert_busy(&two.lock("a").unwrap()).await;
     assert_eq!(again.release().await.unwrap(), Outcome::Released);
-    drop(take(&two.lock("a").unwrap()).await);
+    drop(acquire_free(&two.lock("a").unwrap()).await);
 }
 
 #[tokio::test]
@@ -51,7 +51,7 @@ async fn guards_can_be_released_in_any_order() {
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     assert!(lock.inspect().await.unwrap().is_free());
-    let one = take(&lock).await;
+    let one = acquire_free(&lock).await;
     let two = one.reenter();
     assert_eq!(two.release().await.unwrap(), Outcome::StillHeld, "the outer guard remains");
     let two = one.reenter();
@@ -66,7 +66,7 @@ async fn inner_release_does_not_shorten_the_lease() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let key = key(&server, "a");
-    let guard = take(&client.lock("a").unwrap().fixed(Duration::from_secs(10)).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().fixed(Duration::from_secs(10)).unwrap()).await;
     let (second, third) = (guard.reenter(), guard.reenter());
     assert_eq!(third.release().await.unwrap(), Outcome::StillHeld);
     assert_eq!(second.release().await.unwrap(), Outcome::StillHeld);
@@ -76,17 +76,17 @@ async fn inner_release_does_not_shorten_the_lease() {
 
 #[tokio::test]
 async fn acquire_inside_a_scope_reenters_the_hold() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let token = guard.token();
     let before = stats(&mut admin).await;
     let nested = async {
         let lock = one.lock("a").unwrap().fixed(ms(300)).unwrap();
         let inner = lock.acquire().await.unwrap();
         assert_eq!(inner.token(), token);
-        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::StillHeld);
+        assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::StillHeld);
         let again = lock.acquire_within(TIMEOUT).await.unwrap().acquired().unwrap();
         drop((inner, again));
         let done = lock.run(async |held| held.token()).await.unwrap();
@@ -95,21 +95,26 @@ async fn acquire_inside_a_scope_reenters_the_hold() {
         assert_eq!((stats(&mut admin).await - before).scripts(), 0, "re-entry sends no command");
 
         // The scope does not cover another lock, another client or another task.
-        let other = take(&one.lock("b").unwrap()).await;
+        let other = acquire_free(&one.lock("b").unwrap()).await;
         assert!(other.token().resource() != token.resource());
         assert_busy(&two.lock("a").unwrap()).await;
         let spawned = one.lock("a").unwrap();
         tokio::spawn(async move { drop(assert_busy(&spawned).await) }).await.unwrap();
         // A nested scope covers both holds.
         other
-            .scope(async { drop((take(&one.lock("a").unwrap()).await, take(&one.lock("b").unwrap()).await)) })
+            .scope(async {
+                drop((
+                    acquire_free(&one.lock("a").unwrap()).await,
+                    acquire_free(&one.lock("b").unwrap()).await,
+                ))
+            })
             .await;
     };
     guard.scope(nested).await;
     assert_busy(&one.lock("a").unwrap()).await;
     assert!(guard.is_held() && guard.confirm().await.is_ok(), "a nested handle's lease changes nothing");
 
-    let lost = take(&one.lock("c").unwrap().fixed(ms(300)).unwrap()).await;
+    let lost = acquire_free(&one.lock("c").unwrap().fixed(ms(300)).unwrap()).await;
     let scoped = lost.scope(async {
         lost.lost().await;
         one.lock("c").unwrap().acquire().await
@@ -122,7 +127,7 @@ async fn reentered_guards_share_a_loss_and_leave_the_next_hold() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let outer = take(&lock.clone().fixed(ms(300)).unwrap()).await;
+    let outer = acquire_free(&lock.clone().fixed(ms(300)).unwrap()).await;
     let inner = outer.reenter();
     let next = lock.acquire().await.unwrap();
     assert!(!outer.is_held() && !inner.is_held());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, counter_key, current_hold, record};
@@ -45,7 +45,7 @@ async fn sixteen_digit_tokens_are_exact() {
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     for _ in 0..20 {
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         let token = guard.token();
         let digits = token.sequence().to_string();
         assert_eq!(digits.len(), 16, "{digits}");
@@ -64,7 +64,7 @@ async fn sixteen_digit_tokens_are_exact() {
 
 #[tokio::test]
 async fn tokens_increase_after_the_counter_is_lost() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
@@ -75,7 +75,7 @@ async fn tokens_increase_after_the_counter_is_lost() {
             "everything" => drop(admin.call(&["FLUSHALL"]).await),
             _ => {}
         }
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         assert!(guard.token().sequence() > last, "after the loss of {loss}");
         last = guard.token().sequence();
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -91,7 +91,7 @@ async fn counter_ahead_of_the_clock_keeps_incrementing() {
     let ahead = 9_007_199_254_000_000_u64; // near 2^53, above which a double skips integers
     admin.call(&["SET", &counter_key(&server, "a"), &ahead.to_string()]).await;
     for n in 1..=5 {
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         assert_eq!(guard.token().sequence(), ahead + n);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
@@ -102,7 +102,7 @@ async fn token_is_stable_across_renewal_reentry_and_extension() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(ms(1_500)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let token = guard.token();
     let inner = guard.reenter();
     guard.extend_to(ms(2_500)).await.unwrap();
@@ -139,11 +139,11 @@ async fn tokens_increase_across_hand_overs() {
 async fn plain_tokens_count_from_one() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let client = options(&server).plain_tokens().connect().await.unwrap();
+    let client = client_builder(&server).plain_tokens().connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     for n in 1..=5 {
         let guard = match n {
-            1 | 2 => take(&lock).await,
+            1 | 2 => acquire_free(&lock).await,
             3 => lock.acquire().await.unwrap(),
             4 => lock.clone().fixed(ms(10_000)).unwrap().acquire().await.unwrap(),
             _ => lock.acquire_within(ms(10_000)).await.unwrap().acquired().unwrap(),
@@ -163,10 +163,10 @@ async fn a_counter_expires_after_a_minute_or_the_configured_retention() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let default = client(&server).await;
-    let hour = options(&server).keep_counters(Duration::from_secs(3_600)).connect().await.unwrap();
+    let hour = client_builder(&server).keep_counters(Duration::from_secs(3_600)).connect().await.unwrap();
     for (client, seconds) in [(default, 60), (hour, 3_600)] {
         let name = format!("kept-{seconds}");
-        drop(take(&client.lock(&name).unwrap()).await);
+        drop(acquire_free(&client.lock(&name).unwrap()).await);
         let left = admin.call(&["PTTL", &counter_key(&server, &name)]).await.int();
         assert!((seconds * 900..=seconds * 1_000).contains(&left), "{left} ms of {seconds} s");
     }

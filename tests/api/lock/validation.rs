@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 
 use crate::support::ms;
 
@@ -29,7 +29,7 @@ fn assert_rejected(error: &Error, rule: &str) {
 
 #[tokio::test]
 async fn invalid_names_are_rejected_before_any_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let before = stats(&mut admin).await;
@@ -53,14 +53,14 @@ async fn invalid_names_are_rejected_before_any_command() {
     // The longest allowed name and some unusual ones are accepted.
     let longest = "x".repeat(512 - server.prefix().len());
     for name in [longest.as_str(), "a{b}c", "ключ", "nul\0and\nnew line", "jobs:queue", " "] {
-        let guard = take(&client.lock(name).unwrap()).await;
+        let guard = acquire_free(&client.lock(name).unwrap()).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
 }
 
 #[tokio::test]
 async fn name_that_is_only_a_hash_tag_is_rejected() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = Client::connect(&server.url()).await.unwrap();
     let before = stats(&mut admin).await;
@@ -71,11 +71,11 @@ async fn name_that_is_only_a_hash_tag_is_rejected() {
 
 #[tokio::test]
 async fn invalid_durations_and_labels_are_rejected_before_any_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let before = stats(&mut admin).await;
     let too_long = Duration::from_secs(24 * 3_600) + ms(1);
     for bad in [Duration::ZERO, ms(1), ms(199)] {
@@ -113,7 +113,7 @@ async fn boundary_values_are_accepted() {
         lock.clone().label(&"x".repeat(32)).unwrap(),
         lock.clone().label("").unwrap(),
     ] {
-        drop(take(&lock).await);
+        drop(acquire_free(&lock).await);
         assert_eq!(lock.acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
         let guard = lock.acquire_within(Duration::MAX).await.unwrap().acquired().unwrap();
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -157,16 +157,16 @@ async fn invalid_client_options_are_rejected_before_connecting() {
         .connect()
         .await
         .unwrap();
-    drop(take(&client.lock("a").unwrap()).await);
+    drop(acquire_free(&client.lock("a").unwrap()).await);
 }
 
 #[tokio::test]
 async fn owner_of_another_lock_is_rejected_before_any_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = options(&server).connect().await.unwrap();
+    let client = client_builder(&server).connect().await.unwrap();
     let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
-    let guard = take(&a).await;
+    let guard = acquire_free(&a).await;
     let before = stats(&mut admin).await;
     assert_rejected(&b.acquire_as(&guard.owner()).unwrap_err(), "the owner holds");
     assert_eq!(sent_since(&mut admin, &before).await, []);

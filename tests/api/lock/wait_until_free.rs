@@ -2,21 +2,21 @@
 
 use leasehold::Outcome;
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::lock::support::{TIMEOUT, until_free};
 use crate::support::until_queued;
 
 #[tokio::test]
 async fn wait_until_free_does_not_delay_later_waiters() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = two.lock("a").unwrap();
     tokio::time::timeout(TIMEOUT, lock.wait_until_free()).await.unwrap().unwrap();
     until_free(&lock).await;
 
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let observer = tokio::spawn({
         let lock = lock.clone();
         async move { lock.wait_until_free().await.unwrap() }
@@ -49,7 +49,7 @@ async fn try_succeeds_after_wait_until_free() {
     let lock = client.lock("a").unwrap();
     for _ in 0..20 {
         lock.wait_until_free().await.unwrap();
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
 }

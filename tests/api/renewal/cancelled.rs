@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Guard, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys, stats};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{acquire_free, client, client_without_push};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts, check_during, ttl};
@@ -27,11 +27,11 @@ async fn cancel_after_yields<T>(count: u64, future: impl Future<Output = T>) -> 
 
 #[tokio::test]
 async fn ten_thousand_cancelled_acquires_leave_nothing_to_renew() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
-    let first = take(&lock).await;
+    let first = acquire_free(&lock).await;
     assert!(lock.acquire_within(LEASE / 10).await.unwrap().is_busy(), "this wait opens the push connection");
     assert_eq!(first.release().await.unwrap(), Outcome::Released);
     let before = task_count();
@@ -71,14 +71,14 @@ async fn ten_thousand_cancelled_acquires_leave_nothing_to_renew() {
 /// The acquire is cancelled while its request or its reply is in flight.
 #[tokio::test]
 async fn acquire_cancelled_in_flight_is_released_immediately() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
     let client = options_at(&relay.url(), &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     load_scripts(&client).await;
     for direction in [Direction::ToClient, Direction::ToServer] {
-        relay.hold(direction);
+        relay.pause(direction);
         let before = stats(&mut admin).await;
         tokio::select! {
             biased;
@@ -92,7 +92,7 @@ async fn acquire_cancelled_in_flight_is_released_immediately() {
             } => {}
         }
         if direction == Direction::ToServer {
-            relay.let_go();
+            relay.resume();
             eventually("the request arrives", TIMEOUT, async || {
                 (stats(&mut admin).await - before.clone()).scripts() >= 2
             })
@@ -100,7 +100,7 @@ async fn acquire_cancelled_in_flight_is_released_immediately() {
         }
         // The lease is 30 s, so a key that is gone now was released.
         eventually("the key is deleted", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
-        relay.let_go();
+        relay.resume();
         eventually("a later attempt succeeds", TIMEOUT, async || {
             lock.try_acquire().await.is_ok_and(|a| !a.is_busy())
         })
@@ -112,13 +112,13 @@ async fn acquire_cancelled_in_flight_is_released_immediately() {
 /// The cleanup cannot reach the server, so the hold expires after one lease.
 #[tokio::test]
 async fn acquire_cancelled_while_disconnected_is_never_renewed() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
     let client = options_at(&relay.url(), &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
     load_scripts(&client).await;
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     tokio::select! {
         biased;
         _ = lock.try_acquire() => panic!("the relay let a reply through"),
@@ -137,7 +137,7 @@ async fn acquire_cancelled_while_disconnected_is_never_renewed() {
     })
     .await;
     relay.accept();
-    relay.let_go();
+    relay.resume();
     eventually("a later attempt succeeds", TIMEOUT, async || {
         lock.try_acquire().await.is_ok_and(|a| !a.is_busy())
     })
@@ -146,9 +146,9 @@ async fn acquire_cancelled_while_disconnected_is_never_renewed() {
 
 #[tokio::test]
 async fn dropping_ten_thousand_guards_spawns_no_task() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = holder(&server).await;
+    let client = client_without_push(&server).await;
     load_scripts(&client).await;
     let before = task_count();
     let mut guards: Vec<Guard> = Vec::new();
@@ -156,7 +156,7 @@ async fn dropping_ten_thousand_guards_spawns_no_task() {
         let mut acquires = JoinSet::new();
         for n in 0..100 {
             let lock = client.lock(&format!("g{batch}:{n}")).unwrap();
-            acquires.spawn(async move { take(&lock).await });
+            acquires.spawn(async move { acquire_free(&lock).await });
         }
         guards.extend(acquires.join_all().await);
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, ErrorKind, Guard, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys};
 use leasehold_tests::log::Log;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{TIMEOUT, assert_no_scripts};
@@ -14,16 +14,16 @@ use crate::support::{loss_reason, options_at, task_count};
 async fn acquire_many(client: &Client, count: usize) -> Vec<Guard> {
     let mut guards = Vec::new();
     for n in 0..count {
-        guards.push(take(&client.lock(&format!("a{n}")).unwrap()).await);
+        guards.push(acquire_free(&client.lock(&format!("a{n}")).unwrap()).await);
     }
     guards
 }
 
 #[tokio::test]
 async fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let log = Log::keep();
+    let log = Log::capture();
     let before = task_count();
     let client = client(&server).await;
     let guards = acquire_many(&client, 100).await;
@@ -58,13 +58,13 @@ async fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
     client.close_within(TIMEOUT).await;
     eventually("no task is left", TIMEOUT, async || task_count() == before).await;
     assert_eq!(log.errors(), [""; 0]);
-    assert_eq!(log.with("lock lost").len(), 100);
+    assert_eq!(log.containing("lock lost").len(), 100);
     assert_no_scripts(&mut admin, Duration::from_millis(500)).await;
 }
 
 #[tokio::test]
 async fn close_hands_locks_over_to_other_clients() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let guards = acquire_many(&one, 100).await;
@@ -88,7 +88,7 @@ async fn close_hands_locks_over_to_other_clients() {
 /// Dropping the last handle releases the holds in the background.
 #[tokio::test]
 async fn dropping_the_last_handle_releases_and_stops_the_tasks() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let before = task_count();
     let client = client(&server).await;
@@ -105,12 +105,12 @@ async fn dropping_the_last_handle_releases_and_stops_the_tasks() {
 /// Holds that cannot be released in time are left to expire. Closing does not wait for them.
 #[tokio::test]
 async fn close_on_a_silent_server_keeps_its_timeout() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let before = task_count();
     let client = options_at(&relay.url(), &server).connect().await.unwrap();
     let guards = acquire_many(&client, 3_000).await;
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     let start = Instant::now();
     client.close_within(Duration::from_secs(1)).await;
     let took = start.elapsed();
@@ -125,11 +125,11 @@ async fn close_on_a_silent_server_keeps_its_timeout() {
 /// client's own waiter would show as a gap.
 #[tokio::test]
 async fn close_skips_the_clients_own_waiters() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let plain = async || options(&server).plain_tokens().connect().await.unwrap();
+    let plain = async || client_builder(&server).plain_tokens().connect().await.unwrap();
     let (one, two) = (plain().await, plain().await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     assert_eq!(guard.token().sequence(), 1);
     let mut waiters = Vec::new();
     for (place, client) in [&one, &two].into_iter().enumerate() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Admin, Server, eventually};
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::renewal::support::{LEASE, TIMEOUT};
@@ -32,7 +32,7 @@ struct Fixture {
 impl Fixture {
     fn new() -> Self {
         let runtime = current_thread();
-        let server = runtime.block_on(Server::own());
+        let server = runtime.block_on(Server::dedicated());
         let admin = runtime.block_on(server.admin());
         Self { runtime, server, admin }
     }
@@ -41,7 +41,7 @@ impl Fixture {
     fn guard(&self, runtime: &Runtime, lease: Duration) -> (Client, Guard) {
         runtime.block_on(async {
             let client = client(&self.server).await;
-            let guard = take(&client.lock("a").unwrap().renewed(lease).unwrap()).await;
+            let guard = acquire_free(&client.lock("a").unwrap().renewed(lease).unwrap()).await;
             (client, guard)
         })
     }
@@ -138,7 +138,7 @@ fn guards_are_released_after_their_runtime_has_ended() {
     let mut fixture = Fixture::new();
     let runtime = multi_thread();
     let (client, guard) = fixture.guard(&runtime, LEASE);
-    let other = runtime.block_on(async { take(&client.lock("b").unwrap()).await });
+    let other = runtime.block_on(async { acquire_free(&client.lock("b").unwrap()).await });
     let third = runtime.block_on(async { client.lock("c").unwrap().try_acquire().await.unwrap() });
     runtime.shutdown_timeout(TIMEOUT);
     drop(guard);

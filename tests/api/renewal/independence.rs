@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Guard, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{LEASE, TIMEOUT, check_during, ttl};
@@ -23,25 +23,25 @@ async fn assert_renewed(server: &Server, guard: &Guard, leases: u32) {
 
 #[tokio::test]
 async fn lost_hold_does_not_affect_renewal_of_the_next() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     server.restart().await;
     eventually("the server is reachable", TIMEOUT, async || lock.inspect().await.is_ok()).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     assert_renewed(&server, &guard, 3).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]
 async fn releasing_a_reentered_hold_does_not_stop_renewal_of_the_next() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     for (first, second) in [(&one, &two), (&one, &one)] {
         let lock = first.lock("a").unwrap().renewed(LEASE).unwrap();
-        let outer = take(&lock).await;
+        let outer = acquire_free(&lock).await;
         let inner = outer.reenter();
         assert_eq!(inner.token(), outer.token());
         let next = tokio::spawn({
@@ -61,11 +61,11 @@ async fn releasing_a_reentered_hold_does_not_stop_renewal_of_the_next() {
 async fn churn_on_other_locks_loses_no_hold() {
     // A longer lease, because the churn itself loads the machine.
     let lease = LEASE * 2;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut held = Vec::new();
     for n in 0..50 {
-        held.push(take(&client.lock(&format!("held:{n}")).unwrap().renewed(lease).unwrap()).await);
+        held.push(acquire_free(&client.lock(&format!("held:{n}")).unwrap().renewed(lease).unwrap()).await);
     }
     let mut churn = JoinSet::new();
     for n in 0..50 {

@@ -8,7 +8,7 @@ use leasehold_fencing::{Mark, Reissue};
 use leasehold_testkit::{Admin, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts};
@@ -26,16 +26,16 @@ async fn tracked_keys(admin: &mut Admin) -> usize {
 
 /// Acquires `name` and waits until it is the only key that the server tracks.
 async fn acquire_tracked(client: &Client, admin: &mut Admin, name: &str) -> Guard {
-    let guard = take(&client.lock(name).unwrap().renewed(HOUR).unwrap()).await;
+    let guard = acquire_free(&client.lock(name).unwrap().renewed(HOUR).unwrap()).await;
     eventually("the key is tracked", TIMEOUT, async || tracked_keys(admin).await == 1).await;
     guard
 }
 
 #[tokio::test]
 async fn external_changes_are_reported_immediately() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let log = Log::keep();
+    let log = Log::capture();
     let client = client(&server).await;
     let key = inspector.key("a");
     let cases: [(&[&str], LostReason); 7] = [
@@ -57,7 +57,7 @@ async fn external_changes_are_reported_immediately() {
         assert_eq!(loss_reason(&guard).await, reason, "{command:?}");
         println!("{}: reported after {:?}", command[0], start.elapsed());
         assert_eq!(guard.release().await.unwrap(), Outcome::Lost(reason));
-        log.until("lock lost", nth + 1).await;
+        log.wait_for_count("lock lost", nth + 1).await;
         inspector.admin.call(&["DEL", &key]).await;
         eventually("no key is tracked", TIMEOUT, async || tracked_keys(&mut inspector.admin).await == 0)
             .await;
@@ -67,7 +67,7 @@ async fn external_changes_are_reported_immediately() {
 /// The server stops tracking a key when the holder's own client changes the record.
 #[tokio::test]
 async fn key_is_tracked_again_after_a_token_reissue() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let guard = acquire_tracked(&client(&server).await, &mut admin, "a").await;
     let old = guard.token();
@@ -80,7 +80,7 @@ async fn key_is_tracked_again_after_a_token_reissue() {
 
 #[tokio::test]
 async fn fault_f12_eviction_is_reported_immediately() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let guard = acquire_tracked(&client(&server).await, &mut admin, "a").await;
     for (name, value) in [("maxmemory-policy", "allkeys-random"), ("maxmemory", "1")] {
@@ -95,7 +95,7 @@ async fn fault_f12_eviction_is_reported_immediately() {
 /// The push or command connections are killed, immediately or some time before the key is deleted.
 #[tokio::test]
 async fn fault_f19_fault_f20_loss_is_reported_after_a_reconnect() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     for client_type in ["pubsub", "normal"] {
@@ -122,13 +122,13 @@ async fn fault_f19_fault_f20_loss_is_reported_after_a_reconnect() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flush_causes_batched_rechecks() {
     const HOLDS: usize = 1_000;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = options(&server).command_timeout(TIMEOUT).connect().await.unwrap();
+    let client = client_builder(&server).command_timeout(TIMEOUT).connect().await.unwrap();
     let mut acquires = JoinSet::new();
     for n in 0..HOLDS {
         let lock = client.lock(&format!("a{n}")).unwrap().renewed(HOUR).unwrap();
-        acquires.spawn(async move { take(&lock).await });
+        acquires.spawn(async move { acquire_free(&lock).await });
     }
     let guards = acquires.join_all().await;
     eventually("all keys are tracked", TIMEOUT, async || tracked_keys(&mut admin).await == HOLDS).await;
@@ -146,13 +146,13 @@ async fn flush_causes_batched_rechecks() {
 
 #[tokio::test]
 async fn own_renewals_and_releases_cause_no_recheck() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     // Load the scripts.
-    let _ = take(&client.lock("b").unwrap()).await.release().await.unwrap();
+    let _ = acquire_free(&client.lock("b").unwrap()).await.release().await.unwrap();
     let guard = acquire_tracked(&client, &mut admin, "a").await;
-    let other = take(&client.lock("b").unwrap().renewed(HOUR).unwrap()).await;
+    let other = acquire_free(&client.lock("b").unwrap().renewed(HOUR).unwrap()).await;
     eventually("both keys are tracked", TIMEOUT, async || tracked_keys(&mut admin).await == 2).await;
     let before = stats(&mut admin).await;
     for _ in 0..3 {
@@ -169,21 +169,21 @@ async fn own_renewals_and_releases_cause_no_recheck() {
 /// If the ACL denies tracking, the hold works as usual and the next renewal reports a loss.
 #[tokio::test]
 async fn loss_without_tracking_is_reported_at_the_next_renewal() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let log = Log::keep();
+    let log = Log::capture();
     for denied in ["-client|tracking", "-client|caching", "-subscribe"] {
         assert_eq!(
             admin.call(&["ACL", "SETUSER", server.user(), "+client|tracking", denied]).await.error(),
             None
         );
         let client = client(&server).await;
-        let guard = take(&client.lock("a").unwrap().renewed(LEASE).unwrap()).await;
+        let guard = acquire_free(&client.lock("a").unwrap().renewed(LEASE).unwrap()).await;
         tokio::time::sleep(LEASE).await;
         assert!(guard.is_held(), "{denied}");
         assert_eq!(tracked_keys(&mut admin).await, 0);
         admin.call(&["DEL", "t:a"]).await;
         assert_eq!(loss_reason(&guard).await, LostReason::Gone, "{denied}");
     }
-    assert_eq!(log.with("a renewal failed").len(), 0);
+    assert_eq!(log.containing("a renewal failed").len(), 0);
 }

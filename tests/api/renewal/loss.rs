@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{ErrorKind, Evicted, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::log::Log;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts, check_during, ttl};
 use crate::support::{exists, loss_reason};
@@ -14,12 +14,12 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test]
 async fn expiry_is_reported_by_every_accessor() {
-    let server = Server::own().await;
-    let log = Log::keep();
+    let server = Server::dedicated().await;
+    let log = Log::capture();
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().fixed(SECOND).unwrap();
     let start = Instant::now();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let states = guard.states();
     assert_eq!(loss_reason(&guard).await, LostReason::Expired);
     assert!(start.elapsed() > SECOND / 2, "the hold expired early");
@@ -35,13 +35,13 @@ async fn expiry_is_reported_by_every_accessor() {
     assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Expired));
     assert!(other.is_held(), "the late release left the other hold alone");
     assert_eq!(other.release().await.unwrap(), Outcome::Released);
-    log.until("lock lost", 1).await;
+    log.wait_for_count("lock lost", 1).await;
 }
 
 #[tokio::test]
 async fn fixed_hold_expires_while_the_runtime_is_blocked() {
-    let server = Server::own().await;
-    let guard = take(&client(&server).await.lock("a").unwrap().fixed(SECOND).unwrap()).await;
+    let server = Server::dedicated().await;
+    let guard = acquire_free(&client(&server).await.lock("a").unwrap().fixed(SECOND).unwrap()).await;
     std::thread::sleep(SECOND);
     assert_eq!(guard.state(), HoldState::Lost(LostReason::Expired));
     assert_eq!(loss_reason(&guard).await, LostReason::Expired);
@@ -51,24 +51,24 @@ async fn fixed_hold_expires_while_the_runtime_is_blocked() {
 
 #[tokio::test]
 async fn release_reports_the_reason_of_each_loss() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap();
 
-    let deleted = take(&lock).await;
+    let deleted = acquire_free(&lock).await;
     admin.call(&["DEL", "t:a"]).await;
     assert_eq!(deleted.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
 
-    let evicted = take(&lock).await;
+    let evicted = acquire_free(&lock).await;
     let seen = two.lock("a").unwrap().inspect().await.unwrap();
     assert_eq!(two.lock("a").unwrap().force_release(&seen).await.unwrap(), Evicted::Freed);
-    let successor = take(&two.lock("a").unwrap()).await;
+    let successor = acquire_free(&two.lock("a").unwrap()).await;
     assert_eq!(evicted.release().await.unwrap(), Outcome::Lost(LostReason::Taken));
     assert!(successor.confirm().await.is_ok(), "the late release left the other hold alone");
     assert_eq!(successor.release().await.unwrap(), Outcome::Released);
 
-    let expired = take(&lock.fixed(Duration::from_millis(200)).unwrap()).await;
+    let expired = acquire_free(&lock.fixed(Duration::from_millis(200)).unwrap()).await;
     loss_reason(&expired).await;
     assert_eq!(expired.release().await.unwrap(), Outcome::Lost(LostReason::Expired));
 }
@@ -76,36 +76,36 @@ async fn release_reports_the_reason_of_each_loss() {
 /// The guard reports the loss without a call to `confirm`.
 #[tokio::test]
 async fn deleted_or_taken_hold_is_lost_by_the_next_renewal() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let log = Log::keep();
+    let log = Log::capture();
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap().renewed(LEASE).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     admin.call(&["DEL", "t:a"]).await;
     assert_eq!(loss_reason(&guard).await, LostReason::Gone);
     drop(guard);
 
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     admin.call(&["DEL", "t:a"]).await;
-    let other = take(&two.lock("a").unwrap()).await;
+    let other = acquire_free(&two.lock("a").unwrap()).await;
     assert_eq!(loss_reason(&guard).await, LostReason::Taken);
     assert_eq!(other.release().await.unwrap(), Outcome::Released);
-    log.until("lock lost", 2).await;
+    log.wait_for_count("lock lost", 2).await;
     // An attempt waits for the client's background release of the same lock.
-    assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+    assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
     assert_no_scripts(&mut admin, LEASE).await;
 }
 
 #[tokio::test]
 async fn max_hold_hands_over_to_a_waiter() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let limit = Duration::from_millis(2_500);
     // The lease is much longer, so only the release at the limit can admit the waiter this soon.
     let lock = one.lock("a").unwrap().max_hold(limit).unwrap();
     let start = Instant::now();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let next = tokio::spawn({
         let lock = two.lock("a").unwrap();
         async move { lock.acquire_within(TIMEOUT).await.unwrap().acquired() }
@@ -120,11 +120,11 @@ async fn max_hold_hands_over_to_a_waiter() {
 /// The lease is shorter than the limit, so the hold reaches the limit only if it is renewed.
 #[tokio::test]
 async fn max_hold_is_reached_by_renewals() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(SECOND).unwrap().max_hold(SECOND * 3).unwrap();
     let start = Instant::now();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     assert_eq!(loss_reason(&guard).await, LostReason::MaxHold);
     assert!(start.elapsed() >= SECOND * 3);
     drop(guard);
@@ -133,10 +133,10 @@ async fn max_hold_is_reached_by_renewals() {
 
 #[tokio::test]
 async fn extend_to_only_moves_the_deadline_later() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
-    let fixed = take(&client.lock("a").unwrap().fixed(SECOND * 5).unwrap()).await;
+    let fixed = acquire_free(&client.lock("a").unwrap().fixed(SECOND * 5).unwrap()).await;
     assert!(fixed.extend_to(SECOND * 60).await.unwrap() > SECOND * 30);
     assert!(fixed.remaining() > SECOND * 30);
     assert!(fixed.extend_to(SECOND).await.unwrap() > SECOND * 30, "an extension never shortens the lease");
@@ -150,7 +150,7 @@ async fn extend_to_only_moves_the_deadline_later() {
     .await;
 
     // A renewed hold is still renewed after an extension.
-    let renewed = take(&client.lock("b").unwrap().renewed(LEASE).unwrap()).await;
+    let renewed = acquire_free(&client.lock("b").unwrap().renewed(LEASE).unwrap()).await;
     assert!(renewed.extend_to(LEASE * 2).await.unwrap() > LEASE);
     check_during(LEASE * 4, async || assert!(renewed.is_held(), "{renewed:?}")).await;
     assert_eq!(renewed.release().await.unwrap(), Outcome::Released);
@@ -160,11 +160,11 @@ async fn extend_to_only_moves_the_deadline_later() {
 
 #[tokio::test]
 async fn key_of_an_extended_hold_expires_at_the_new_deadline() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let start = Instant::now();
-    let guard = take(&client.lock("a").unwrap().fixed(SECOND).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().fixed(SECOND).unwrap()).await;
     let _ = guard.extend_to(SECOND * 3).await.unwrap();
     assert_eq!(loss_reason(&guard).await, LostReason::Expired);
     assert!(start.elapsed() > SECOND * 2, "the hold outlived its original lease");

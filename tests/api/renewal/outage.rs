@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::log::Log;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 use tokio::task::JoinHandle;
 
 use crate::renewal::support::{LEASE, TIMEOUT, check_during};
@@ -30,10 +30,10 @@ fn record_states(guard: &Guard) -> JoinHandle<Vec<(Instant, HoldState)>> {
 async fn hold_survives_an_outage_shorter_than_its_lease() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     // Reconnect at least every 200 ms, so that the client recovers soon after the server does.
-    let client = options(&server).retry(ms(20), ms(200), ms(20)).connect().await.unwrap();
+    let client = client_builder(&server).retry(ms(20), ms(200), ms(20)).connect().await.unwrap();
     let lease = LONG_LEASE * 3 / 2;
     let lock = client.lock("a").unwrap().renewed(lease).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let token = guard.token();
     let seen = record_states(&guard);
     server.kill().await;
@@ -51,13 +51,13 @@ async fn hold_survives_an_outage_shorter_than_its_lease() {
 
 #[tokio::test]
 async fn unreachable_server_is_reported_as_at_risk_then_lost() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
-    let log = Log::keep();
+    let log = Log::capture();
     let client = options_at(&relay.url(), &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(LONG_LEASE).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let (seen, cancelled) = (record_states(&guard), guard.cancellation_token());
     relay.refuse();
     relay.cut();
@@ -87,19 +87,19 @@ async fn unreachable_server_is_reported_as_at_risk_then_lost() {
         ),
         "{seen:?}"
     );
-    log.until("lock lost", 1).await;
-    assert_eq!(log.with("at risk").len(), 1, "warned once");
+    log.wait_for_count("lock lost", 1).await;
+    assert_eq!(log.containing("at risk").len(), 1, "warned once");
 }
 
 /// The holder's connections are either cut, or stay open and deliver nothing.
 #[tokio::test]
 async fn isolated_holder_sees_the_loss_before_another_client_acquires() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     for disconnect in [true, false] {
         let relay = Relay::to(&server);
         let isolated = options_at(&relay.url(), &server).connect().await.unwrap();
         let other = client(&server).await;
-        let guard = take(&isolated.lock("a").unwrap().renewed(LONG_LEASE).unwrap()).await;
+        let guard = acquire_free(&isolated.lock("a").unwrap().renewed(LONG_LEASE).unwrap()).await;
         let first = guard.token();
         let held = guard.held();
         let loss = tokio::spawn(async move {
@@ -114,7 +114,7 @@ async fn isolated_holder_sees_the_loss_before_another_client_acquires() {
             relay.refuse();
             relay.cut();
         } else {
-            relay.hold(Direction::Both);
+            relay.pause(Direction::Both);
         }
         let (lost_at, reason) = loss.await.unwrap();
         let (acquired_at, still_held, guard) = next.await.unwrap();
@@ -133,9 +133,9 @@ async fn isolated_holder_sees_the_loss_before_another_client_acquires() {
 /// The server is paused with its connections open.
 #[tokio::test]
 async fn hold_survives_a_short_server_pause() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
-    let guard = take(&client.lock("a").unwrap().renewed(LONG_LEASE).unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap().renewed(LONG_LEASE).unwrap()).await;
     server.pause().await;
     eventually("a renewal fails", TIMEOUT, async || guard.state().is_at_risk()).await;
     server.resume().await;

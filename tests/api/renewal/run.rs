@@ -13,7 +13,7 @@ use crate::support::{DropFlag, exists, options_at};
 
 #[tokio::test]
 async fn run_releases_and_propagates_a_panic() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap();
     let failed = tokio::spawn(async move {
@@ -35,7 +35,7 @@ async fn run_releases_and_propagates_a_panic() {
 
 #[tokio::test]
 async fn run_drops_the_work_on_loss() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
@@ -68,7 +68,7 @@ async fn run_drops_the_work_on_loss() {
 
 #[tokio::test]
 async fn run_reports_the_output_and_the_release_separately() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
     let client = options_at(&relay.url(), &server).connect().await.unwrap();
@@ -116,7 +116,7 @@ async fn run_reports_the_output_and_the_release_separately() {
 
 #[tokio::test]
 async fn cancelled_run_drops_the_work_and_releases() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();

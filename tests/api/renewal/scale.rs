@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Guard, Outcome};
 use leasehold_testkit::{Admin, Fault, Proxy, Server, stats};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{TIMEOUT, check_during};
@@ -22,21 +22,21 @@ async fn is_owner_on_server(admin: &mut Admin, guard: &Guard) -> bool {
 #[tokio::test]
 async fn unreliable_link_never_hides_a_loss() {
     const LEASE: Duration = Duration::from_secs(3);
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let proxy = Proxy::to(&server);
     let client = options_at(&proxy.url(), &server).connect().await.unwrap();
     let mut guards = Vec::new();
     for n in 0..200 {
-        guards.push(take(&client.lock(&format!("a{n}")).unwrap().renewed(LEASE).unwrap()).await);
+        guards.push(acquire_free(&client.lock(&format!("a{n}")).unwrap().renewed(LEASE).unwrap()).await);
     }
     // Load the script, so that each later call is one request.
     guards[0].extend_to(LEASE).await.unwrap();
     let mut rng = Rng::new(6);
     proxy.on_request(move |_| match rng.below(100) {
         0 | 1 => Some(Fault::Lost),
-        2 | 3 => Some(Fault::Unanswered),
-        delay => Some(Fault::Late(Duration::from_micros(delay * 300))),
+        2 | 3 => Some(Fault::ReplyLost),
+        delay => Some(Fault::Delayed(Duration::from_micros(delay * 300))),
     });
     check_during(LEASE * 4, async || {
         for guard in &guards {
@@ -47,7 +47,7 @@ async fn unreliable_link_never_hides_a_loss() {
     })
     .await;
     let kept = guards.iter().filter(|guard| guard.is_held()).count();
-    println!("{kept} of 200 kept, {} faults injected", proxy.seen().struck);
+    println!("{kept} of 200 kept, {} faults injected", proxy.counts().faults);
 }
 
 /// Renewal scales well enough that no hold expires.
@@ -55,9 +55,9 @@ async fn unreliable_link_never_hides_a_loss() {
 async fn ten_thousand_holds_are_renewed_in_time() {
     const LOCKS: usize = 10_000;
     const LEASE: Duration = Duration::from_secs(12);
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = options(&server).command_timeout(TIMEOUT).connect().await.unwrap();
+    let client = client_builder(&server).command_timeout(TIMEOUT).connect().await.unwrap();
     let (mut guards, mut acquires) = (Vec::new(), JoinSet::new());
     for n in 0..LOCKS {
         let lock = client.lock(&format!("a{n}")).unwrap().renewed(LEASE).unwrap();
@@ -79,14 +79,14 @@ async fn ten_thousand_holds_are_renewed_in_time() {
 #[tokio::test]
 async fn released_holds_are_not_renewed() {
     const LEASE: Duration = Duration::from_secs(3);
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
     for _ in 0..5_000 {
-        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+        assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
     }
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let (start, before) = (Instant::now(), stats(&mut admin).await.scripts());
     tokio::time::sleep(LEASE * 4 / 3).await;
     let calls = stats(&mut admin).await.scripts() - before;

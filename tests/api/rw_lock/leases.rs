@@ -81,7 +81,7 @@ async fn read_holds_are_renewed() {
 
 #[tokio::test]
 async fn released_read_holds_are_not_renewed() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.rw_lock("a").unwrap().renewed(ms(4_000)).unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::{Server, Stats, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, options};
+use leasehold_tests::{client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::support::{TIMEOUT, acquired, idle_client, until_queued};
@@ -38,7 +38,7 @@ async fn queued_readers_acquire_together() {
 #[tokio::test]
 async fn polling_readers_acquire_together() {
     let server = Server::start().await;
-    let clients = [client(&server).await, options(&server).without_push().connect().await.unwrap()];
+    let clients = [client(&server).await, client_builder(&server).without_push().connect().await.unwrap()];
     let lock = clients[0].rw_lock("schema").unwrap();
     let writer = acquired(lock.try_write().await.unwrap());
     let inside = Arc::new(tokio::sync::Barrier::new(41));
@@ -63,7 +63,7 @@ async fn polling_readers_acquire_together() {
 /// normal and after a forced release.
 #[tokio::test]
 async fn queued_readers_get_one_message_per_client_and_script() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let clients = [client(&server).await, client(&server).await, client(&server).await];
     let lock = clients[0].rw_lock("a").unwrap();
@@ -99,7 +99,7 @@ async fn queued_readers_get_one_message_per_client_and_script() {
 #[tokio::test]
 async fn hand_over_to_100_readers_has_a_bounded_cost() {
     const READERS: u64 = 100;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (a, b, c) = (idle_client(&server).await, idle_client(&server).await, idle_client(&server).await);
     let mut calls = Stats::default();
@@ -111,7 +111,7 @@ async fn hand_over_to_100_readers_has_a_bounded_cost() {
             let lock = if n % 2 == 0 { &b } else { &c }.rw_lock("rw").unwrap();
             readers.spawn(async move { lock.read().await.unwrap() });
         }
-        Inspector::on(&server).await.queue_is("rw", 100).await;
+        Inspector::on(&server).await.wait_for_queue_len("rw", 100).await;
         assert_eq!(writer.release().await.unwrap(), Outcome::Released);
         // No reader releases before all have acquired.
         for guard in readers.join_all().await {
@@ -138,7 +138,7 @@ async fn force_release_of_a_writer_admits_all_readers() {
         let lock = b.rw_lock("rw").unwrap();
         readers.spawn(async move { lock.read().await.unwrap() });
     }
-    Inspector::on(&server).await.queue_is("rw", 200).await;
+    Inspector::on(&server).await.wait_for_queue_len("rw", 200).await;
     let lock = operator.rw_lock("rw").unwrap();
     let seen = lock.inspect().await.unwrap();
     assert_eq!(lock.force_release(&seen.holds()[0]).await.unwrap(), Evicted::Freed);

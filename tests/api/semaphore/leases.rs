@@ -55,7 +55,7 @@ async fn permits_of_a_crashed_client_expire() {
 #[tokio::test]
 async fn twenty_thousand_expired_permits_are_reclaimed() {
     const ALL: u32 = 20_000;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", ALL).unwrap();
@@ -78,7 +78,7 @@ async fn twenty_thousand_expired_permits_are_reclaimed() {
     assert!(inspector.admin.call(&["HLEN", &key]).await.int() < 10);
     assert!(one.confirm().await.is_ok());
     let _ = (one.release().await.unwrap(), rest.release().await.unwrap());
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 #[tokio::test]
@@ -110,7 +110,7 @@ async fn twenty_thousand_abandoned_permits_are_reclaimed() {
 /// Only the server's clock decides when a permit expires, so no request carries a timestamp.
 #[tokio::test]
 async fn permit_requests_carry_no_client_timestamp() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", 2).unwrap();

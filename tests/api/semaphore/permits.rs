@@ -2,7 +2,7 @@
 
 use leasehold::{ErrorKind, Evicted, Outcome, SeenHold};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, options};
+use leasehold_tests::{client, client_builder};
 
 use crate::support::{TIMEOUT, acquired, expect_busy, ms, until_queued};
 
@@ -126,7 +126,8 @@ async fn permits_are_granted_in_order_and_together_if_they_fit() {
 #[tokio::test]
 async fn polling_waiters_get_permits_in_order() {
     let server = Server::start().await;
-    let (one, polling) = (client(&server).await, options(&server).without_push().connect().await.unwrap());
+    let (one, polling) =
+        (client(&server).await, client_builder(&server).without_push().connect().await.unwrap());
     let (pool, polled) = (one.semaphore("jobs", 2).unwrap(), polling.semaphore("jobs", 2).unwrap());
     let mut held =
         vec![acquired(pool.try_acquire().await.unwrap()), acquired(pool.try_acquire().await.unwrap())];

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, options, take};
+use leasehold_tests::{acquire_free, client, client_builder};
 use tokio::task::JoinSet;
 
 use crate::support::within;
@@ -13,11 +13,11 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_hundred_waiters_are_all_served() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let mut clients = Vec::new();
     for _ in 0..10 {
-        clients.push(options(&server).command_timeout(TIMEOUT).connect().await.unwrap());
+        clients.push(client_builder(&server).command_timeout(TIMEOUT).connect().await.unwrap());
     }
     let mut waiters = JoinSet::new();
     for n in 0..500 {
@@ -30,16 +30,16 @@ async fn five_hundred_waiters_are_all_served() {
     }
     let served = within("all waiters are served", TIMEOUT * 3, waiters.join_all()).await;
     assert!(served.len() == 500 && served.iter().all(|outcome| *outcome == Outcome::Released));
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// A ticket is the server time of arrival. No number of short waits pushes tickets into the future.
 #[tokio::test]
 async fn short_waits_do_not_move_tickets_into_the_future() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let long_waiter = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 1).await;
     let mut short = JoinSet::new();
     for _ in 0..3 {
@@ -52,7 +52,7 @@ async fn short_waits_do_not_move_tickets_into_the_future() {
             }
         });
     }
-    let queue = inspector.side("a", "queue");
+    let queue = inspector.side_key("a", "queue");
     while !short.is_empty() {
         let last = inspector.admin.call(&["ZRANGE", &queue, "-1", "-1", "WITHSCORES"]).await.texts();
         let score: f64 = last[1].parse().unwrap();
@@ -63,7 +63,7 @@ async fn short_waits_do_not_move_tickets_into_the_future() {
             done.unwrap();
         }
     }
-    inspector.queue_is("a", 1).await;
+    inspector.wait_for_queue_len("a", 1).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert_eq!(
         within("the long waiter acquires", TIMEOUT, long_waiter).await.unwrap().release().await.unwrap(),
@@ -73,25 +73,25 @@ async fn short_waits_do_not_move_tickets_into_the_future() {
 
 #[tokio::test]
 async fn timed_out_waiter_does_not_block_a_try() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let attempt = two.lock("a").unwrap().acquire_within(Duration::from_millis(200)).await.unwrap();
     assert!(attempt.is_busy());
-    Inspector::on(&server).await.queue_is("a", 0).await;
+    Inspector::on(&server).await.wait_for_queue_len("a", 0).await;
     assert!(three.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    assert_eq!(take(&three.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);
+    assert_eq!(acquire_free(&three.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);
 }
 
 /// The server blocks writes for longer than the waiter's timeout.
 #[tokio::test]
 async fn waiter_timing_out_during_a_pause_leaves_no_entry() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let one = client(&server).await;
-    let two = options(&server).command_timeout(Duration::from_millis(300)).connect().await.unwrap();
-    let guard = take(&one.lock("a").unwrap()).await;
+    let two = client_builder(&server).command_timeout(Duration::from_millis(300)).connect().await.unwrap();
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     assert!(
         lock.acquire_within(Duration::from_millis(100)).await.unwrap().is_busy(),
@@ -105,5 +105,5 @@ async fn waiter_timing_out_during_a_pause_leaves_no_entry() {
         within("the release completes after the pause", TIMEOUT, guard.release()).await.unwrap(),
         Outcome::Released
     );
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }

@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Attempt, Client, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::child::{Child, Part};
+use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{acquire_free, client, client_without_push};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -20,10 +20,10 @@ const MAX_QUEUE_TTL: i64 = 95_000;
 /// Starts a process that holds the lock with `LEASE` and kills it. Returns the time of the kill and the key's
 /// TTL.
 async fn killed_holder(server: &Server, inspector: &mut Inspector) -> (Instant, Duration) {
-    let mut holder = Child::start(Part::Holder, server, "a", LEASE);
+    let mut holder = Child::start(Role::Holder, server, "a", LEASE);
     eventually("the child process acquires", TIMEOUT, async || inspector.holder("a").await.is_some()).await;
     let waiting = inspector.queued("a").await;
-    inspector.queue_is("a", waiting).await;
+    inspector.wait_for_queue_len("a", waiting).await;
     holder.kill();
     let left = inspector.pttl(&inspector.key("a")).await;
     (Instant::now(), Duration::from_millis(u64::try_from(left).unwrap()))
@@ -51,12 +51,12 @@ async fn queued_waiters_wait_no_longer_than_a_killed_holders_lease() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let mut holder = Child::start(Part::Holder, &server, "a", LEASE);
+    let mut holder = Child::start(Role::Holder, &server, "a", LEASE);
     eventually("the child process acquires", TIMEOUT, async || inspector.holder("a").await.is_some()).await;
     let first = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 1).await;
     let lock = two.lock("a").unwrap();
     let second = tokio::spawn(async move { lock.acquire_within(Duration::from_secs(60)).await.unwrap() });
-    inspector.queue_is("a", 2).await;
+    inspector.wait_for_queue_len("a", 2).await;
     holder.kill();
     let guard = within("the first waiter acquires", LEASE * 2, first).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -67,14 +67,14 @@ async fn queued_waiters_wait_no_longer_than_a_killed_holders_lease() {
 /// The release skips waiters whose connections are closed.
 #[tokio::test]
 async fn killed_waiters_do_not_delay_a_live_one() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (holder(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
-    let mut dead = Child::start(Part::Waiters(10), &server, "a", LEASE);
-    inspector.queue_is("a", 10).await;
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
+    let mut dead = Child::start(Role::Waiters(10), &server, "a", LEASE);
+    inspector.wait_for_queue_len("a", 10).await;
     let live = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 11).await;
-    inspector.none_polls("a").await;
+    inspector.wait_until_subscribed("a").await;
     dead.kill();
     eventually("the dead waiters' connections are closed", TIMEOUT, async || {
         inspector.channels().await.len() == 1
@@ -93,14 +93,14 @@ async fn killed_waiters_do_not_delay_a_live_one() {
 /// The first waiter is killed. The release skips it, and its queue entry has an expiry.
 #[tokio::test]
 async fn killed_waiter_is_skipped_and_its_entry_expires() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (holder(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
-    let mut head = Child::start(Part::Waiters(1), &server, "a", LEASE);
-    inspector.queue_is("a", 1).await;
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
+    let mut head = Child::start(Role::Waiters(1), &server, "a", LEASE);
+    inspector.wait_for_queue_len("a", 1).await;
     let live = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 2).await;
-    inspector.none_polls("a").await;
+    inspector.wait_until_subscribed("a").await;
     head.kill();
     eventually("the killed waiter's connection is closed", TIMEOUT, async || {
         inspector.channels().await.len() == 1
@@ -112,7 +112,7 @@ async fn killed_waiter_is_skipped_and_its_entry_expires() {
     // The dead waiter's entry remains until the keys expire.
     assert_eq!(inspector.queued("a").await, 1);
     for suffix in ["queue", "waiters"] {
-        let left = inspector.pttl(&inspector.side("a", suffix)).await;
+        let left = inspector.pttl(&inspector.side_key("a", suffix)).await;
         assert!((1..=MAX_QUEUE_TTL).contains(&left), "{suffix}: {left} ms");
     }
     // The entry does not block a try.
@@ -126,13 +126,13 @@ async fn killed_waiter_is_skipped_and_its_entry_expires() {
 /// waiters do not poll in the meantime.
 #[tokio::test]
 async fn stopped_waiter_causes_one_bounded_delay_and_no_polling() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = |client: &Client| client.lock("a").unwrap().renewed(LEASE).unwrap();
-    let guard = take(&lock(&one)).await;
-    let head = Child::start(Part::Waiters(1), &server, "a", LEASE);
-    inspector.queue_is("a", 1).await;
+    let guard = acquire_free(&lock(&one)).await;
+    let head = Child::start(Role::Waiters(1), &server, "a", LEASE);
+    inspector.wait_for_queue_len("a", 1).await;
     // These two use the default lease, so that a busy machine does not lose their holds.
     let live = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 2).await;
     let behind = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 3).await;
@@ -146,13 +146,13 @@ async fn stopped_waiter_causes_one_bounded_delay_and_no_polling() {
     println!("skipped after {waited:?} and {} script calls", calls.scripts());
     assert!(calls.scripts() <= 2 * 20 * (waited.as_secs() + 1), "polling: {calls:?}");
     // The resumed waiter has lost only that grant. Its older ticket puts it first again.
-    head.go_on();
-    inspector.queue_is("a", 2).await;
+    head.resume();
+    inspector.wait_for_queue_len("a", 2).await;
     let _ = guard.release().await.unwrap();
     let guard = within("the last waiter acquires", TIMEOUT, behind).await.unwrap();
     assert_eq!(inspector.queued("a").await, 0, "the resumed waiter was served first");
     let _ = guard.release().await.unwrap();
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// Ten stopped clients do not each get a grant: within one recheck interval all of them miss their liveness
@@ -160,12 +160,12 @@ async fn stopped_waiter_causes_one_bounded_delay_and_no_polling() {
 /// and one claim time (1 s).
 #[tokio::test]
 async fn ten_stopped_waiters_cause_one_bounded_delay() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap().renewed(LEASE).unwrap()).await;
-    let heads = Child::start(Part::Waiters(10), &server, "a", LEASE);
-    inspector.queue_is("a", 10).await;
+    let guard = acquire_free(&one.lock("a").unwrap().renewed(LEASE).unwrap()).await;
+    let heads = Child::start(Role::Waiters(10), &server, "a", LEASE);
+    inspector.wait_for_queue_len("a", 10).await;
     let live = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 11).await;
     heads.stop();
     let (start, before) = (Instant::now(), inspector.stats().await);
@@ -182,13 +182,13 @@ async fn ten_stopped_waiters_cause_one_bounded_delay() {
 /// scheduled times.
 #[tokio::test]
 async fn stopped_waiters_on_a_free_lock_cause_no_busy_loop() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
     let lock = |client: &Client| client.lock("a").unwrap().renewed(LEASE).unwrap();
-    let guard = take(&lock(&one)).await;
-    let heads = Child::start(Part::Waiters(5), &server, "a", LEASE);
-    inspector.queue_is("a", 5).await;
+    let guard = acquire_free(&lock(&one)).await;
+    let heads = Child::start(Role::Waiters(5), &server, "a", LEASE);
+    inspector.wait_for_queue_len("a", 5).await;
     let live = spawn_waiter(&mut inspector, "a", &lock(&two), 6).await;
     heads.stop();
     let key = inspector.key("a");
@@ -207,15 +207,15 @@ async fn stopped_waiters_on_a_free_lock_cause_no_busy_loop() {
 /// expire.
 #[tokio::test]
 async fn empty_queue_is_deleted_and_side_keys_expire() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let mut waiters = Vec::new();
     for n in 0..4 {
         waiters.push(spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), n + 1).await);
         for suffix in ["queue", "waiters"] {
-            let left = inspector.pttl(&inspector.side("a", suffix)).await;
+            let left = inspector.pttl(&inspector.side_key("a", suffix)).await;
             assert!((1..=MAX_QUEUE_TTL).contains(&left), "{suffix} with {n} waiters: {left} ms");
         }
     }
@@ -223,11 +223,11 @@ async fn empty_queue_is_deleted_and_side_keys_expire() {
     for waiter in waiters {
         waiter.abort();
     }
-    inspector.queue_is("a", 0).await;
-    assert_eq!(inspector.pttl(&inspector.side("a", "queue")).await, -2, "no queue");
+    inspector.wait_for_queue_len("a", 0).await;
+    assert_eq!(inspector.pttl(&inspector.side_key("a", "queue")).await, -2, "no queue");
     let _ = guard.release().await.unwrap();
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
     for suffix in ["waiters", "fence"] {
-        assert!(inspector.pttl(&inspector.side("a", suffix)).await > 0, "{suffix}");
+        assert!(inspector.pttl(&inspector.side_key("a", suffix)).await > 0, "{suffix}");
     }
 }

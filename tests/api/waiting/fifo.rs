@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Attempt, Guard, HoldState, LostReason, Remaining};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, give_up, take};
+use leasehold_tests::{acquire_free, client, time_out_in_queue};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -14,13 +14,13 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 /// Twenty waiters arrive from four clients in rotation.
 #[tokio::test]
 async fn waiters_are_served_in_arrival_order_across_clients() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let mut clients = Vec::new();
     for _ in 0..4 {
         clients.push(client(&server).await);
     }
-    let first = take(&clients[0].lock("a").unwrap()).await;
+    let first = acquire_free(&clients[0].lock("a").unwrap()).await;
     let served = Arc::new(Mutex::new(Vec::new()));
     let mut waiters = Vec::new();
     for n in 0..20 {
@@ -31,7 +31,7 @@ async fn waiters_are_served_in_arrival_order_across_clients() {
             served.lock().unwrap().push((n, guard.token().sequence()));
             drop(guard);
         }));
-        inspector.queue_is("a", n + 1).await;
+        inspector.wait_for_queue_len("a", n + 1).await;
     }
     drop(first);
     for waiter in waiters {
@@ -50,7 +50,7 @@ async fn long_hold_keeps_the_queue_order() {
     let mut inspector = Inspector::on(&server).await;
     let lease = Duration::from_secs(1);
     let holder = client(&server).await;
-    let guard = take(&holder.lock("a").unwrap().renewed(lease).unwrap()).await;
+    let guard = acquire_free(&holder.lock("a").unwrap().renewed(lease).unwrap()).await;
     let (mut clients, mut waiters) = (Vec::new(), Vec::new());
     for n in 0..3 {
         let waiting = client(&server).await;
@@ -84,7 +84,7 @@ async fn expiring_holds_are_passed_on_in_order() {
     }
     let lock = |n: usize| clients[n % 8].lock("a").unwrap().fixed(lease).unwrap();
     // Write a hold that has no guard, so that no client cleans it up and only the server expires it.
-    let (key, fence) = (inspector.key("a"), inspector.side("a", "fence"));
+    let (key, fence) = (inspector.key("a"), inspector.side_key("a", "fence"));
     let token = inspector.admin.call(&["INCR", &fence]).await.int();
     inspector.admin.call(&["EXPIRE", &fence, "100"]).await;
     let metadata = format!("t{token} s1 l2000");
@@ -112,7 +112,7 @@ async fn try_neither_overtakes_nor_queues() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
     let try_lock = three.lock("a").unwrap();
     for _ in 0..3 {
@@ -140,13 +140,13 @@ async fn timed_out_wait_reports_its_queue_position() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap().label("the report").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap().label("the report").unwrap()).await;
     let mut waiters = Vec::new();
     for (n, waiting) in [&two, &three, &two].into_iter().enumerate() {
         waiters.push(spawn_waiter(&mut inspector, "a", &waiting.lock("a").unwrap(), n + 1).await);
     }
     let lock = three.lock("a").unwrap();
-    let busy = give_up(&lock).await;
+    let busy = time_out_in_queue(&lock).await;
     assert_eq!(busy.place(), Some(4), "{busy}");
     let holder = busy.holder().and_then(|holder| holder.client()).expect("a leasehold client holds the lock");
     assert_eq!(holder.label(), Some("the report"));
@@ -154,10 +154,10 @@ async fn timed_out_wait_reports_its_queue_position() {
     assert_eq!(holder.owner(), guard.owner_id());
     assert!(matches!(busy.remaining(), Remaining::For(_)));
     // The timed-out waiter has left, and the others are still queued.
-    inspector.queue_is("a", 3).await;
+    inspector.wait_for_queue_len("a", 3).await;
     let _ = guard.release().await.unwrap();
     for waiter in waiters {
         drop(within("the next waiter acquires", TIMEOUT, waiter).await.unwrap());
     }
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, Lock, Outcome};
 use leasehold_testkit::{Server, Stats, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::support::within;
 use crate::waiting::support::TIMEOUT;
@@ -19,7 +19,7 @@ const MISSED_WAKE_UP: Duration = Duration::from_secs(4);
 /// Each client acquires again while the other holds, so releases arrive before, during and after the enqueue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_hand_overs_miss_no_wake_up() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..2 {
@@ -45,7 +45,7 @@ async fn ten_thousand_hand_overs_miss_no_wake_up() {
         calls.of("publish")
     );
     assert!(calls.of("publish") > 0, "the clients never contended");
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// Connects `count` clients and opens their push connections, so that the commands for that are not counted
@@ -56,17 +56,17 @@ async fn subscribed_clients(server: &Server, count: usize) -> Vec<Client> {
     for _ in 0..count {
         clients.push(client(server).await);
     }
-    let guard = take(&clients[0].lock("warm").unwrap()).await;
+    let guard = acquire_free(&clients[0].lock("warm").unwrap()).await;
     let mut waiters = tokio::task::JoinSet::new();
     for client in &clients {
         let lock = client.lock("warm").unwrap();
         waiters.spawn(async move { lock.acquire().await.unwrap().release().await.unwrap() });
     }
-    inspector.queue_is("warm", count).await;
-    inspector.none_polls("warm").await;
+    inspector.wait_for_queue_len("warm", count).await;
+    inspector.wait_until_subscribed("warm").await;
     drop(guard);
     within("every client has waited once", TIMEOUT, waiters.join_all()).await;
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
     clients
 }
 
@@ -74,12 +74,12 @@ async fn subscribed_clients(server: &Server, count: usize) -> Vec<Client> {
 /// the commands and the time from the first acquire to the last release.
 async fn run_hand_overs(inspector: &mut Inspector, locks: Vec<Lock>) -> (Stats, Duration) {
     let (start, before) = (Instant::now(), inspector.stats().await);
-    let first = take(&locks[0]).await;
+    let first = acquire_free(&locks[0]).await;
     let count = locks.len();
     let mut waiters = tokio::task::JoinSet::new();
     for (n, lock) in locks.into_iter().enumerate() {
         waiters.spawn(async move { lock.acquire().await.unwrap().release().await.unwrap() });
-        inspector.queue_is("a", n + 1).await;
+        inspector.wait_for_queue_len("a", n + 1).await;
     }
     let _ = first.release().await.unwrap();
     let all = within("all waiters are served", TIMEOUT * 2, waiters.join_all()).await;
@@ -105,7 +105,7 @@ fn assert_cost(what: &str, calls: &Stats, took: Duration, served: u64, clients: 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hand_over_costs_two_commands_and_one_message_with_two_waiters() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let clients = subscribed_clients(&server, 2).await;
     let locks: Vec<_> = clients.iter().map(|client| client.lock("a").unwrap()).collect();
@@ -121,16 +121,16 @@ async fn hand_over_costs_two_commands_and_one_message_with_two_waiters() {
 /// The third command is the claim. It is sent while the work runs, or before it with `confirm_first`.
 #[tokio::test]
 async fn long_hold_after_a_hand_over_costs_a_third_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let clients = subscribed_clients(&server, 2).await;
     for confirmed in [false, true] {
-        let first = take(&clients[0].lock("a").unwrap()).await;
+        let first = acquire_free(&clients[0].lock("a").unwrap()).await;
         let before = inspector.stats().await;
         let lock = clients[1].lock("a").unwrap();
         let lock = if confirmed { lock.confirm_first() } else { lock };
         let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-        inspector.queue_is("a", 1).await;
+        inspector.wait_for_queue_len("a", 1).await;
         let _ = first.release().await.unwrap();
         let guard = within("the waiter acquires", TIMEOUT, waiter).await.unwrap();
         let initial = guard.remaining();
@@ -147,25 +147,25 @@ async fn long_hold_after_a_hand_over_costs_a_third_command() {
 /// The waiters come from 20 clients in rotation, so every hand-over but the first needs a message.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hand_over_costs_two_commands_and_one_message_with_a_thousand_waiters() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let clients = subscribed_clients(&server, 20).await;
     let locks: Vec<_> = (0..1_000).map(|n| clients[n % 20].lock("a").unwrap()).collect();
     let (calls, took) = run_hand_overs(&mut inspector, locks).await;
     assert_cost("1,000 waiters", &calls, took, 1_000, 20, 1);
     assert_eq!(calls.of("publish"), 999, "{calls:?}");
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// A release wakes one waiter, however many clients wait.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hundred_clients_cause_no_thundering_herd() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let clients = subscribed_clients(&server, 100).await;
     let locks: Vec<_> = clients.iter().map(|client| client.lock("a").unwrap()).collect();
     let (calls, took) = run_hand_overs(&mut inspector, locks).await;
     assert_cost("100 clients", &calls, took, 100, 100, 1);
     assert_eq!(calls.of("publish"), 99, "{calls:?}");
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{acquire_free, client, client_without_push};
 use tokio::task::JoinSet;
 
 use crate::waiting::support::TIMEOUT;
@@ -14,12 +14,13 @@ use crate::waiting::support::TIMEOUT;
 /// most one and a half rechecks per lease.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_waiters_send_only_rechecks() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // The lease is long enough for a busy machine to renew on time. This matters because rechecks are
     // scheduled from the remaining lease.
     let lease = Duration::from_secs(6);
-    let guard = take(&holder(&server).await.lock("a").unwrap().renewed(lease).unwrap()).await;
+    let guard =
+        acquire_free(&client_without_push(&server).await.lock("a").unwrap().renewed(lease).unwrap()).await;
     let mut clients = Vec::new();
     let mut waiters = JoinSet::new();
     for _ in 0..10 {
@@ -31,7 +32,7 @@ async fn idle_waiters_send_only_rechecks() {
         }
         clients.push(client);
     }
-    inspector.queue_is("a", 1_000).await;
+    inspector.wait_for_queue_len("a", 1_000).await;
     let (start, before) = (Instant::now(), inspector.stats().await);
     tokio::time::sleep(lease * 3).await;
     let (calls, leases) =
@@ -75,8 +76,8 @@ async fn idle_waiters_send_only_rechecks() {
     let max_pings = 10 * (start.elapsed().as_secs() / 5 + 2);
     assert!(calls.of("ping") <= max_pings, "{} pings", calls.of("ping"));
     waiters.shutdown().await;
-    inspector.queue_is("a", 0).await;
+    inspector.wait_for_queue_len("a", 0).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
     drop(clients);
 }

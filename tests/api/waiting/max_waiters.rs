@@ -4,23 +4,23 @@ use std::time::Duration;
 
 use leasehold::{Attempt, ErrorKind};
 use leasehold_testkit::{Server, eventually, keys};
-use leasehold_tests::child::{Child, Part};
+use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{acquire_free, client, client_without_push};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 #[tokio::test]
 async fn full_queue_fails_immediately_and_writes_nothing() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap().max_waiters(2).unwrap();
     let first = spawn_waiter(&mut inspector, "a", &lock, 1).await;
     let second = spawn_waiter(&mut inspector, "a", &lock, 2).await;
-    let waiters = inspector.side("a", "waiters");
+    let waiters = inspector.side_key("a", "waiters");
     let before = inspector.admin.call(&["HGETALL", &waiters]).await.pairs();
 
     let error =
@@ -44,10 +44,10 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
     // A handle without a limit can still queue, and queued waiters keep their positions even if the server
     // loses the queue.
     let third = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 3).await;
-    let queue = inspector.side("a", "queue");
+    let queue = inspector.side_key("a", "queue");
     inspector.admin.call(&["DEL", &queue, &waiters]).await;
     inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
-    inspector.queue_is("a", 3).await;
+    inspector.wait_for_queue_len("a", 3).await;
     drop(guard);
     for waiter in [first, second, third] {
         drop(within("the waiter acquires", Duration::from_secs(20), waiter).await.unwrap());
@@ -58,13 +58,13 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
 
 #[tokio::test]
 async fn dead_waiters_do_not_count_towards_the_limit() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (holder(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
-    let mut dead = Child::start(Part::Waiters(2), &server, "a", Duration::from_secs(30));
-    inspector.queue_is("a", 2).await;
-    inspector.none_polls("a").await;
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
+    let mut dead = Child::start(Role::Waiters(2), &server, "a", Duration::from_secs(30));
+    inspector.wait_for_queue_len("a", 2).await;
+    inspector.wait_until_subscribed("a").await;
     dead.kill();
     eventually("the dead waiters' connections are closed", TIMEOUT, async || {
         inspector.channels().await.is_empty()

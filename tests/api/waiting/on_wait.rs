@@ -6,18 +6,18 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, take};
+use leasehold_tests::{acquire_free, client};
 
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 #[tokio::test]
 async fn on_wait_reports_each_change_of_holder_and_position_once() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     // A short lease, because waiters recheck when the lease that they last saw ends.
     let lock = client.lock("a").unwrap().renewed(Duration::from_secs(3)).unwrap();
-    let holder = take(&lock).await;
+    let holder = acquire_free(&lock).await;
     let first = spawn_waiter(&mut inspector, "a", &lock, 1).await;
 
     let reports = Arc::new(Mutex::new(Vec::new()));

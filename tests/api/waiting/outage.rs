@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{LostReason, Outcome};
 use leasehold_testkit::{Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, holder, take};
+use leasehold_tests::{acquire_free, client, client_without_push};
 use tokio::task::JoinSet;
 
 use crate::support::{options_at, within};
@@ -15,13 +15,13 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 /// whichever client reconnects first.
 #[tokio::test]
 async fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // Only the waiters use the relay, so another client can acquire before they reconnect.
     let relay = Relay::to(&server);
-    let first = holder(&server).await;
+    let first = client_without_push(&server).await;
     let lease = Duration::from_secs(2);
-    let held = take(&first.lock("a").unwrap().renewed(lease).unwrap()).await;
+    let held = acquire_free(&first.lock("a").unwrap().renewed(lease).unwrap()).await;
     let mut clients = Vec::new();
     for _ in 0..3 {
         clients.push(options_at(&relay.url(), &server).connect().await.unwrap());
@@ -39,14 +39,14 @@ async fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
     assert_eq!(inspector.queued("a").await, 0, "the server has lost everything");
     let lost = within("the loss is reported", TIMEOUT, held.lost()).await;
     assert!(matches!(lost, LostReason::Gone | LostReason::Unreachable), "{lost}");
-    let second = holder(&server).await;
-    let interim = take(&second.lock("a").unwrap()).await;
+    let second = client_without_push(&server).await;
+    let interim = acquire_free(&second.lock("a").unwrap()).await;
     assert!(
         interim.token().sequence() > held.token().sequence(),
         "tokens increase although the counter was lost"
     );
     relay.accept();
-    inspector.queue_is("a", 9).await;
+    inspector.wait_for_queue_len("a", 9).await;
     // A release would skip a waiter that has not subscribed yet.
     eventually("all three clients subscribe", TIMEOUT, async || inspector.channels().await.len() == 3).await;
     let mut before = interim.token().sequence();
@@ -57,20 +57,20 @@ async fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
         before = guard.token().sequence();
         let _ = guard.release().await.unwrap();
     }
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The restart frees every lock and deletes every queue.
 #[tokio::test]
 async fn restart_serves_the_waiters_of_many_locks() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
     let mut held = Vec::new();
     let mut waiters = Vec::new();
     for n in 0..50 {
         let name = format!("a{n}");
-        held.push(take(&one.lock(&name).unwrap()).await);
+        held.push(acquire_free(&one.lock(&name).unwrap()).await);
         for place in 1..=2 {
             let lock = two.lock(&name).unwrap();
             waiters.push(spawn_waiter(&mut inspector, &name, &lock, place).await);
@@ -88,14 +88,14 @@ async fn restart_serves_the_waiters_of_many_locks() {
         let lost = within("every loss is reported", TIMEOUT, guard.lost()).await;
         assert!(matches!(lost, LostReason::Gone | LostReason::Taken), "{lost}");
     }
-    Inspector::on(&server).await.nothing_left(TIMEOUT).await;
+    Inspector::on(&server).await.wait_until_clean(TIMEOUT).await;
 }
 
 /// The server pauses for longer than every lease and timeout, with connections open. All liveness deadlines
 /// pass, so the order is not kept, but every waiter is served.
 #[tokio::test]
 async fn long_server_pause_serves_every_waiter() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let lease = Duration::from_secs(1);
     let mut clients = Vec::new();
@@ -103,7 +103,7 @@ async fn long_server_pause_serves_every_waiter() {
         clients.push(client(&server).await);
     }
     let lock = |n: usize| clients[n % 3].lock("a").unwrap().renewed(lease).unwrap();
-    let held = take(&lock(0)).await;
+    let held = acquire_free(&lock(0)).await;
     let mut waiters = JoinSet::new();
     for n in 1..=6 {
         let lock = lock(n);
@@ -111,7 +111,7 @@ async fn long_server_pause_serves_every_waiter() {
             let guard = lock.acquire().await.unwrap();
             (guard.token().sequence(), n, guard.release().await.unwrap())
         });
-        inspector.queue_is("a", n).await;
+        inspector.wait_for_queue_len("a", n).await;
     }
     server.pause().await;
     let lost = within("the loss is reported", TIMEOUT, held.lost()).await;
@@ -123,7 +123,7 @@ async fn long_server_pause_serves_every_waiter() {
     println!("{served:?}");
     assert!(served.iter().all(|(token, ..)| *token > held.token().sequence()));
     assert!(served.iter().all(|(.., outcome)| *outcome == Outcome::Released), "{served:?}");
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The deadline of a hold comes from the reply to its claim, not from replies received while waiting.
@@ -134,9 +134,9 @@ async fn server_clock_step_during_a_wait_does_not_extend_the_deadline() {
     let (one, two) = (client(&server).await, client(&server).await);
     // Step forward, then back. Both steps are shorter than the 30 s lease.
     for ahead in [10, 0] {
-        let guard = take(&one.lock("a").unwrap()).await;
+        let guard = acquire_free(&one.lock("a").unwrap()).await;
         let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
-        clock.ahead(&server, Duration::from_secs(ahead)).await;
+        clock.set_ahead(&server, Duration::from_secs(ahead)).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         let guard = within("the waiter acquires", TIMEOUT, waiter).await.unwrap();
         let key = inspector.key("a");
@@ -152,14 +152,14 @@ async fn server_clock_step_during_a_wait_does_not_extend_the_deadline() {
 /// although other tasks of its client acquire continuously.
 #[tokio::test]
 async fn waiter_with_an_evicted_entry_is_not_starved() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(Duration::from_secs(1)).unwrap();
-    let held = take(&lock).await;
+    let held = acquire_free(&lock).await;
     let evicted = spawn_waiter(&mut inspector, "a", &lock, 1).await;
     for suffix in ["queue", "waiters"] {
-        let key = inspector.side("a", suffix);
+        let key = inspector.side_key("a", suffix);
         assert_eq!(inspector.admin.call(&["DEL", &key]).await.int(), 1);
     }
     let mut others = JoinSet::new();

@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, command_connections, holder, options, push_connection, take};
+use leasehold_tests::{
+    acquire_free, client, client_builder, client_without_push, command_connections, push_connection,
+};
 use tokio::task::JoinSet;
 
 use crate::support::{options_at, within};
@@ -15,13 +17,13 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 /// as soon as it has reconnected.
 #[tokio::test]
 async fn waiter_recovers_when_push_is_killed_at_the_release() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
     for round in 0..20 {
-        let guard = take(&one.lock("a").unwrap()).await;
+        let guard = acquire_free(&one.lock("a").unwrap()).await;
         let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
-        inspector.none_polls("a").await;
+        inspector.wait_until_subscribed("a").await;
         let kill = inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]);
         let (killed, released) = if round % 2 == 0 {
             tokio::join!(kill, guard.release())
@@ -37,73 +39,73 @@ async fn waiter_recovers_when_push_is_killed_at_the_release() {
         println!("{round}: {:?}", start.elapsed());
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The connection breaks while the grant message is in flight.
 #[tokio::test]
 async fn waiter_recovers_when_the_grant_is_lost_with_its_connection() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
     let one = client(&server).await;
     let two = options_at(&relay.url(), &server).connect().await.unwrap();
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
-    inspector.none_polls("a").await;
+    inspector.wait_until_subscribed("a").await;
     let push = push_connection(&relay);
-    push.hold(Direction::ToClient);
+    push.pause(Direction::ToClient);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(inspector.holder("a").await.is_some(), "the lock was handed over");
     assert!(!waiter.is_finished());
     push.cut();
     let guard = within("the waiter acquires", Duration::from_secs(15), waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The message is lost but the connection stays open. The recheck finds the grant or a free lock.
 #[tokio::test]
 async fn recheck_recovers_a_grant_that_never_arrives() {
     let lease = Duration::from_secs(2);
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
     let one = client(&server).await;
     let two = options_at(&relay.url(), &server).connect().await.unwrap();
     let lock = |client: &Client| client.lock("a").unwrap().renewed(lease).unwrap();
-    let guard = take(&lock(&one)).await;
+    let guard = acquire_free(&lock(&one)).await;
     let waiter = spawn_waiter(&mut inspector, "a", &lock(&two), 1).await;
-    push_connection(&relay).hold(Direction::ToClient);
+    push_connection(&relay).pause(Direction::ToClient);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(!waiter.is_finished());
     // This is sooner than the ping could detect the silent connection: every 5 s plus a timeout.
     let guard = within("the waiter acquires", lease * 2, waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    relay.let_go();
+    relay.resume();
 }
 
 /// While the reply to the enqueue is delayed, the push connection breaks, the holder releases, and the push
 /// connection reconnects. The stale reply then schedules the next recheck in 30 s.
 #[tokio::test]
 async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
-    let one = holder(&server).await;
+    let one = client_without_push(&server).await;
     let two = options_at(&relay.url(), &server);
     let two = two.command_timeout(Duration::from_secs(10)).connect().await.unwrap();
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let warm = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
-    inspector.none_polls("a").await;
+    inspector.wait_until_subscribed("a").await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     drop(within("the first wait completes", TIMEOUT, warm).await.unwrap());
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let push = push_connection(&relay);
     for connection in command_connections(&relay) {
-        connection.hold(Direction::ToClient);
+        connection.pause(Direction::ToClient);
     }
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
     push.cut();
@@ -112,10 +114,10 @@ async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
     eventually("the client subscribes again", TIMEOUT, async || inspector.channels().await.len() == 1).await;
     // Give the client time to see the confirmation, which the test cannot observe.
     tokio::time::sleep(Duration::from_millis(200)).await;
-    relay.let_go();
+    relay.resume();
     let guard = within("the waiter acquires", Duration::from_secs(15), waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// A reconnect triggers rechecks of a thousand locks, half of them free. The push connection keeps breaking
@@ -123,17 +125,17 @@ async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn repeated_push_reconnects_starve_no_lock() {
     const LOCKS: usize = 1_000;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
-    let one = holder(&server).await;
+    let one = client_without_push(&server).await;
     let two = options_at(&relay.url(), &server).connect().await.unwrap();
     let (mut held, mut waiters) = (Vec::new(), JoinSet::new());
     let (mut kept, mut blocked) = (Vec::new(), JoinSet::new());
     for n in 0..LOCKS {
         let will_release = n % 2 == 0;
         let name = format!("{}{n}", if will_release { "a" } else { "b" });
-        let guard = take(&one.lock(&name).unwrap()).await;
+        let guard = acquire_free(&one.lock(&name).unwrap()).await;
         let lock = two.lock(&name).unwrap();
         let acquire = async move { lock.acquire().await.map(drop).unwrap() };
         if will_release {
@@ -143,7 +145,7 @@ async fn repeated_push_reconnects_starve_no_lock() {
             kept.push(guard);
             blocked.spawn(acquire);
         }
-        inspector.queue_is(&name, 1).await;
+        inspector.wait_for_queue_len(&name, 1).await;
     }
     relay.refuse();
     push_connection(&relay).cut();
@@ -173,16 +175,16 @@ async fn repeated_push_reconnects_starve_no_lock() {
 /// The server accepts no more connections, so the waiter queues without a push connection and polls.
 #[tokio::test]
 async fn waiter_polls_when_the_push_connection_is_refused() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let connections = inspector.admin.call(&["CLIENT", "LIST"]).await.text().lines().count().to_string();
     let set = inspector.admin.call(&["CONFIG", "SET", "maxclients", &connections]).await;
     assert_eq!(set.error(), None);
     let lock = two.lock("a").unwrap();
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    inspector.queue_is("a", 1).await;
+    inspector.wait_for_queue_len("a", 1).await;
     assert!(!waiter.is_finished() && inspector.channels().await.is_empty());
     let _ = guard.release().await.unwrap();
     let guard = within("the waiter acquires", TIMEOUT, waiter).await.unwrap();
@@ -193,10 +195,10 @@ async fn waiter_polls_when_the_push_connection_is_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_waits_share_one_push_connection() {
     const LOCKS: usize = 10_000;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // This many concurrent commands are slow on a busy machine.
-    let builder = || options(&server).command_timeout(TIMEOUT);
+    let builder = || client_builder(&server).command_timeout(TIMEOUT);
     // The holder opens no push connection, so only the waiter's is counted.
     let one = builder().without_push().connect().await.unwrap();
     let two = builder().label("waits").connect().await.unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Proxy, PushFault, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, command_connections, holder, push_connection, take};
+use leasehold_tests::{acquire_free, client, client_without_push, command_connections, push_connection};
 use tokio::task::JoinSet;
 
 use crate::support::{options_at, within};
@@ -19,65 +19,65 @@ async fn subscribed_client(server: &Server, inspector: &mut Inspector) -> (Relay
     let relay = Relay::to(server);
     let options = options_at(&relay.url(), server);
     let waiting = options.command_timeout(TIMEOUT).connect().await.unwrap();
-    let guard = take(&client(server).await.lock("warm").unwrap()).await;
+    let guard = acquire_free(&client(server).await.lock("warm").unwrap()).await;
     let waiter = spawn_waiter(inspector, "warm", &waiting.lock("warm").unwrap(), 1).await;
-    inspector.none_polls("warm").await;
+    inspector.wait_until_subscribed("warm").await;
     let _ = guard.release().await.unwrap();
     drop(within("the first wait completes", TIMEOUT, waiter).await.unwrap());
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
     (relay, waiting)
 }
 
 /// The grant message arrives before the reply to the enqueue.
 #[tokio::test]
 async fn grant_that_overtakes_the_enqueue_reply_is_used() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, waiting) = subscribed_client(&server, &mut inspector).await;
-    let guard = take(&client(&server).await.lock("a").unwrap()).await;
+    let guard = acquire_free(&client(&server).await.lock("a").unwrap()).await;
     for connection in command_connections(&relay) {
-        connection.hold(Direction::ToClient);
+        connection.pause(Direction::ToClient);
     }
     let waiter = spawn_waiter(&mut inspector, "a", &waiting.lock("a").unwrap(), 1).await;
-    let pushed = push_connection(&relay).to_client();
+    let pushed = push_connection(&relay).bytes_to_client();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     eventually("the relay forwards the grant", TIMEOUT, async || {
-        push_connection(&relay).to_client() > pushed
+        push_connection(&relay).bytes_to_client() > pushed
     })
     .await;
-    relay.let_go();
+    relay.resume();
     let guard = within("the waiter acquires", BEFORE_RECHECK, waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The push connection reconnects while the address points to a replica, and looks healthy there. The reply
 /// to the next enqueue shows that the primary sees no subscriber.
 #[tokio::test]
 async fn push_connection_to_the_wrong_server_is_replaced() {
-    let server = Server::own().await;
-    if server.shut_in() {
+    let server = Server::dedicated().await;
+    if server.skip_in_container() {
         return;
     }
     let mut inspector = Inspector::on(&server).await;
     let (relay, waiting) = subscribed_client(&server, &mut inspector).await;
     let replica = server.replica().await;
     let mut on_replica = Inspector::on(&replica).await;
-    relay.lead_to(&replica);
+    relay.redirect_to(&replica);
     push_connection(&relay).cut();
     eventually("the client subscribes on the replica", TIMEOUT, async || {
         on_replica.channels().await.len() == 1
     })
     .await;
-    relay.lead_to(&server);
-    let guard = take(&holder(&server).await.lock("a").unwrap()).await;
+    relay.redirect_to(&server);
+    let guard = acquire_free(&client_without_push(&server).await.lock("a").unwrap()).await;
     let lock = waiting.lock("a").unwrap();
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
     eventually("the client subscribes on the primary", TIMEOUT, async || {
         inspector.channels().await.len() == 1
     })
     .await;
-    inspector.queue_is("a", 1).await;
+    inspector.wait_for_queue_len("a", 1).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let guard = within("the waiter acquires", BEFORE_RECHECK, waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -86,13 +86,13 @@ async fn push_connection_to_the_wrong_server_is_replaced() {
 /// Every grant message arrives after its claim time. The lock must not circulate among the waiters forever.
 #[tokio::test]
 async fn always_late_grant_messages_starve_no_waiter() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let proxy = Proxy::to(&server);
-    proxy.on_push(|_| Some(PushFault::Late(Duration::from_millis(1_500))));
+    proxy.on_push(|_| Some(PushFault::Delayed(Duration::from_millis(1_500))));
     // The claim time of this lease is 1 s.
     let lease = Duration::from_secs(2);
-    let guard = take(&client(&server).await.lock("a").unwrap().renewed(lease).unwrap()).await;
+    let guard = acquire_free(&client(&server).await.lock("a").unwrap().renewed(lease).unwrap()).await;
     let (mut clients, mut waiters) = (Vec::new(), Vec::new());
     for place in 1..=3 {
         let waiting = options_at(&proxy.url(), &server).connect().await.unwrap();
@@ -106,20 +106,20 @@ async fn always_late_grant_messages_starve_no_waiter() {
         served.spawn(async move { waiter.await.unwrap().release().await });
     }
     assert_eq!(within("all waiters are served", TIMEOUT * 2, served.join_all()).await.len(), 3);
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// The waiter gets a thousand invalid messages, then the server is flushed and all connections are killed. It
 /// sends few commands and still acquires, and a waiter that is cancelled afterwards leaves the queue.
 #[tokio::test]
 async fn waiter_tolerates_invalid_messages_and_data_loss() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (holder(&server).await, client(&server).await);
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
     let lease = Duration::from_secs(2);
-    let guard = take(&one.lock("a").unwrap().renewed(lease).unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap().renewed(lease).unwrap()).await;
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
-    inspector.none_polls("a").await;
+    inspector.wait_until_subscribed("a").await;
     let channel = inspector.channels().await.remove(0);
     let before = inspector.stats().await.scripts();
     for n in 0..1_000 {
@@ -137,6 +137,6 @@ async fn waiter_tolerates_invalid_messages_and_data_loss() {
     assert!(!guard.is_held() || guard.confirm().await.is_err(), "two holders");
     let cancelled = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 1).await;
     cancelled.abort();
-    inspector.queue_is("a", 0).await;
+    inspector.wait_for_queue_len("a", 0).await;
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
 }

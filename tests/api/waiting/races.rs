@@ -26,7 +26,7 @@ async fn stagger(yields: usize) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn releases_racing_with_enqueues_miss_no_wake_up() {
     const ROUNDS: usize = 10_000 / LANES;
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (patient_client(&server).await, patient_client(&server).await);
     let mut lanes = JoinSet::new();
@@ -61,7 +61,7 @@ async fn releases_racing_with_enqueues_miss_no_wake_up() {
     let calls = inspector.stats().await;
     println!("slowest of 10,000: {slowest:?}; enqueued before the release: {}", calls.of("publish"));
     assert!((1..10_000).contains(&calls.of("publish")), "one side always won: {}", calls.of("publish"));
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// Each hold is released at about the time of its first renewal.
@@ -71,7 +71,7 @@ async fn releases_racing_with_renewals_report_no_false_loss() {
     const ROUNDS: usize = 10;
     // Longer than any stall of a busy machine.
     let lease = Duration::from_secs(6);
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = patient_client(&server).await;
     let mut holds = JoinSet::new();
@@ -109,13 +109,13 @@ async fn releases_racing_with_renewals_report_no_false_loss() {
     println!("{renewals} renewals during 10,000 holds, {unknown} unknown outcomes");
     assert!(unknown < 500, "{unknown} outcomes are unknown");
     assert!(renewals > 100, "renewals were never due");
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }
 
 /// `confirm`, which also renews, runs at the same time as the release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn releases_racing_with_confirms_report_no_false_loss() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = patient_client(&server).await;
     let mut lanes = JoinSet::new();
@@ -143,5 +143,5 @@ async fn releases_racing_with_confirms_report_no_false_loss() {
         });
     }
     within("every race finishes", TIMEOUT * 2, lanes.join_all()).await;
-    inspector.nothing_left(TIMEOUT).await;
+    inspector.wait_until_clean(TIMEOUT).await;
 }

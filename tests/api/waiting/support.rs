@@ -19,6 +19,6 @@ pub(crate) async fn spawn_waiter(
 ) -> JoinHandle<Guard> {
     let lock = lock.clone();
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    inspector.queue_is(name, position).await;
+    inspector.wait_for_queue_len(name, position).await;
     waiter
 }

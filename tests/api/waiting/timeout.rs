@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Attempt, Client, Error, ErrorKind, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, command_connections, take};
+use leasehold_tests::{acquire_free, client, command_connections};
 
 use crate::support::{options_at, within};
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -34,29 +34,29 @@ async fn acquire_with_limit(phase: &str, client: &Client) -> Result<Attempt, Err
 
 #[tokio::test]
 async fn timeout_applies_in_every_phase() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let other = client(&server).await;
-    let guard = take(&other.lock("a").unwrap()).await;
+    let guard = acquire_free(&other.lock("a").unwrap()).await;
     let waiting = client_with_long_timeouts(&relay.url(), &server).await;
 
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     let error = acquire_with_limit("acquire", &waiting).await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Acquire)), "{error}");
     assert!(error.may_have_changed_server());
-    relay.let_go();
+    relay.resume();
 
     // The command connections reply, but the push connection, which is opened next, is silent.
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     for connection in command_connections(&relay) {
-        connection.let_go();
+        connection.resume();
     }
     let error = acquire_with_limit("subscribe", &waiting).await;
     // `Busy` is also correct here, because the first reply named the holder.
     if let Err(error) = error {
         assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Subscribe)), "{error}");
     }
-    relay.let_go();
+    relay.resume();
 
     let busy = acquire_with_limit("queue", &waiting).await.unwrap();
     assert!(busy.is_busy());
@@ -74,7 +74,7 @@ async fn timeout_applies_in_every_phase() {
 /// A wait with a timeout fails with the cause. A wait without one keeps retrying, with backoff.
 #[tokio::test]
 async fn wait_on_a_dead_server_backs_off() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     // The relay keeps accepting connections after the server is killed, and counts them.
     let relay = Relay::to(&server);
     let waiting = options_at(&relay.url(), &server).connect().await.unwrap();
@@ -103,11 +103,11 @@ async fn wait_on_a_dead_server_backs_off() {
 /// The server replies immediately, but with an error.
 #[tokio::test]
 async fn wait_on_a_rejecting_server_backs_off() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let waiting = client(&server).await;
-    drop(take(&waiting.lock("a").unwrap()).await);
-    inspector.nothing_left(TIMEOUT).await;
+    drop(acquire_free(&waiting.lock("a").unwrap()).await);
+    inspector.wait_until_clean(TIMEOUT).await;
     // Every script that writes now fails with NOREPLICAS.
     inspector.admin.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
     let before = inspector.stats().await;
@@ -129,14 +129,14 @@ async fn wait_on_a_rejecting_server_backs_off() {
 /// Uses the client's default timeouts.
 #[tokio::test]
 async fn wait_outlasts_the_command_and_connect_timeouts() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
     for (name, held) in [("a", Duration::from_millis(300)), ("b", Duration::from_secs(6))] {
-        let guard = take(&one.lock(name).unwrap()).await;
+        let guard = acquire_free(&one.lock(name).unwrap()).await;
         let lock = two.lock(name).unwrap();
         let limited = tokio::spawn(async move { lock.acquire_within(TIMEOUT * 3).await });
-        inspector.queue_is(name, 1).await;
+        inspector.wait_for_queue_len(name, 1).await;
         let unbounded = spawn_waiter(&mut inspector, name, &two.lock(name).unwrap(), 2).await;
         tokio::time::sleep(held).await;
         assert!(!limited.is_finished() && !unbounded.is_finished());

@@ -3,7 +3,7 @@
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use leasehold_testkit::{Server, eventually, patience};
+use leasehold_testkit::{Server, eventually, scale_timeout};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -56,7 +56,7 @@ impl HolderProcess {
 
     /// Reads the next line, which must start with `keyword`, and returns the rest of it.
     pub(crate) async fn expect_reply(&mut self, keyword: &str) -> String {
-        let line = tokio::time::timeout(patience(SOON * 2), self.lines.next_line()).await;
+        let line = tokio::time::timeout(scale_timeout(SOON * 2), self.lines.next_line()).await;
         let line = line.unwrap_or_else(|_| panic!("timed out waiting for {keyword:?}")).unwrap();
         let line = line.unwrap_or_else(|| panic!("the process exited before printing {keyword:?}"));
         match line.strip_prefix(keyword) {
@@ -111,7 +111,7 @@ impl HolderProcess {
     }
 
     pub(crate) async fn wait_for_exit(&mut self) -> ExitStatus {
-        tokio::time::timeout(patience(SOON), self.process.wait())
+        tokio::time::timeout(scale_timeout(SOON), self.process.wait())
             .await
             .expect("the process did not exit")
             .unwrap()

@@ -3,7 +3,7 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use leasehold_testkit::patience;
+use leasehold_testkit::scale_timeout;
 use tokio::process::Command;
 
 /// One log line of the example.
@@ -28,7 +28,7 @@ async fn example_writes_one_report_and_serves_waiters_in_order() {
         .stdin(Stdio::null())
         .kill_on_drop(true)
         .output();
-    let output = tokio::time::timeout(patience(Duration::from_secs(90)), run)
+    let output = tokio::time::timeout(scale_timeout(Duration::from_secs(90)), run)
         .await
         .expect("the example timed out")
         .unwrap();

@@ -10,7 +10,7 @@ use super::controller::{HolderProcess, SOON};
 
 #[tokio::test]
 async fn killed_holder_blocks_the_lock_until_its_lease_expires() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let mut process = HolderProcess::start(&server).await;
@@ -36,7 +36,7 @@ async fn killed_holder_blocks_the_lock_until_its_lease_expires() {
 
 #[tokio::test]
 async fn a_hold_that_was_handed_off_outlives_its_process() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let (mut first, mut second) = (HolderProcess::start(&server).await, HolderProcess::start(&server).await);
     first.send("hand-off a").await;
@@ -55,7 +55,7 @@ async fn a_hold_that_was_handed_off_outlives_its_process() {
 
 #[tokio::test]
 async fn sigterm_releases_all_holds_and_exits_cleanly() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut process = HolderProcess::start(&server).await;
     let mut next = JoinSet::new();

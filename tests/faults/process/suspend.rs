@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::{Server, eventually, stats};
-use leasehold_tests::{client, holder, take, wait_for_waiters};
+use leasehold_tests::{acquire_free, client, client_without_push, wait_for_waiters};
 
 use super::controller::{HolderProcess, SOON, now};
 
 #[tokio::test]
 async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = holder(&server).await;
+    let client = client_without_push(&server).await;
     let mut process = HolderProcess::start(&server).await;
     let held = process.request_number("hold a 1500", "held").await;
     let running = process.request_number("run b 1500", "running").await;
@@ -69,7 +69,7 @@ async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
 
 #[tokio::test]
 async fn hold_survives_a_suspension_shorter_than_its_lease() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut process = HolderProcess::start(&server).await;
     let token = process.request_number("hold a 30000", "held").await;
@@ -84,14 +84,14 @@ async fn hold_survives_a_suspension_shorter_than_its_lease() {
 
 #[tokio::test]
 async fn client_still_works_after_a_forty_second_suspension() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut process = HolderProcess::start(&server).await;
     let (lock, early, late) =
         (client.lock("a").unwrap(), client.lock("early").unwrap(), client.lock("late").unwrap());
     let first = process.request_number("hold a 1500", "held").await;
     // The process waits for `early` throughout the suspension, and for `late` only afterwards.
-    let (early_held, late_held) = (take(&early).await, take(&late).await);
+    let (early_held, late_held) = (acquire_free(&early).await, acquire_free(&late).await);
     process.send("wait early").await;
     process.expect_reply("waiting").await;
     wait_for_waiters(&early, 1, SOON).await;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use leasehold_testkit::checkers::{Rule, must_hold};
-use leasehold_testkit::{Event, Recorder, Server, patience};
+use leasehold_testkit::checkers::{Rule, assert_rules};
+use leasehold_testkit::{Event, Recorder, Server, scale_timeout};
 use leasehold_tests::kinds::{Handle, Kind};
-use leasehold_tests::recording::Told;
+use leasehold_tests::recording::RecordingLock;
 use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
 use tokio::task::JoinSet;
@@ -35,7 +35,7 @@ async fn disrupt_minority(servers: &Servers, rng: &mut Rng, recorder: &Recorder)
     for n in (first..first + affected_count).map(|n| n % count) {
         // One time in three, the server gets only message faults.
         let outage = (!rng.once_in(3)).then(|| *rng.one_of(&OUTAGES));
-        recorder.note("", Event::Note { text: format!("server {n}: {outage:?}") });
+        recorder.record("", Event::Note { text: format!("server {n}: {outage:?}") });
         inject_message_faults(&servers.0[n].proxy, rng, 20, 5);
         if let Some(outage) = outage {
             servers.0[n].inject(outage).await;
@@ -64,11 +64,11 @@ async fn step_clocks(servers: &Servers, rng: &mut Rng, recorder: &Recorder) -> u
         let Some(clock) = clock.as_ref().filter(|_| rng.once_in(2)) else { continue };
         let offset = LEASE * u32::try_from(rng.below(50)).unwrap() / 10;
         let ahead = rng.once_in(2);
-        recorder.note("", Event::Note { text: format!("clock {n}: {offset:?}, ahead: {ahead}") });
+        recorder.record("", Event::Note { text: format!("clock {n}: {offset:?}, ahead: {ahead}") });
         if ahead {
-            clock.ahead(server, offset).await;
+            clock.set_ahead(server, offset).await;
         } else {
-            clock.behind(server, offset).await;
+            clock.set_behind(server, offset).await;
         }
         steps += 1;
     }
@@ -79,7 +79,7 @@ async fn step_clocks(servers: &Servers, rng: &mut Rng, recorder: &Recorder) -> u
 async fn run(seed: u64, count: usize, adjust_clocks: bool, target_holds: usize) {
     let start = Instant::now();
     let Some(servers) = Servers::start(count, adjust_clocks).await else { return };
-    let (store_server, recorder, mut rng) = (Server::own().await, Recorder::new("q"), Rng::new(seed));
+    let (store_server, recorder, mut rng) = (Server::dedicated().await, Recorder::new("q"), Rng::new(seed));
     let store = Store::on(&store_server).await;
     let stopping = Arc::new(AtomicBool::new(false));
     let mut tasks = JoinSet::new();
@@ -88,9 +88,9 @@ async fn run(seed: u64, count: usize, adjust_clocks: bool, target_holds: usize) 
         let client = servers.client(LEASE).await;
         let locks = names.iter().map(|name| {
             let lock = Handle::Lock(client.lock(name).unwrap());
-            Told::new(lock, Kind::Lock, &recorder, &store)
+            RecordingLock::new(lock, Kind::Lock, &recorder, &store)
         });
-        let locks: Vec<Told> = locks.collect();
+        let locks: Vec<RecordingLock> = locks.collect();
         for _ in 0..TASKS {
             let (locks, stopping, mut rng) = (locks.clone(), stopping.clone(), rng.split());
             tasks.spawn(async move {
@@ -114,9 +114,9 @@ async fn run(seed: u64, count: usize, adjust_clocks: bool, target_holds: usize) 
         if current > holds {
             (holds, last_progress) = (current, Instant::now());
         }
-        assert!(last_progress.elapsed() < patience(TIMEOUT), "no progress after {holds} holds");
+        assert!(last_progress.elapsed() < scale_timeout(TIMEOUT), "no progress after {holds} holds");
     }
-    recorder.note("", Event::Calm);
+    recorder.record("", Event::FaultsEnded);
     stopping.store(true, Ordering::Relaxed);
     while let Some(result) = tasks.join_next().await {
         result.unwrap();
@@ -124,14 +124,14 @@ async fn run(seed: u64, count: usize, adjust_clocks: bool, target_holds: usize) 
     servers.wait_until_clean(&names).await;
     let keys: Vec<String> =
         names.iter().map(|name| format!("{}{name}", servers.0[0].server.prefix())).collect();
-    store.tell(&keys, &recorder).await;
-    let mut rules = vec![Rule::Tokens, Rule::Fence, Rule::Replay, Rule::Progress(patience(TIMEOUT))];
+    store.record_contents(&keys, &recorder).await;
+    let mut rules = vec![Rule::Tokens, Rule::Fence, Rule::Replay, Rule::Progress(scale_timeout(TIMEOUT))];
     if !adjust_clocks {
         rules.push(Rule::Exclusion);
     }
     let history = recorder.history();
-    must_hold(&history, &rules);
-    let message_faults: usize = servers.0.iter().map(|member| member.proxy.seen().struck).sum();
+    assert_rules(&history, &rules);
+    let message_faults: usize = servers.0.iter().map(|member| member.proxy.counts().faults).sum();
     let label = if adjust_clocks { "clock steps" } else { "minority faults" };
     report(
         &format!("{label} on {count} servers for {:?}", start.elapsed()),

@@ -1,8 +1,8 @@
 //! Injects each outage into a minority and then a majority of the servers, while locks are in every phase.
 
-use leasehold_testkit::checkers::{Rule, must_hold};
-use leasehold_testkit::{Event, Recorder, patience};
-use leasehold_tests::full;
+use leasehold_testkit::checkers::{Rule, assert_rules};
+use leasehold_testkit::{Event, Recorder, scale_timeout};
+use leasehold_tests::is_full_run;
 use leasehold_tests::kinds::{Handle, Kind};
 use tokio::time::{Duration, sleep, timeout};
 
@@ -38,7 +38,7 @@ async fn run(count: usize, outage: Outage) {
     sleep(LEASE * 5 / 4).await;
     workload.wait_for_progress().await;
     let guard =
-        timeout(patience(TIMEOUT), idle.acquire()).await.expect("cannot acquire a free lock").unwrap();
+        timeout(scale_timeout(TIMEOUT), idle.acquire()).await.expect("cannot acquire a free lock").unwrap();
     let _ = guard.release().await.unwrap();
     let lost = |line: &&leasehold_testkit::Line| matches!(line.event, Event::Lost { .. });
     assert_eq!(workload.recorder.history().lines().iter().find(lost), None, "{outage:?}");
@@ -60,7 +60,7 @@ async fn run(count: usize, outage: Outage) {
     // Restarted servers vote again after the settle time, which is one lease.
     let outage_end = if outage == Outage::Restarted { outage_start + lease } else { Recorder::now() };
     heal_all(majority, outage).await;
-    workload.recorder.note("", Event::Calm);
+    workload.recorder.record("", Event::FaultsEnded);
     workload.wait_for_progress().await;
     workload.stop().await;
     let history = workload.recorder.history();
@@ -71,7 +71,7 @@ async fn run(count: usize, outage: Outage) {
         assert!(error.contains(&format!("of {count} servers")), "{outage:?}: {error}");
     }
     servers.wait_until_clean(&names).await;
-    must_hold(&history, &[Rule::Exclusion, Rule::Tokens, Rule::Progress(patience(TIMEOUT))]);
+    assert_rules(&history, &[Rule::Exclusion, Rule::Tokens, Rule::Progress(scale_timeout(TIMEOUT))]);
     report(&format!("{outage:?}, of {count} servers"), count, history.holds().len(), 0);
 }
 
@@ -81,7 +81,7 @@ macro_rules! outage_tests {
         #[tokio::test]
         async fn $name() {
             run(3, Outage::$outage).await;
-            if full() {
+            if is_full_run() {
                 run(5, Outage::$outage).await;
             }
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, Guard, Lock, Outcome};
-use leasehold_testkit::{Fault, eventually, patience};
+use leasehold_testkit::{Fault, eventually, scale_timeout};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -52,11 +52,12 @@ async fn check_refusal(refusal: Refusal) {
         let waiter = tokio::spawn(async move { contended.acquire().await });
         wait_until_queued_or_refused(&a, &waiter).await;
         assert_eq!(held.release().await.unwrap(), Outcome::Released);
-        let next = timeout(patience(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
+        let next =
+            timeout(scale_timeout(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
         let next = next.unwrap_or_else(|error| panic!("{refusal:?} on server {nth}: {error}"));
         assert_eq!(next.release().await.unwrap(), Outcome::Released);
         // The client's push connection is now open, so this acquisition goes straight to the queue.
-        let free = timeout(patience(TIMEOUT), b.lock("b").unwrap().acquire())
+        let free = timeout(scale_timeout(TIMEOUT), b.lock("b").unwrap().acquire())
             .await
             .expect("cannot acquire a free lock");
         let _ = free
@@ -71,7 +72,7 @@ async fn check_refusal(refusal: Refusal) {
             Refusal::LoginDisabled => continue,
         };
         refusal.apply(&servers.0[1]).await;
-        let refused = timeout(patience(TIMEOUT), b.lock("c").unwrap().acquire())
+        let refused = timeout(scale_timeout(TIMEOUT), b.lock("c").unwrap().acquire())
             .await
             .expect("the refusal was not reported");
         assert_eq!(refused.map(drop).unwrap_err().kind(), kind, "a majority refuses");
@@ -106,10 +107,10 @@ async fn waits_for_a_late_release_when_another_server_is_out_of_memory() {
     wait_until_queued_or_refused(&a, &waiter).await;
     let owner = held.owner_id().into_bytes();
     servers.0[1].proxy.on_request(move |request| {
-        request.words.contains(&owner).then_some(Fault::Late(Duration::from_millis(200)))
+        request.args.contains(&owner).then_some(Fault::Delayed(Duration::from_millis(200)))
     });
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
-    let next = timeout(patience(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
+    let next = timeout(scale_timeout(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
     assert_eq!(next.unwrap_or_else(|error| panic!("{error}")).release().await.unwrap(), Outcome::Released);
 }
 
@@ -127,11 +128,11 @@ async fn denied_claim_falls_back_to_the_next_server() {
     let deny = ["ACL", "SETUSER", server.user(), "-@all"].map(str::to_owned).to_vec();
     let owner = held.owner_id().into_bytes();
     proxy.on_request(move |request| {
-        let claims = request.script.is_some() && !request.words.contains(&owner);
-        claims.then(|| Fault::Overtaken(deny.clone()))
+        let claims = request.script.is_some() && !request.args.contains(&owner);
+        claims.then(|| Fault::PrecededBy(deny.clone()))
     });
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
-    let next = timeout(patience(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
+    let next = timeout(scale_timeout(TIMEOUT), waiter).await.expect("the lock was not handed over").unwrap();
     assert_eq!(next.unwrap_or_else(|error| panic!("{error}")).release().await.unwrap(), Outcome::Released);
 }
 
@@ -149,6 +150,6 @@ async fn waiter_polls_when_subscribe_is_denied() {
     wait_until_queued_or_refused(&a, &waiter).await;
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
     let next =
-        timeout(patience(TIMEOUT / 3), waiter).await.expect("the waiter did not poll").unwrap().unwrap();
+        timeout(scale_timeout(TIMEOUT / 3), waiter).await.expect("the waiter did not poll").unwrap().unwrap();
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
 }

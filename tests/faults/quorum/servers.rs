@@ -52,7 +52,7 @@ impl Member {
                 self.proxy.on_request(|_| Some(Fault::Lost));
                 self.proxy.cut();
             }
-            Outage::Slow => self.proxy.on_request(|_| Some(Fault::Late(COMMAND_TIMEOUT * 4 / 3))),
+            Outage::Slow => self.proxy.on_request(|_| Some(Fault::Delayed(COMMAND_TIMEOUT * 4 / 3))),
         }
     }
 
@@ -90,10 +90,10 @@ impl Servers {
                 let (server, clock) = Server::builder().with_clock().await?;
                 (server, Some(clock))
             } else {
-                (Server::own().await, None)
+                (Server::dedicated().await, None)
             };
             // Otherwise the first acquisition would wait for the settle time.
-            Inspector::on(&server).await.has_settled().await;
+            Inspector::on(&server).await.mark_settled().await;
             let proxy = Proxy::to(&server);
             members.push(Member { server, proxy, clock });
         }
@@ -115,7 +115,7 @@ impl Servers {
             let mut inspector = Inspector::on(server).await;
             for lock in locks {
                 eventually("no holder or waiter is left", TIMEOUT, async || {
-                    inspector.left_of(lock).await.is_empty()
+                    inspector.leftovers_of(lock).await.is_empty()
                 })
                 .await;
             }

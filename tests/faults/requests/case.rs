@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use leasehold::Client;
-use leasehold_testkit::checkers::{Rule, must_hold};
-use leasehold_testkit::{Event, Fault, Proxy, PushFault, Recorder, Server, patience};
+use leasehold_testkit::checkers::{Rule, assert_rules};
+use leasehold_testkit::{Event, Fault, Proxy, PushFault, Recorder, Server, scale_timeout};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::ms;
-use leasehold_tests::recording::{How, Told};
+use leasehold_tests::recording::{AcquireMode, RecordingLock};
 use leasehold_tests::store::Store;
 
 use super::context::{Context, LEASE, Peer};
@@ -27,10 +27,10 @@ pub(crate) struct Fixture {
 
 impl Fixture {
     pub(crate) async fn start() -> Self {
-        let (server, store_server) = (Server::own().await, Server::own().await);
+        let (server, store_server) = (Server::dedicated().await, Server::dedicated().await);
         let store = Store::on(&store_server).await;
         let direct_client =
-            leasehold_tests::options(&server).command_timeout(TIMEOUT).connect().await.unwrap();
+            leasehold_tests::client_builder(&server).command_timeout(TIMEOUT).connect().await.unwrap();
         Self { server, _store_server: store_server, store, direct_client }
     }
 }
@@ -66,9 +66,9 @@ impl Case {
     /// Runs the case on the lock `name` and checks the history.
     pub(crate) async fn run(&self, fixture: &Fixture, name: &str) -> CaseStats {
         let recorder = Recorder::new("p");
-        recorder.note("", Event::Note { text: format!("{self:?}") });
+        recorder.record("", Event::Note { text: format!("{self:?}") });
         let recording_lock = |client: &Client, kind: Kind| {
-            Told::new(kind.of(client, name).renewed(LEASE), kind, &recorder, &fixture.store)
+            RecordingLock::new(kind.handle(client, name).renewed(LEASE), kind, &recorder, &fixture.store)
         };
         let connect = async |index| {
             let proxy = Proxy::to(&fixture.server);
@@ -91,21 +91,21 @@ impl Case {
         Box::pin(self.scenario.run(&mut context)).await;
 
         for peer in &context.peers {
-            peer.proxy.settled(TIMEOUT).await;
+            peer.proxy.wait_until_drained(TIMEOUT).await;
         }
-        recorder.note("", Event::Calm);
+        recorder.record("", Event::FaultsEnded);
         // The next client must get the lock. By then, any grant left by a late request has expired.
         let next = recording_lock(&fixture.direct_client, self.scenario.exclusive_kind());
-        let acquired = tokio::time::timeout(patience(TIMEOUT), next.acquire(How::Wait)).await;
+        let acquired = tokio::time::timeout(scale_timeout(TIMEOUT), next.acquire(AcquireMode::Wait)).await;
         if let Ok(guard) = acquired {
             let mut guard = guard.unwrap().expect("an unbounded wait returned busy");
             guard.write().await;
             let _outcome = guard.release().await;
         }
         for what in remaining_leftovers(&mut context.inspector, name).await {
-            recorder.note("", Event::Left { what });
+            recorder.record("", Event::Leftover { what });
         }
-        fixture.store.tell(&[next.lock.name().to_owned()], &recorder).await;
+        fixture.store.record_contents(&[next.lock.name().to_owned()], &recorder).await;
         let history = recorder.history();
         let rules = [
             Rule::Exclusion,
@@ -113,16 +113,16 @@ impl Case {
             Rule::Fence,
             Rule::Replay,
             // Slightly below the timeout above, so that an acquisition that timed out breaks the rule.
-            Rule::Progress(patience(TIMEOUT).mul_f64(0.9)),
+            Rule::Progress(scale_timeout(TIMEOUT).mul_f64(0.9)),
             Rule::Leftovers,
         ];
-        must_hold(&history, &rules);
-        let seen = [0, 1].map(|index| context.peers[index].proxy.seen());
+        assert_rules(&history, &rules);
+        let seen = [0, 1].map(|index| context.peers[index].proxy.counts());
         for Peer { client, .. } in &context.peers {
             client.close_within(TIMEOUT).await;
         }
         CaseStats {
-            faults: seen.iter().map(|seen| seen.struck).sum(),
+            faults: seen.iter().map(|seen| seen.faults).sum(),
             holds: history.holds().len(),
             traffic: seen.map(|seen| (seen.scripts, seen.pushes)),
         }
@@ -160,8 +160,8 @@ impl Case {
 async fn remaining_leftovers(inspector: &mut Inspector, lock: &str) -> Vec<String> {
     let start = std::time::Instant::now();
     loop {
-        let leftovers = inspector.left_of(lock).await;
-        if leftovers.is_empty() || start.elapsed() > patience(TIMEOUT) {
+        let leftovers = inspector.leftovers_of(lock).await;
+        if leftovers.is_empty() || start.elapsed() > scale_timeout(TIMEOUT) {
             return leftovers;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;

@@ -6,7 +6,7 @@ use leasehold::{Client, Latch};
 use leasehold_testkit::{Proxy, Recorder};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
-use leasehold_tests::recording::Told;
+use leasehold_tests::recording::RecordingLock;
 
 pub(crate) const LEASE: Duration = Duration::from_secs(1);
 
@@ -14,7 +14,7 @@ pub(crate) const LEASE: Duration = Duration::from_secs(1);
 pub(crate) struct Peer {
     pub(crate) proxy: Proxy,
     /// The client's handle to the exclusive lock.
-    pub(crate) lock: Told,
+    pub(crate) lock: RecordingLock,
     pub(crate) client: Client,
 }
 
@@ -28,9 +28,9 @@ pub(crate) struct Context {
 
 impl Context {
     /// Returns a peer's handle of the given kind.
-    pub(crate) fn lock(&self, peer: usize, kind: Kind) -> Told {
+    pub(crate) fn lock(&self, peer: usize, kind: Kind) -> RecordingLock {
         let Peer { lock, client, .. } = &self.peers[peer];
-        lock.of(client, &self.name, kind, LEASE)
+        lock.sibling(client, &self.name, kind, LEASE)
     }
 
     /// Returns a peer's latch with the shared name.

@@ -25,24 +25,24 @@ const CONCURRENCY: usize = 32;
 fn request_faults() -> Vec<Fault> {
     vec![
         Fault::Lost,
-        Fault::Unanswered,
-        Fault::Late(COMMAND_TIMEOUT / 2),
-        Fault::Late(COMMAND_TIMEOUT * 3 / 2),
-        Fault::Late(COMMAND_TIMEOUT * 3),
-        Fault::Twice,
-        Fault::Again(Duration::ZERO),
+        Fault::ReplyLost,
+        Fault::Delayed(COMMAND_TIMEOUT / 2),
+        Fault::Delayed(COMMAND_TIMEOUT * 3 / 2),
+        Fault::Delayed(COMMAND_TIMEOUT * 3),
+        Fault::Duplicated,
+        Fault::Replayed(Duration::ZERO),
         // Arrives after most holds in these scenarios have ended.
-        Fault::Again(COMMAND_TIMEOUT * 3),
-        Fault::Overtaken(vec!["SCRIPT".to_owned(), "FLUSH".to_owned()]),
+        Fault::Replayed(COMMAND_TIMEOUT * 3),
+        Fault::PrecededBy(vec!["SCRIPT".to_owned(), "FLUSH".to_owned()]),
     ]
 }
 
 const PUSH_FAULTS: [PushFault; 5] = [
     PushFault::Lost,
-    PushFault::Twice,
-    PushFault::Late(Duration::from_millis(300)),
+    PushFault::Duplicated,
+    PushFault::Delayed(Duration::from_millis(300)),
     // Arrives after the claim time, when the grant has expired.
-    PushFault::Late(Duration::from_millis(1_200)),
+    PushFault::Delayed(Duration::from_millis(1_200)),
     PushFault::Swapped(Duration::from_millis(300)),
 ];
 
@@ -103,7 +103,7 @@ async fn fault_f15_each_fault_at_each_position() {
         }
         if scenario == Scenario::Contended {
             for nth in 0..6 {
-                for fault in [Fault::Lost, Fault::Unanswered, Fault::Late(COMMAND_TIMEOUT * 3)] {
+                for fault in [Fault::Lost, Fault::ReplyLost, Fault::Delayed(COMMAND_TIMEOUT * 3)] {
                     add_case(0, Injection::Plain(nth, fault));
                 }
             }

@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use leasehold_testkit::{Event, patience};
+use leasehold_testkit::{Event, scale_timeout};
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::ms;
-use leasehold_tests::recording::{How, Told};
+use leasehold_tests::recording::{AcquireMode, RecordingLock};
 use tokio::time::{sleep, timeout};
 
 use super::context::{Context, LEASE};
@@ -66,85 +66,88 @@ impl Scenario {
         let (one, two) = (context.peers[0].lock.clone(), context.peers[1].lock.clone());
         match self {
             Self::Uncontended => {
-                hold_once(&one, How::Try, ms(0)).await;
-                hold_once(&one, How::Wait, ms(0)).await;
+                hold_once(&one, AcquireMode::Try, ms(0)).await;
+                hold_once(&one, AcquireMode::Wait, ms(0)).await;
             }
             Self::Contended => {
                 let second = async {
                     sleep(ms(30)).await;
-                    hold_once(&one, How::Try, ms(0)).await;
-                    hold_once(&one, How::Wait, ms(10)).await;
+                    hold_once(&one, AcquireMode::Try, ms(0)).await;
+                    hold_once(&one, AcquireMode::Wait, ms(10)).await;
                 };
-                tokio::join!(hold_once(&two, How::Wait, ms(90)), second);
+                tokio::join!(hold_once(&two, AcquireMode::Wait, ms(90)), second);
             }
             Self::HandedOver => {
                 let first = async {
-                    hold_once(&one, How::Wait, ms(60)).await;
-                    hold_once(&one, How::Wait, ms(10)).await;
+                    hold_once(&one, AcquireMode::Wait, ms(60)).await;
+                    hold_once(&one, AcquireMode::Wait, ms(10)).await;
                 };
                 let second = async {
                     sleep(ms(30)).await;
-                    hold_once(&two, How::Wait, ms(60)).await;
-                    hold_once(&two, How::Wait, ms(10)).await;
+                    hold_once(&two, AcquireMode::Wait, ms(60)).await;
+                    hold_once(&two, AcquireMode::Wait, ms(10)).await;
                 };
                 tokio::join!(first, second);
             }
             Self::SameClient => {
                 let second = async {
                     sleep(ms(30)).await;
-                    hold_once(&one, How::Wait, ms(10)).await;
+                    hold_once(&one, AcquireMode::Wait, ms(10)).await;
                 };
-                tokio::join!(hold_once(&one, How::Wait, ms(60)), second);
+                tokio::join!(hold_once(&one, AcquireMode::Wait, ms(60)), second);
             }
             Self::Cancelled => {
                 let second = async {
                     sleep(ms(30)).await;
-                    let _cancelled = timeout(ms(60), hold_once(&one, How::Wait, ms(10))).await;
+                    let _cancelled = timeout(ms(60), hold_once(&one, AcquireMode::Wait, ms(10))).await;
                     sleep(ms(30)).await;
-                    hold_once(&one, How::Wait, ms(10)).await;
+                    hold_once(&one, AcquireMode::Wait, ms(10)).await;
                 };
-                tokio::join!(hold_once(&two, How::Wait, ms(150)), second);
+                tokio::join!(hold_once(&two, AcquireMode::Wait, ms(150)), second);
             }
             Self::KeyDeleted => {
-                if let Ok(Some(guard)) = one.acquire(How::Wait).await {
+                if let Ok(Some(guard)) = one.acquire(AcquireMode::Wait).await {
                     let lock = one.lock.name().to_owned();
                     context.inspector.admin.call(&["DEL", &lock]).await;
-                    context.recorder.note("", Event::Removed { lock });
+                    context.recorder.record("", Event::Removed { lock });
                     // A delayed copy of the acquire request may recreate the key. The loss is then never
                     // reported.
                     let _lost = timeout(LEASE * 2, guard.lost()).await;
                 }
-                hold_once(&one, How::Wait, ms(10)).await;
+                hold_once(&one, AcquireMode::Wait, ms(10)).await;
             }
             Self::Shared => {
                 let (reader, writer) = (context.lock(0, Kind::Reader), context.lock(0, Kind::Writer));
                 let other = context.lock(1, Kind::Reader);
                 let first = async {
-                    hold_once(&reader, How::Wait, ms(30)).await;
-                    hold_once(&writer, How::Wait, ms(40)).await;
+                    hold_once(&reader, AcquireMode::Wait, ms(30)).await;
+                    hold_once(&writer, AcquireMode::Wait, ms(40)).await;
                 };
                 let second = async {
                     sleep(ms(10)).await;
-                    hold_once(&other, How::Wait, ms(50)).await;
-                    tokio::join!(hold_once(&other, How::Wait, ms(20)), hold_once(&other, How::Wait, ms(20)));
+                    hold_once(&other, AcquireMode::Wait, ms(50)).await;
+                    tokio::join!(
+                        hold_once(&other, AcquireMode::Wait, ms(20)),
+                        hold_once(&other, AcquireMode::Wait, ms(20))
+                    );
                 };
                 tokio::join!(first, second);
             }
             Self::Downgraded => {
                 let (writer, reader) = (context.lock(0, Kind::Writer), context.lock(1, Kind::Reader));
                 let first = async {
-                    if let Ok(Some(mut guard)) = writer.acquire(How::Wait).await {
+                    if let Ok(Some(mut guard)) = writer.acquire(AcquireMode::Wait).await {
                         sleep(ms(50)).await;
                         // The hold counts as a reader even if the downgrade fails.
                         let _changed = guard.downgrade().await;
                         sleep(ms(50)).await;
-                        guard.look();
+                        guard.check_held();
                         let _outcome = guard.release().await;
                     }
                 };
                 let second = async {
                     sleep(ms(20)).await;
-                    hold_once(&reader, How::Wait, ms(30)).await;
+                    hold_once(&reader, AcquireMode::Wait, ms(30)).await;
                 };
                 tokio::join!(first, second);
             }
@@ -152,13 +155,13 @@ impl Scenario {
                 let (all, one) = (context.lock(0, Kind::Permits), context.lock(1, Kind::Permit));
                 let wants_all = async {
                     sleep(ms(20)).await;
-                    hold_once(&all, How::Wait, ms(20)).await;
+                    hold_once(&all, AcquireMode::Wait, ms(20)).await;
                 };
                 let wants_one = async {
                     sleep(ms(40)).await;
-                    hold_once(&one, How::Wait, ms(10)).await;
+                    hold_once(&one, AcquireMode::Wait, ms(10)).await;
                 };
-                tokio::join!(hold_once(&one, How::Wait, ms(70)), wants_all, wants_one);
+                tokio::join!(hold_once(&one, AcquireMode::Wait, ms(70)), wants_all, wants_one);
             }
             Self::Latch => run_latch(context).await,
         }
@@ -191,17 +194,17 @@ async fn run_latch(context: &Context) {
         }
         assert!(counted.load(Ordering::SeqCst) >= COUNTS, "the latch opened too early");
     };
-    let result = timeout(patience(TIMEOUT), async { tokio::join!(counting, waiting) }).await;
+    let result = timeout(scale_timeout(TIMEOUT), async { tokio::join!(counting, waiting) }).await;
     assert!(result.is_ok(), "the latch never opened");
 }
 
 /// Acquires the lock, writes, waits, writes again if the lock is still held, and releases it.
-async fn hold_once(lock: &Told, mode: How, hold_time: Duration) {
+async fn hold_once(lock: &RecordingLock, mode: AcquireMode, hold_time: Duration) {
     match lock.acquire(mode).await {
         Ok(Some(mut guard)) => {
             guard.write().await;
             sleep(hold_time).await;
-            if guard.look() {
+            if guard.check_held() {
                 guard.write().await;
             }
             // Any outcome is allowed here. The checkers verify the recorded one.

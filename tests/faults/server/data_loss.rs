@@ -16,7 +16,7 @@ async fn fail_over(harness: &mut Harness, replica: Server) {
     replica.promote().await;
     // The old primary keeps granting locks, and the replica never receives these writes.
     sleep(PAUSE).await;
-    harness.relay.lead_to(&replica);
+    harness.relay.redirect_to(&replica);
     harness.relay.cut();
     harness.server = replica;
     harness.reconnect_inspector().await;
@@ -26,7 +26,7 @@ async fn fail_over(harness: &mut Harness, replica: Server) {
 async fn fault_f5_failover_loses_recent_writes() {
     let test = FaultTest::on(Server::builder()).allow_two_holders();
     test.run(async |harness| {
-        if harness.server.shut_in() {
+        if harness.server.skip_in_container() {
             return;
         }
         let replica = harness.server.replica().await;
@@ -39,9 +39,9 @@ async fn fault_f5_failover_loses_recent_writes() {
 async fn fault_f6_failover_to_a_replica_whose_clock_is_ahead() {
     let test = FaultTest::on(Server::builder()).with_adjustable_clock().allow_two_holders();
     test.run(async |harness| {
-        let replica = harness.server.replica_by(harness.clock()).await;
+        let replica = harness.server.replica_with_clock(harness.clock()).await;
         fail_over(harness, replica).await;
-        harness.clock().ahead(&harness.server, Duration::from_secs(5)).await;
+        harness.clock().set_ahead(&harness.server, Duration::from_secs(5)).await;
     })
     .await;
 }
@@ -69,9 +69,9 @@ async fn fault_f22_active_expiry_is_disabled() {
     test.run(async |harness| {
         harness.command(&["DEBUG", "SET-ACTIVE-EXPIRE", "0"]).await;
         // Lets all leases expire.
-        harness.relay.hold(leasehold_testkit::Direction::Both);
+        harness.relay.pause(leasehold_testkit::Direction::Both);
         sleep(Duration::from_millis(2_200)).await;
-        harness.relay.let_go();
+        harness.relay.resume();
         harness.wait_for_progress().await;
         harness.command(&["DEBUG", "SET-ACTIVE-EXPIRE", "1"]).await;
     })
@@ -83,7 +83,7 @@ async fn fault_f29_clock_steps_forward() {
     let test = FaultTest::on(Server::builder()).with_adjustable_clock().allow_two_holders();
     test.run(async |harness| {
         for seconds in [1, 2, 60] {
-            harness.clock().ahead(&harness.server, Duration::from_secs(seconds)).await;
+            harness.clock().set_ahead(&harness.server, Duration::from_secs(seconds)).await;
             sleep(PAUSE).await;
         }
     })
@@ -96,7 +96,7 @@ async fn fault_f29_clock_steps_back() {
     let test = FaultTest::on(Server::builder()).with_adjustable_clock();
     test.run(async |harness| {
         for seconds in [1, 5] {
-            harness.clock().behind(&harness.server, Duration::from_secs(seconds)).await;
+            harness.clock().set_behind(&harness.server, Duration::from_secs(seconds)).await;
             sleep(PAUSE).await;
         }
     })

@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, ErrorKind};
-use leasehold_testkit::checkers::{Rule, must_hold};
-use leasehold_testkit::{Builder, Clock, Event, Relay, Server, patience};
+use leasehold_testkit::checkers::{Rule, assert_rules};
+use leasehold_testkit::{Builder, Clock, Event, Relay, Server, scale_timeout};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
-use leasehold_tests::recording::{How, Told};
-use leasehold_tests::{builder_via, full, ms};
+use leasehold_tests::recording::{AcquireMode, RecordingLock};
+use leasehold_tests::{builder_via, is_full_run, ms};
 use tokio::time::sleep;
 
 use crate::TIMEOUT;
@@ -32,7 +32,7 @@ impl FaultTest {
     pub(crate) fn on(server: Builder) -> Self {
         let allowed_errors = vec![ErrorKind::Unavailable, ErrorKind::TimedOut];
         Self {
-            server: server.own(),
+            server: server.dedicated(),
             needs_clock: false,
             allowed_errors,
             may_lose_holds: false,
@@ -69,7 +69,7 @@ impl FaultTest {
     /// alone.
     pub(crate) async fn run(self, fault: impl AsyncFn(&mut Harness)) {
         self.run_phases(&PHASES, &fault).await;
-        if full() {
+        if is_full_run() {
             for phase in PHASES {
                 self.run_phases(&[phase], &fault).await;
             }
@@ -86,7 +86,7 @@ impl FaultTest {
         let mut harness = Harness::start(server, clock, phases, self.long_lease).await;
         harness.wait_for_progress().await;
         fault(&mut harness).await;
-        harness.workload.recorder.note("", Event::Calm);
+        harness.workload.recorder.record("", Event::FaultsEnded);
         harness.wait_for_progress().await;
         harness.finish(self, phases).await;
     }
@@ -135,7 +135,7 @@ impl Harness {
                 let kinds = KINDS[lock % KINDS.len()];
                 for task in 0..tasks {
                     let kind = kinds[task % kinds.len()];
-                    let lock = kind.of(&harness.clients[task % 2], &name);
+                    let lock = kind.handle(&harness.clients[task % 2], &name);
                     harness.workload.spawn(lock.renewed(lease), kind, hold_time);
                 }
                 harness.names.push(name);
@@ -173,7 +173,7 @@ impl Harness {
     pub(crate) async fn expect_error(&self, kind: ErrorKind, message: &str) {
         let (lock, start) = (self.clients[0].lock("probe").unwrap(), Instant::now());
         let mut errors = Vec::new();
-        while start.elapsed() < patience(TIMEOUT) {
+        while start.elapsed() < scale_timeout(TIMEOUT) {
             if let Err(error) = lock.try_acquire().await {
                 if error.kind() == kind && error.to_string().contains(message) {
                     return;
@@ -189,23 +189,28 @@ impl Harness {
         self.workload.stop().await;
         let Workload { recorder, store, .. } = &self.workload;
         // The idle client must still work.
-        let lock = Kind::Lock.of(&self.idle, "after");
-        let lock = Told::new(lock, Kind::Lock, recorder, store);
-        let guard = tokio::time::timeout(patience(TIMEOUT), lock.acquire(How::Wait)).await;
+        let lock = Kind::Lock.handle(&self.idle, "after");
+        let lock = RecordingLock::new(lock, Kind::Lock, recorder, store);
+        let guard = tokio::time::timeout(scale_timeout(TIMEOUT), lock.acquire(AcquireMode::Wait)).await;
         let guard = guard.expect("the idle client timed out").unwrap().unwrap();
-        assert!(guard.look());
+        assert!(guard.check_held());
         drop(guard);
         self.reconnect_inspector().await;
-        self.inspector.nothing_left(TIMEOUT).await;
+        self.inspector.wait_until_clean(TIMEOUT).await;
         let locks = self.locks();
-        self.workload.store.tell(&locks, &self.workload.recorder).await;
-        let mut rules =
-            vec![Rule::Tokens, Rule::Fence, Rule::Replay, Rule::Progress(patience(TIMEOUT)), Rule::Leftovers];
+        self.workload.store.record_contents(&locks, &self.workload.recorder).await;
+        let mut rules = vec![
+            Rule::Tokens,
+            Rule::Fence,
+            Rule::Replay,
+            Rule::Progress(scale_timeout(TIMEOUT)),
+            Rule::Leftovers,
+        ];
         if !test.may_lose_holds {
             rules.push(Rule::Exclusion);
         }
         let history = self.workload.recorder.history();
-        must_hold(&history, &rules);
+        assert_rules(&history, &rules);
         if test.long_lease.is_some() && phases.contains(&Phase::Holding) {
             let holds = history.holds();
             let long: Vec<_> = holds.iter().filter(|hold| hold.lock.contains("Holding")).collect();

@@ -34,10 +34,10 @@ async fn fault_f2_restart_with_data() {
 async fn fault_f2_restart_loses_recent_writes() {
     let test = FaultTest::on(with_aof()).allow_two_holders();
     test.run(async |harness| {
-        if harness.server.shut_in() {
+        if harness.server.skip_in_container() {
             return;
         }
-        let synced = harness.server.synced().await;
+        let synced = harness.server.aof_position().await;
         sleep(Duration::from_millis(300)).await;
         harness.server.lose_power(&synced).await;
     })

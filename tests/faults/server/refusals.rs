@@ -71,7 +71,7 @@ async fn fault_f10_snapshot_cannot_be_written() {
     // Enables snapshots with a schedule that never triggers during the test.
     let test = FaultTest::on(Server::builder().arg("save", "3600 1000000"));
     test.run(async |harness| {
-        if harness.server.shut_in() {
+        if harness.server.skip_in_container() {
             return;
         }
         let dir = harness.inspector.admin.call(&["CONFIG", "GET", "dir"]).await.texts().remove(1);

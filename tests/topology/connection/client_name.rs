@@ -2,7 +2,7 @@
 
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Admin, Server, eventually};
-use leasehold_tests::{client, options, take, wait_for_waiters};
+use leasehold_tests::{acquire_free, client, client_builder, wait_for_waiters};
 
 use super::support::{SOON, acquire_eventually};
 
@@ -21,7 +21,7 @@ async fn names(admin: &mut Admin) -> Vec<String> {
 
 /// Waits for a lock once, which makes the client open its push connection.
 async fn open_push_connection(client: &Client) {
-    let guard = take(&client.lock("warm").unwrap()).await;
+    let guard = acquire_free(&client.lock("warm").unwrap()).await;
     let lock = client.lock("warm").unwrap();
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
     wait_for_waiters(&client.lock("warm").unwrap(), 1, SOON).await;
@@ -31,9 +31,9 @@ async fn open_push_connection(client: &Client) {
 
 #[tokio::test]
 async fn all_connections_are_named_in_client_list() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = options(&server).label("web-3").connect().await.unwrap();
+    let client = client_builder(&server).label("web-3").connect().await.unwrap();
     assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 2]);
     open_push_connection(&client).await;
     assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 3]);
@@ -43,15 +43,15 @@ async fn all_connections_are_named_in_client_list() {
 
 #[tokio::test]
 async fn invalid_characters_in_a_label_are_replaced() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let _spaced = options(&server).label("night job é").connect().await.unwrap();
+    let _spaced = client_builder(&server).label("night job é").connect().await.unwrap();
     assert_eq!(names(&mut admin).await, ["leasehold-night-job--"; 2]);
 }
 
 #[tokio::test]
 async fn unlabelled_clients_have_distinct_names() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let clients = [client(&server).await, client(&server).await];
     let mut names = names(&mut admin).await;
@@ -59,16 +59,16 @@ async fn unlabelled_clients_have_distinct_names() {
     assert!(names.iter().all(|name| name.starts_with("leasehold-")), "{names:?}");
     assert!(names.len() == 2 && names[0] != names[1], "{names:?}");
     // The name contains the start of the client's owner IDs.
-    let guard = take(&clients[0].lock("a").unwrap()).await;
+    let guard = acquire_free(&clients[0].lock("a").unwrap()).await;
     let uuid = guard.owner_id().replace('-', "");
     assert!(names.iter().any(|name| uuid.starts_with(&name["leasehold-".len()..])), "{names:?} {uuid}");
 }
 
 #[tokio::test]
 async fn reopened_connections_are_named() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = options(&server).label("web-3").connect().await.unwrap();
+    let client = client_builder(&server).label("web-3").connect().await.unwrap();
     open_push_connection(&client).await;
     admin.call(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
     admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
@@ -81,11 +81,11 @@ async fn reopened_connections_are_named() {
 
 #[tokio::test]
 async fn dropped_client_releases_and_then_disconnects() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = options(&server).label("web-3").connect().await.unwrap();
+    let client = client_builder(&server).label("web-3").connect().await.unwrap();
     open_push_connection(&client).await;
-    let guard = take(&client.lock("a").unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap()).await;
     drop(client);
     assert!(guard.confirm().await.is_ok(), "a guard must keep its client alive");
     drop(guard);

@@ -5,7 +5,7 @@ use fred::types::Builder as FredBuilder;
 use fred::types::config::Config;
 use leasehold::{Client, ErrorKind, Outcome, Phase};
 use leasehold_testkit::{Relay, Server};
-use leasehold_tests::{ms, options, take, wait_for_waiters};
+use leasehold_tests::{acquire_free, client_builder, ms, wait_for_waiters};
 
 use super::support::SOON;
 
@@ -15,7 +15,7 @@ const ESCAPED: &str = "hunter2%2Fs3cret%40%3A%20%C3%A9%27%22%5C";
 
 async fn assert_hand_over_works(client: &Client) {
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
     wait_for_waiters(&client.lock("a").unwrap(), 1, SOON).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -26,7 +26,7 @@ async fn assert_hand_over_works(client: &Client) {
 #[tokio::test]
 async fn correct_wrong_and_missing_passwords() {
     let server = Server::builder().password(SECRET).start().await;
-    assert_hand_over_works(&options(&server).connect().await.unwrap()).await;
+    assert_hand_over_works(&client_builder(&server).connect().await.unwrap()).await;
     let bare = format!("redis://{}", server.address());
     let prefix = server.prefix();
     assert_hand_over_works(
@@ -77,12 +77,12 @@ async fn debug_output_and_errors_omit_the_password() {
     assert_no_secret(&format!("{builder:?}"));
     let client = builder.connect().await.unwrap();
     let lock = client.lock("a").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     assert_no_secret(&format!("{client:?} {lock:?} {guard:?} {:?} {:?}", guard.held(), guard.owner()));
     assert_no_secret(&format!("{:?} {:?}", lock.inspect().await.unwrap(), lock.try_acquire().await.unwrap()));
     assert_no_secret(client.address());
 
-    relay.hold(leasehold_testkit::Direction::Both);
+    relay.pause(leasehold_testkit::Direction::Both);
     let late = lock.try_acquire().await.unwrap_err();
     assert_no_secret(&format!("{late} {late:?}"));
     relay.refuse();
@@ -115,18 +115,20 @@ async fn debug_output_and_errors_omit_the_password() {
 #[tokio::test]
 async fn tls_requires_a_trusted_authority() {
     let server = Server::builder().tls().start().await;
-    let authority = server.authority().unwrap();
-    assert_hand_over_works(&options(&server).authorities(authority.as_bytes()).connect().await.unwrap())
-        .await;
+    let authority = server.ca_certificate().unwrap();
+    assert_hand_over_works(
+        &client_builder(&server).authorities(authority.as_bytes()).connect().await.unwrap(),
+    )
+    .await;
     let other_scheme = server.url().replacen("rediss://", "valkeys://", 1);
     let client = Client::builder(&other_scheme).prefix(server.prefix()).authorities(authority.as_bytes());
     assert_hand_over_works(&client.connect().await.unwrap()).await;
 
     let other = Server::builder().tls().start().await;
-    let wrong_authority = other.authority().unwrap();
+    let wrong_authority = other.ca_certificate().unwrap();
     for (case, builder) in [
-        ("the system's authorities", options(&server)),
-        ("another authority", options(&server).authorities(wrong_authority.as_bytes())),
+        ("the system's authorities", client_builder(&server)),
+        ("another authority", client_builder(&server).authorities(wrong_authority.as_bytes())),
     ] {
         let result = tokio::time::timeout(SOON, builder.connect()).await.expect("connect timed out");
         let error = result.expect_err(case);
@@ -134,7 +136,7 @@ async fn tls_requires_a_trusted_authority() {
         assert!(error.to_string().to_lowercase().contains("certificate"), "{case}: {error}");
         assert!(!error.may_have_changed_server(), "{case}: {error}");
     }
-    let error = options(&server).authorities(b"no certificate").connect().await.unwrap_err();
+    let error = client_builder(&server).authorities(b"no certificate").connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
     assert!(error.to_string().contains("certificate"), "{error}");
 }
@@ -157,7 +159,7 @@ async fn unix_socket_by_url_and_by_path() {
     let server = Server::builder().unix().start().await;
     let url = server.url();
     assert!(url.starts_with("redis+unix://"), "{url}");
-    let client = options(&server).connect().await.unwrap();
+    let client = client_builder(&server).connect().await.unwrap();
     assert_hand_over_works(&client).await;
     let path = client.address().to_owned();
     assert!(path.starts_with('/'), "the address must be a plain path: {path}");
@@ -177,7 +179,7 @@ async fn unix_socket_by_url_and_by_path() {
 
 #[tokio::test]
 async fn redis_and_valkey_urls_work_and_unsupported_urls_are_explained() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let url = server.url();
     assert_hand_over_works(
@@ -185,7 +187,7 @@ async fn redis_and_valkey_urls_work_and_unsupported_urls_are_explained() {
     )
     .await;
     let database_3 = Client::builder(&format!("{url}/3")).prefix("t:").connect().await.unwrap();
-    let guard = take(&database_3.lock("a").unwrap()).await;
+    let guard = acquire_free(&database_3.lock("a").unwrap()).await;
     assert_eq!(admin.call(&["EXISTS", "t:a"]).await.int(), 0);
     assert_eq!(admin.call(&["SELECT", "3"]).await.error(), None);
     assert_eq!(admin.call(&["EXISTS", "t:a"]).await.int(), 1, "the lock must be in the URL's database");
@@ -212,7 +214,7 @@ async fn redis_and_valkey_urls_work_and_unsupported_urls_are_explained() {
 
 #[tokio::test]
 async fn fred_client_supplies_only_its_configuration() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let fred = FredBuilder::from_config(Config::from_url(&relay.url()).unwrap()).build().unwrap();
     let client = Client::builder_from_fred(&fred).prefix(server.prefix()).connect().await.unwrap();
@@ -233,7 +235,7 @@ async fn fred_client_supplies_only_its_configuration() {
 #[tokio::test]
 async fn cluster_node_and_missing_database_are_rejected() {
     let server = Server::builder().arg("cluster-enabled", "yes").start().await;
-    let error = options(&server).connect().await.unwrap_err();
+    let error = client_builder(&server).connect().await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::Invalid, Some(Phase::Connect)), "{error}");
     assert!(error.to_string().contains("is a Cluster node"), "{error}");
     assert!(!error.may_have_changed_server());

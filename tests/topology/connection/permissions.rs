@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use leasehold::{Client, Error, ErrorKind, Evicted, Guard, Lock, LostReason, Outcome, Phase};
-use leasehold_testkit::{Admin, RULE, Server, eventually, keys};
-use leasehold_tests::{client, ms, options, take, wait_for_waiters};
+use leasehold_testkit::{ACL_RULE, Admin, Server, eventually, keys};
+use leasehold_tests::{acquire_free, client, client_builder, ms, wait_for_waiters};
 
 use super::support::SOON;
 
@@ -89,7 +89,7 @@ async fn join_waiter(waiter: Waiter) -> Result<Guard, Error> {
 
 #[tokio::test]
 async fn acl_rule_in_the_error_permits_every_operation() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let url = create_user(&server, &mut admin, "denied", "~* &* -@all").await;
     let error = run_every_operation(&url, server.prefix(), &mut admin).await.unwrap_err();
@@ -97,7 +97,7 @@ async fn acl_rule_in_the_error_permits_every_operation() {
     let message = error.to_string();
     let (_, rule) = message.split_once("the user needs: ").expect("the error has no ACL rule");
     let (rule, _) = rule.split_once("; ").unwrap_or((rule, ""));
-    let documented = RULE.replace("<prefix>", server.prefix());
+    let documented = ACL_RULE.replace("<prefix>", server.prefix());
     let split = |rule: &str| rule.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(
         split(rule),
@@ -118,7 +118,7 @@ async fn denials(admin: &mut Admin, user: &str) -> usize {
 
 #[tokio::test]
 async fn each_missing_permission_is_optional_or_named_in_the_error() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     // These permissions are documented as optional. Without PUBLISH, waiters find their grant at the next
     // recheck. Without the last three, they poll.
@@ -127,8 +127,9 @@ async fn each_missing_permission_is_optional_or_named_in_the_error() {
     let large_values = ["+strlen", "+getrange", "+hstrlen", "+memory|usage", "+unlink"];
     let optional =
         [&optional[..], &tracking, &large_values, &["+subscribe", "+ping", "&<prefix>push:*"]].concat();
-    for (n, permission) in RULE.split_whitespace().enumerate() {
-        let rule = RULE.split_whitespace().filter(|other| *other != permission).collect::<Vec<_>>().join(" ");
+    for (n, permission) in ACL_RULE.split_whitespace().enumerate() {
+        let rule =
+            ACL_RULE.split_whitespace().filter(|other| *other != permission).collect::<Vec<_>>().join(" ");
         // With scripts cached by an earlier user, EVAL would not be needed.
         assert_eq!(admin.call(&["SCRIPT", "FLUSH"]).await.error(), None);
         let url = create_user(&server, &mut admin, &format!("user{}", "x".repeat(n)), &rule).await;
@@ -152,7 +153,7 @@ async fn each_missing_permission_is_optional_or_named_in_the_error() {
 
 #[tokio::test]
 async fn denied_prefix_is_named_in_the_error() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = Client::builder(&server.url()).prefix("other:").connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     for error in [
@@ -170,12 +171,12 @@ async fn denied_prefix_is_named_in_the_error() {
 
 #[tokio::test]
 async fn release_fails_after_a_permission_is_revoked() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let url = create_user(&server, &mut admin, "revoked", RULE).await;
+    let url = create_user(&server, &mut admin, "revoked", ACL_RULE).await;
     let client = Client::builder(&url).prefix(server.prefix()).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(ms(1_500)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let states = guard.states();
     assert_eq!(admin.call(&["ACL", "SETUSER", "revoked", "-evalsha"]).await.error(), None);
     eventually("the hold is at risk", SOON, async || states.get().is_at_risk()).await;
@@ -189,12 +190,12 @@ async fn release_fails_after_a_permission_is_revoked() {
 
 #[tokio::test]
 async fn keys_and_channels_stay_within_their_prefix() {
-    let rule = RULE.replace("&<prefix>push:*", "&<prefix>*"); // push channels of both prefixes
-    let server = Server::builder().acl(&rule).own().start().await;
+    let rule = ACL_RULE.replace("&<prefix>push:*", "&<prefix>*"); // push channels of both prefixes
+    let server = Server::builder().acl(&rule).dedicated().start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, options(&server).prefix("t:b:").connect().await.unwrap());
-    let guard = take(&one.lock("a").unwrap()).await;
-    let other = take(&two.lock("a").unwrap()).await;
+    let (one, two) = (client(&server).await, client_builder(&server).prefix("t:b:").connect().await.unwrap());
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
+    let other = acquire_free(&two.lock("a").unwrap()).await;
     assert_eq!((guard.lock(), other.lock()), ("t:a", "t:b:a"), "the prefixes must give separate locks");
     let waiters = [one.lock("a").unwrap(), two.lock("a").unwrap()].map(|lock| {
         tokio::spawn(async move { lock.acquire_within(Duration::from_secs(30)).await.map(drop) })

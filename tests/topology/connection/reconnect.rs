@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{LostReason, Outcome};
 use leasehold_testkit::{Relay, Server, eventually, stats};
-use leasehold_tests::{builder_via, client, ms, options, take, wait_for_waiters};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, wait_for_waiters};
 
 use super::support::{SOON, acquire_eventually};
 
@@ -14,7 +14,7 @@ async fn idle_connections_are_reopened() {
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
-    drop(take(&lock).await);
+    drop(acquire_free(&lock).await);
     for round in 1..=5 {
         relay.cut();
         eventually("both command connections are reopened", SOON, async || relay.conns().len() == 2).await;
@@ -43,7 +43,7 @@ async fn waiter_keeps_its_position_across_a_disconnect() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let (relayed, other) = (builder_via(&relay, &server).connect().await.unwrap(), client(&server).await);
-    let guard = take(&other.lock("a").unwrap()).await;
+    let guard = acquire_free(&other.lock("a").unwrap()).await;
     let wait = |client: &leasehold::Client| {
         let lock = client.lock("a").unwrap();
         tokio::spawn(async move { lock.acquire().await.unwrap() })
@@ -74,10 +74,10 @@ async fn waiter_keeps_its_position_across_a_disconnect() {
 
 #[tokio::test]
 async fn restart_without_data_ends_the_hold() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(ms(2_000)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let token = guard.token();
     server.restart().await;
     let reason = tokio::time::timeout(SOON, guard.lost()).await.expect("the loss was not reported");
@@ -93,7 +93,7 @@ async fn restart_with_data_keeps_the_hold() {
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(Duration::from_secs(20)).unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     server.restart().await;
     eventually("the hold is confirmed", SOON, async || guard.confirm().await.is_ok()).await;
     assert!(guard.is_held());
@@ -102,7 +102,7 @@ async fn restart_with_data_keeps_the_hold() {
 
 #[tokio::test]
 async fn acquire_waits_until_the_server_is_back() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     server.kill().await;
@@ -119,13 +119,13 @@ async fn acquire_waits_until_the_server_is_back() {
 
 #[tokio::test]
 async fn flushed_scripts_are_reloaded_only_when_needed() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     for _ in 0..20 {
         admin.call(&["SCRIPT", "FLUSH"]).await;
-        let guard = take(&lock).await;
+        let guard = acquire_free(&lock).await;
         admin.call(&["SCRIPT", "FLUSH"]).await;
         guard.confirm().await.unwrap();
         admin.call(&["SCRIPT", "FLUSH"]).await;
@@ -133,7 +133,7 @@ async fn flushed_scripts_are_reloaded_only_when_needed() {
     }
     let before = stats(&mut admin).await;
     for _ in 0..20 {
-        assert_eq!(take(&lock).await.release().await.unwrap(), Outcome::Released);
+        assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
     }
     let sent = stats(&mut admin).await - before;
     assert!(
@@ -147,7 +147,7 @@ async fn hold_survives_briefly_refused_connections() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).lease(Duration::from_secs(6)).connect().await.unwrap();
-    let guard = take(&client.lock("a").unwrap()).await;
+    let guard = acquire_free(&client.lock("a").unwrap()).await;
     let states = guard.states();
     relay.refuse();
     relay.cut();
@@ -161,10 +161,10 @@ async fn hold_survives_briefly_refused_connections() {
 
 #[tokio::test]
 async fn restart_causes_no_reconnect_storm() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut clients = Vec::new();
     for n in 0..10 {
-        clients.push(options(&server).label(&format!("c{n}")).connect().await.unwrap());
+        clients.push(client_builder(&server).label(&format!("c{n}")).connect().await.unwrap());
     }
     server.kill().await;
     tokio::time::sleep(ms(400)).await;

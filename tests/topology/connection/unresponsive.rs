@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Client, Error, ErrorKind, Outcome, Phase};
 use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually};
-use leasehold_tests::{builder_via, client, ms, options, take};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms};
 
 use super::support::{SOON, acquire_eventually};
 
@@ -22,32 +22,32 @@ fn assert_error(error: &Error, kind: ErrorKind, phase: Phase, address: &str, min
 
 #[tokio::test]
 async fn connecting_to_a_closed_port_fails_at_once() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     server.kill().await;
-    let error = options(&server).connect_timeout(Duration::from_secs(30)).connect().await.unwrap_err();
+    let error = client_builder(&server).connect_timeout(Duration::from_secs(30)).connect().await.unwrap_err();
     assert_error(&error, ErrorKind::Unavailable, Phase::Connect, server.address(), Duration::ZERO);
     assert!(!error.may_have_changed_server());
 }
 
 #[tokio::test]
 async fn connecting_to_a_suspended_server_times_out() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     server.pause().await;
-    let error = options(&server).connect_timeout(ms(300)).connect().await.unwrap_err();
+    let error = client_builder(&server).connect_timeout(ms(300)).connect().await.unwrap_err();
     server.resume().await;
     assert_error(&error, ErrorKind::TimedOut, Phase::Connect, server.address(), ms(300));
     assert!(!error.may_have_changed_server());
-    drop(take(&client(&server).await.lock("a").unwrap()).await);
+    drop(acquire_free(&client(&server).await.lock("a").unwrap()).await);
 }
 
 #[tokio::test]
 async fn connecting_into_a_black_hole_times_out_and_leaves_no_connection() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     let error = builder_via(&relay, &server).connect_timeout(ms(300)).connect().await.unwrap_err();
     assert_error(&error, ErrorKind::TimedOut, Phase::Connect, &relay.address(), ms(300));
-    relay.let_go(); // the relay notices a closed connection only while it forwards
+    relay.resume(); // the relay notices a closed connection only while it forwards
     eventually("the connections are closed", SOON, async || relay.conns().is_empty()).await;
     let accepted = relay.accepted();
     tokio::time::sleep(ms(300)).await;
@@ -58,7 +58,7 @@ async fn connecting_into_a_black_hole_times_out_and_leaves_no_connection() {
 #[tokio::test]
 async fn disconnect_during_the_handshake_is_unavailable() {
     let server = Server::start().await;
-    for fault in [Fault::Lost, Fault::Unanswered] {
+    for fault in [Fault::Lost, Fault::ReplyLost] {
         for nth in 0..6 {
             let (proxy, fault) = (Proxy::to(&server), fault.clone());
             proxy.on_request(move |request| (request.nth == nth).then(|| fault.clone()));
@@ -85,14 +85,14 @@ async fn delayed_acquire_reply_times_out_and_leaves_no_hold() {
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).command_timeout(ms(150)).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(ms(2_000)).unwrap();
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     let error = lock.try_acquire().await.unwrap_err();
     assert_error(&error, ErrorKind::TimedOut, Phase::Acquire, &relay.address(), ms(150));
     assert!(error.may_have_changed_server(), "the request did reach the server");
     assert_eq!(error.lock(), Some(lock.name()));
-    relay.let_go();
+    relay.resume();
     // The client releases the hold that it may have acquired, and does not renew it.
-    let other = options(&server).connect().await.unwrap();
+    let other = client_builder(&server).connect().await.unwrap();
     drop(acquire_eventually(&other.lock("a").unwrap()).await);
     drop(acquire_eventually(&lock).await);
 }
@@ -103,9 +103,9 @@ async fn every_call_into_a_black_hole_fails_with_its_phase() {
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).command_timeout(ms(100)).connect().await.unwrap();
     let (lock, other) = (client.lock("a").unwrap(), client.lock("b").unwrap());
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     relay.refuse();
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     let check = |error: Error, kinds: &[ErrorKind], phase: Phase| {
         assert!(kinds.contains(&error.kind()), "{error}");
         assert_eq!(error.phase(), Some(phase), "{error}");
@@ -126,9 +126,9 @@ async fn every_call_into_a_black_hole_fails_with_its_phase() {
 
 #[tokio::test]
 async fn bounded_wait_ends_in_time_in_any_server_state() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
-    let guard = take(&one.lock("a").unwrap()).await;
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     for fault in ["none", "paused", "dead"] {
         match fault {
@@ -157,14 +157,14 @@ async fn bounded_wait_ends_in_time_in_any_server_state() {
 
 #[tokio::test]
 async fn long_command_timeout_is_honoured() {
-    let server = Server::own().await;
-    let client = options(&server).command_timeout(Duration::from_secs(20)).connect().await.unwrap();
+    let server = Server::dedicated().await;
+    let client = client_builder(&server).command_timeout(Duration::from_secs(20)).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
-    drop(take(&lock).await);
+    drop(acquire_free(&lock).await);
     server.pause().await;
     let attempt = tokio::spawn({
         let lock = client.lock("b").unwrap();
-        async move { take(&lock).await }
+        async move { acquire_free(&lock).await }
     });
     // Stalls for longer than the 500 ms timeout that is common in client libraries.
     tokio::time::sleep(ms(900)).await;
@@ -175,10 +175,10 @@ async fn long_command_timeout_is_honoured() {
 
 #[tokio::test]
 async fn full_server_refuses_acquires_but_allows_releases() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
-    let held = take(&client.lock("a").unwrap()).await;
+    let held = acquire_free(&client.lock("a").unwrap()).await;
     admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await;
     let error = client.lock("b").unwrap().try_acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::ServerFull, false), "{error}");
@@ -192,7 +192,7 @@ async fn full_server_refuses_acquires_but_allows_releases() {
 /// cleaned up, or a long outage would pile up tombstones.
 #[tokio::test]
 async fn cancelling_during_an_outage_leaves_nothing_to_clean_up() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).command_timeout(ms(200)).connect().await.unwrap();
     let (first, lock) = (client.lock("a").unwrap(), client.lock("b").unwrap());

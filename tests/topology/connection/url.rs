@@ -2,15 +2,15 @@
 
 use leasehold::{Client, ErrorKind};
 use leasehold_testkit::{Relay, Server};
-use leasehold_tests::{options, take};
+use leasehold_tests::{acquire_free, client_builder};
 
 #[tokio::test]
 async fn the_ssl_parameter_turns_tls_on() {
     let server = Server::builder().tls().start().await;
     let url = format!("{}?ssl=true", server.url().replacen("rediss", "redis", 1));
     let builder = Client::builder(&url).prefix(server.prefix());
-    let client = builder.authorities(server.authority().unwrap().as_bytes()).connect().await.unwrap();
-    let _ = take(&client.lock("a").unwrap()).await.release().await.unwrap();
+    let client = builder.authorities(server.ca_certificate().unwrap().as_bytes()).connect().await.unwrap();
+    let _ = acquire_free(&client.lock("a").unwrap()).await.release().await.unwrap();
 }
 
 #[tokio::test]
@@ -49,7 +49,7 @@ async fn a_private_key_given_as_an_authority_is_not_printed() {
         "-----BEGIN PRIVATE KEY----- s3cret00 -----END PRIVATE KEY-----",
         "-----BEGIN PRIVATE KEY-----\ns3cret00\n-----END PRIVATE KEY-----\n",
     ] {
-        let builder = options(&server).authorities(pem.as_bytes());
+        let builder = client_builder(&server).authorities(pem.as_bytes());
         let debug = format!("{builder:?}");
         let error = builder.connect().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Invalid);

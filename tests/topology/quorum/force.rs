@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use leasehold::{Evicted, HoldState, LostReason};
-use leasehold_testkit::patience;
+use leasehold_testkit::scale_timeout;
 use leasehold_tests::wait_for_waiters;
 
 use super::support::{LONG_LEASE, SOON, builder, servers};
@@ -53,7 +53,7 @@ async fn waiter_that_forces_a_release_acquires_immediately() {
         wait_for_waiters(&b, 1, SOON).await;
         let seen = b.inspect().await.unwrap();
         assert_eq!(b.force_release(&seen).await.unwrap(), Evicted::Freed);
-        let next = tokio::time::timeout(patience(SOON / 2), waiter)
+        let next = tokio::time::timeout(scale_timeout(SOON / 2), waiter)
             .await
             .expect("the waiter missed its grant")
             .unwrap();

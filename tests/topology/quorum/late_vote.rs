@@ -28,7 +28,7 @@ async fn a_vote_that_is_overtaken_by_the_release_leaves_no_hold() {
 
     // Only the vote script reads the server's start time.
     let is_vote = |args: &[Vec<u8>]| args.iter().any(|arg| arg.ends_with(b":born"));
-    proxy.on_request(move |request| is_vote(request.words).then_some(Fault::Late(Duration::from_secs(1))));
+    proxy.on_request(move |request| is_vote(request.args).then_some(Fault::Delayed(Duration::from_secs(1))));
     drop(lock.try_acquire().await.unwrap().acquired().unwrap());
     // An inspection waits for all servers, and follows the vote on its connection.
     lock.inspect().await.unwrap();

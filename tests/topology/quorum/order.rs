@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{current_thread_runtime, full};
+use leasehold_tests::{current_thread_runtime, is_full_run};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
 
 use super::support::{SOON, client, sorted_servers};
@@ -28,7 +28,7 @@ async fn script_calls(servers: &[leasehold_testkit::Server]) -> u64 {
 }
 
 async fn run_rounds(calls: &Snapshotter) {
-    let rounds = if full() { 50 } else { 10 };
+    let rounds = if is_full_run() { 50 } else { 10 };
     let servers = sorted_servers(3).await;
     let mut clients = Vec::new();
     for _ in 0..4 {
@@ -54,7 +54,7 @@ async fn run_rounds(calls: &Snapshotter) {
                 }
                 Some(guard)
             }));
-            queue.queue_is("a", n + 1).await;
+            queue.wait_for_queue_len("a", n + 1).await;
         }
         let _ = holder.release().await.unwrap();
         let mut last = None;

@@ -40,7 +40,7 @@ async fn waiter_gets_the_vote_of_a_server_that_was_slow() {
     servers[2].pause().await;
     let lock = b.lock("a").unwrap();
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    Inspector::on(&servers[0]).await.queue_is("a", 1).await;
+    Inspector::on(&servers[0]).await.wait_for_queue_len("a", 1).await;
     servers[2].resume().await;
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
     let next = waiter.await.unwrap();

@@ -16,7 +16,7 @@ pub(super) const LONG_LEASE: Duration = Duration::from_secs(300);
 pub(super) async fn servers(count: usize) -> Vec<Server> {
     let mut servers = Vec::new();
     for _ in 0..count {
-        servers.push(Server::own().await);
+        servers.push(Server::dedicated().await);
     }
     servers
 }
@@ -47,7 +47,7 @@ pub(super) async fn wait_until_clean(servers: impl IntoIterator<Item = &Server>)
     for server in servers {
         let mut inspector = Inspector::on(server).await;
         eventually("no holder or waiter is left", SOON, async || {
-            inspector.left().await.iter().all(|key| key.ends_with(":born"))
+            inspector.leftovers().await.iter().all(|key| key.ends_with(":born"))
         })
         .await;
     }

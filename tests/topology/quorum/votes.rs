@@ -85,7 +85,7 @@ async fn server_restarted_with_stale_data_does_not_vote() {
     for _ in 0..3 {
         servers.push(Server::builder().arg("appendonly", "yes").start().await);
     }
-    if servers[0].shut_in() {
+    if servers[0].skip_in_container() {
         return;
     }
     // The first server has the queue, and a busy reply from it would end the attempt. So it is the one to
@@ -94,12 +94,12 @@ async fn server_restarted_with_stale_data_does_not_vote() {
     let mut inspectors = Vec::new();
     for server in &servers {
         let mut inspector = Inspector::on(server).await;
-        inspector.has_settled().await;
+        inspector.mark_settled().await;
         inspectors.push(inspector);
     }
     let connect = async || builder(&servers).settle(LONG_LEASE).lease(LONG_LEASE).connect().await.unwrap();
     let a = connect().await;
-    let synced = servers[0].synced().await;
+    let synced = servers[0].aof_position().await;
     // A fixed lease, because a renewal would restore the votes that are removed below.
     let held = a.lock("a").unwrap().fixed(LONG_LEASE).unwrap().acquire().await.unwrap();
     for inspector in &mut inspectors {
@@ -174,7 +174,7 @@ async fn connect_rejects_too_few_distinct_or_reachable_servers() {
         let error = QuorumClient::connect(urls).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
     }
-    let other = Server::own().await;
+    let other = Server::dedicated().await;
     let wrong_password = format!("redis://unknown:pw@{}", other.address());
     let down = servers(2).await;
     for server in &down {

@@ -6,13 +6,13 @@ use crate::support::{execute, leasehold};
 
 #[tokio::test]
 async fn replica_fails_and_names_its_primary() {
-    let server = Server::own().await;
-    if server.shut_in() {
+    let server = Server::dedicated().await;
+    if server.skip_in_container() {
         return;
     }
     let replica = server.replica().await;
     let mut command = leasehold(&replica, &["doctor"]);
-    let output = execute(command.env("REDIS_URL", replica.open_url())).await;
+    let output = execute(command.env("REDIS_URL", replica.admin_url())).await;
     assert_eq!(output.code, Some(1), "{output:?}");
     assert!(output.out.contains("fail  role           replica"), "{output:?}");
     assert!(
@@ -24,16 +24,16 @@ async fn replica_fails_and_names_its_primary() {
 
 #[tokio::test]
 async fn eviction_policy_fails_and_a_default_server_passes() {
-    let healthy = Server::own().await;
+    let healthy = Server::dedicated().await;
     let evicting = Server::builder()
-        .own()
+        .dedicated()
         .arg("maxmemory", "100mb")
         .arg("maxmemory-policy", "allkeys-lru")
         .start()
         .await;
     for (server, code, expected) in [(&healthy, 0, "ok    eviction"), (&evicting, 1, "fail  eviction")] {
         let mut command = leasehold(server, &["doctor"]);
-        let output = execute(command.env("REDIS_URL", server.open_url())).await;
+        let output = execute(command.env("REDIS_URL", server.admin_url())).await;
         assert_eq!(output.code, Some(code), "{output:?}");
         for finding in [expected, "ok    version", "ok    role", "ok    test lock", "  clock  "] {
             assert!(output.out.contains(finding), "{finding}: {output:?}");

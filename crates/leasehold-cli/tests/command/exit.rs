@@ -41,7 +41,7 @@ async fn busy_lock_exits_75_or_the_conflict_code() {
 
 #[tokio::test]
 async fn unreachable_server_exits_69_and_denied_access_77() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let wrong = server.url().replacen("://", "://x", 1);
     let denied = execute(leasehold(&server, &["run", "a", "true"]).env("REDIS_URL", wrong)).await;
     assert_eq!(denied.code, Some(77), "{denied:?}");
@@ -64,7 +64,7 @@ async fn unreachable_server_exits_69_and_denied_access_77() {
 
 #[tokio::test]
 async fn lost_lock_exits_74_unless_the_status_is_preserved() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     // The job exits with 0 when it receives `TERM` or finds that its lock is lost.
     let job =

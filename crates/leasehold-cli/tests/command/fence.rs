@@ -39,7 +39,7 @@ async fn raise_keeps_a_new_counter_for_a_day_and_a_plain_one_forever() {
 #[tokio::test]
 async fn doctor_warns_against_setting_a_fast_clock_back_at_once() {
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
-    clock.ahead(&server, Duration::from_secs(600)).await;
+    clock.set_ahead(&server, Duration::from_secs(600)).await;
     let report = execute(&mut leasehold(&server, &["doctor"])).await;
     assert!(report.out.contains("fencing tokens can decrease"), "{report:?}");
 }
@@ -47,9 +47,9 @@ async fn doctor_warns_against_setting_a_fast_clock_back_at_once() {
 #[tokio::test]
 async fn doctor_warns_that_a_replica_far_behind_can_issue_lower_tokens() {
     let Some((_other, clock)) = Server::builder().with_clock().await else { return };
-    let primary = Server::own().await;
-    let replica = primary.replica_by(&clock).await;
-    clock.behind(&replica, Duration::from_secs(600)).await;
+    let primary = Server::dedicated().await;
+    let replica = primary.replica_with_clock(&clock).await;
+    clock.set_behind(&replica, Duration::from_secs(600)).await;
     let report = execute(&mut leasehold(&primary, &["doctor"])).await;
     assert_eq!(
         (report.code, report.out.contains("fencing tokens can decrease")),

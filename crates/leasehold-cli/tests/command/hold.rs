@@ -23,7 +23,7 @@ async fn assert_fails(server: &Server, arguments: &[&str], code: i32) -> String 
 
 #[tokio::test]
 async fn hold_is_handed_off_between_commands() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("steps").unwrap();
     let first = stdout_of(&server, &["acquire", "steps", "--ttl", "5m", "--label", "steps"]).await;
@@ -52,7 +52,7 @@ async fn hold_is_handed_off_between_commands() {
 
 #[tokio::test]
 async fn signal_interrupts_acquire_and_wait_and_leaves_the_queue() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let guard = lock.acquire().await.unwrap();
@@ -76,7 +76,7 @@ async fn assert_exits_silently(server: &Server, arguments: &[&str], code: i32) {
 
 #[tokio::test]
 async fn force_release_releases_only_the_specified_hold() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("stuck").unwrap();
     let guard = lock.acquire().await.unwrap();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use leasehold::{Client, Guard, Outcome};
-use leasehold_testkit::{Admin, RULE, Server, stats};
+use leasehold_testkit::{ACL_RULE, Admin, Server, stats};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -19,7 +19,7 @@ pub(crate) const CONTROL_CHARS: &str = "x\u{1b}[2J\u{9b}31m\u{202e}\r\n\"y";
 /// Returns the command for a user who may run `SCAN`, which the lock user may not.
 pub(crate) fn leasehold_as_admin(server: &Server, arguments: &[&str]) -> Command {
     let mut command = leasehold(server, arguments);
-    command.env("REDIS_URL", server.open_url());
+    command.env("REDIS_URL", server.admin_url());
     command
 }
 
@@ -156,7 +156,7 @@ async fn other_primitives_are_identified_and_not_force_released() {
 
 #[tokio::test]
 async fn list_scans_many_keys_in_small_steps() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let guard = client.lock("needle").unwrap().acquire().await.unwrap();
@@ -209,7 +209,7 @@ async fn list_shows_all_resting_locks() {
 
 #[tokio::test]
 async fn list_and_show_do_not_read_large_values() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let key = |name: &str| format!("{}{name}", server.prefix());
     let large = "x".repeat(1 << 20);
@@ -232,8 +232,8 @@ async fn list_and_show_do_not_read_large_values() {
 
 #[tokio::test]
 async fn list_works_for_a_user_who_may_not_measure_values() {
-    let rule = format!("{RULE} +scan +hrandfield -strlen -getrange -hstrlen -memory -unlink");
-    let server = Server::builder().acl(&rule).own().start().await;
+    let rule = format!("{ACL_RULE} +scan +hrandfield -strlen -getrange -hstrlen -memory -unlink");
+    let server = Server::builder().acl(&rule).dedicated().start().await;
     let _guard = populate(&server, &mut server.admin().await).await;
     let restricted = rows(&execute(&mut leasehold(&server, &["list", "--json"])).await);
     assert_eq!(restricted.len(), 5, "{restricted:?}");

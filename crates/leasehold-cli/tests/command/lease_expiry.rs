@@ -63,20 +63,20 @@ async fn assert_job_dies_before_takeover(
 
 #[tokio::test]
 async fn job_dies_when_the_server_is_unreachable() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let relay = Relay::to(&server);
     let mut arguments = vec!["run", "a"];
     arguments.extend(OPTIONS);
     let run = leasehold(&server, &arguments).env("REDIS_URL", relay.url()).spawn().unwrap();
     let output =
-        assert_job_dies_before_takeover(&client, "a", run, |_| relay.hold(Direction::Both), |_| ()).await;
+        assert_job_dies_before_takeover(&client, "a", run, |_| relay.pause(Direction::Both), |_| ()).await;
     assert!(output.err.contains("a could not be renewed in time"), "{output:?}");
 }
 
 #[tokio::test]
 async fn job_dies_when_the_supervisor_is_stopped() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let run = spawn_run(&server, "a");
     assert_job_dies_before_takeover(
@@ -92,7 +92,7 @@ async fn job_dies_when_the_supervisor_is_stopped() {
 /// Simulates `^Z`, then `fg` after the lease has expired.
 #[tokio::test]
 async fn job_dies_when_suspended_past_the_lease() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let run = spawn_run(&server, "a");
     assert_job_dies_before_takeover(
@@ -107,14 +107,14 @@ async fn job_dies_when_suspended_past_the_lease() {
 
 #[tokio::test]
 async fn job_dies_when_the_watchdog_is_stopped_and_the_server_is_unreachable() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let relay = Relay::to(&server);
     let mut arguments = vec!["run", "a"];
     arguments.extend(OPTIONS);
     let run = leasehold(&server, &arguments).env("REDIS_URL", relay.url()).spawn().unwrap();
     let inject_fault = |run: &Child| {
-        relay.hold(Direction::Both);
+        relay.pause(Direction::Both);
         send(children(pid(run))[0], Signal::STOP);
     };
     assert_job_dies_before_takeover(&client, "a", run, inject_fault, |_| ()).await;
@@ -132,7 +132,7 @@ async fn job_dies_when_clocks_freeze_and_jump() {
         .args([&library, &source])
         .status();
     assert!(compiled.unwrap().success());
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut arguments = vec!["run", "a"];
     arguments.extend(OPTIONS);
@@ -163,7 +163,7 @@ int clock_gettime(clockid_t clock, struct timespec *at) {
 
 #[tokio::test]
 async fn job_survives_a_short_suspension() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     // The job must not spawn processes. A shell that is stopped while it spawns one waits for that child, and

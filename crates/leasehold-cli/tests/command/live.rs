@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use leasehold::Outcome;
-use leasehold_testkit::{Server, patience};
+use leasehold_testkit::{Server, scale_timeout};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
@@ -19,7 +19,7 @@ async fn watch_reports_each_change() {
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
     let mut next = async || {
         let line =
-            tokio::time::timeout(patience(TIMEOUT), lines.next_line()).await.unwrap().unwrap().unwrap();
+            tokio::time::timeout(scale_timeout(TIMEOUT), lines.next_line()).await.unwrap().unwrap().unwrap();
         assert_no_control_chars(&line);
         let event: Value = serde_json::from_str(&line).unwrap();
         let text = |field: &str| event[field].as_str().unwrap().to_owned();
@@ -69,14 +69,14 @@ async fn top_shows_every_kind_of_lock_and_quits_on_q() {
             shown.push_str(&String::from_utf8_lossy(&chunk[..length]));
         }
     };
-    tokio::time::timeout(patience(TIMEOUT), shows).await.expect("top shows every lock");
+    tokio::time::timeout(scale_timeout(TIMEOUT), shows).await.expect("top shows every lock");
     keys.write_all(b"q").await.unwrap();
     let mut rest = Vec::new();
     let ended = async {
         screen.read_to_end(&mut rest).await.unwrap();
         top.wait().await.unwrap()
     };
-    assert!(tokio::time::timeout(patience(TIMEOUT), ended).await.expect("top exits").success());
+    assert!(tokio::time::timeout(scale_timeout(TIMEOUT), ended).await.expect("top exits").success());
     assert!(String::from_utf8_lossy(&rest).contains("\u{1b}[?1049l"), "the screen is restored");
     assert!(guard.is_held());
 }

@@ -41,10 +41,10 @@ struct Tls {
 
 impl Tls {
     async fn start(name: &str) -> Self {
-        let (server, dir) = (Server::builder().tls().own().start().await, temp_dir(name));
+        let (server, dir) = (Server::builder().tls().dedicated().start().await, temp_dir(name));
         let key = KeyPair::generate().unwrap();
         let cert = CertificateParams::default().self_signed(&key).unwrap();
-        std::fs::write(dir.join("CA"), server.authority().unwrap()).unwrap();
+        std::fs::write(dir.join("CA"), server.ca_certificate().unwrap()).unwrap();
         std::fs::write(dir.join("CERT"), cert.pem()).unwrap();
         std::fs::write(dir.join("KEY"), key.serialize_pem()).unwrap();
         Self { server, dir, key: key.serialize_pem() }
@@ -106,7 +106,7 @@ async fn a_pem_file_of_the_wrong_kind_is_explained_and_named() {
 #[tokio::test]
 async fn a_valid_client_certificate_is_presented_and_its_key_is_not_logged() {
     let tls = Tls::start("client-certificate").await;
-    if tls.server.shut_in() {
+    if tls.server.skip_in_container() {
         return;
     }
     let cert = tls.dir.join("CERT");

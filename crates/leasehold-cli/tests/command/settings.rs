@@ -56,7 +56,7 @@ async fn password_comes_from_a_file_or_the_environment() {
 async fn connection_errors_name_the_option_that_fixes_them() {
     let protected = Server::builder().password("hunter2").start().await;
     let untrusted = Server::builder().tls().start().await;
-    let stopped = Server::own().await;
+    let stopped = Server::dedicated().await;
     stopped.kill().await;
     // A machine without a trust store rejects TLS before it connects.
     let other_ca = temp_dir("other-ca").join("ca.pem");
@@ -108,7 +108,7 @@ async fn credentials_in_the_file_apply_only_to_its_url() {
 async fn connects_over_tls_with_a_given_ca_and_over_a_unix_socket() {
     let server = Server::builder().tls().start().await;
     let authority = temp_dir("tls").join("ca.pem");
-    std::fs::write(&authority, server.authority().unwrap()).unwrap();
+    std::fs::write(&authority, server.ca_certificate().unwrap()).unwrap();
     assert!(server.url().starts_with("rediss://"));
     for (trusted, code) in [(true, 1), (false, 69)] {
         let mut command = leasehold(&server, &["show", "a"]);
@@ -119,7 +119,7 @@ async fn connects_over_tls_with_a_given_ca_and_over_a_unix_socket() {
         assert_eq!(output.code, Some(code), "{output:?}");
     }
 
-    if server.shut_in() {
+    if server.skip_in_container() {
         return; // A Unix socket inside a container is unreachable.
     }
     let server = Server::builder().unix().start().await;

@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use leasehold::Outcome;
-use leasehold_testkit::{Server, eventually, patience};
+use leasehold_testkit::{Server, eventually, scale_timeout};
 use rustix::process::Signal;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -30,7 +30,7 @@ const ALL: [Signal; 11] = [
 
 #[tokio::test]
 async fn each_signal_terminates_the_process_tree_and_releases_the_lock() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let mut runs = Vec::new();
     for signal in ALL {
@@ -57,7 +57,7 @@ async fn each_signal_terminates_the_process_tree_and_releases_the_lock() {
 
 #[tokio::test]
 async fn each_signal_interrupts_waiting_and_leaves_the_queue() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let guard = lock.acquire().await.unwrap();
@@ -70,7 +70,7 @@ async fn each_signal_interrupts_waiting_and_leaves_the_queue() {
     for (signal, run) in &mut runs {
         let mut message = String::new();
         let mut stderr = BufReader::new(run.stderr.take().unwrap());
-        let line = tokio::time::timeout(patience(TIMEOUT), stderr.read_line(&mut message)).await;
+        let line = tokio::time::timeout(scale_timeout(TIMEOUT), stderr.read_line(&mut message)).await;
         line.expect("the command logs that it is waiting").unwrap();
         assert!(message.contains("waiting for a: held by process "), "{signal:?}: {message}");
         assert!(message.contains(" in the queue"), "{signal:?}: {message}");
@@ -89,7 +89,7 @@ async fn each_signal_interrupts_waiting_and_leaves_the_queue() {
 
 #[tokio::test]
 async fn killing_either_process_kills_the_job_and_releases_the_lock() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     for (name, watchdog) in [("supervisor", false), ("watchdog", true)] {
         let lock = client.lock(name).unwrap();
@@ -109,7 +109,7 @@ async fn killing_either_process_kills_the_job_and_releases_the_lock() {
 /// `timeout -k` does this: it sends `TERM`, then `KILL` while the job is still terminating.
 #[tokio::test]
 async fn lock_is_released_if_the_supervisor_is_killed_during_termination() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let leaves_children = format!("sh -c '{STUBBORN_JOB}' & sleep 600 & wait");
     for (name, options, job, expected) in [
@@ -126,7 +126,7 @@ async fn lock_is_released_if_the_supervisor_is_killed_during_termination() {
         }
         let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
         let terminating = async { while !lines.next_line().await.unwrap().unwrap().contains(expected) {} };
-        tokio::time::timeout(patience(TIMEOUT), terminating).await.expect("termination begins");
+        tokio::time::timeout(scale_timeout(TIMEOUT), terminating).await.expect("termination begins");
         send(pid(&run), Signal::KILL);
         eventually("the lock is free", TIMEOUT, async || lock.inspect().await.unwrap().is_free()).await;
     }
@@ -135,7 +135,7 @@ async fn lock_is_released_if_the_supervisor_is_killed_during_termination() {
 /// `kill -9 %1` kills both at once if the job is in the caller's process group.
 #[tokio::test]
 async fn lock_is_released_if_the_supervisor_is_killed_with_the_job() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let run = leasehold(&server, &["run", "a", "sleep", "600"]).spawn().unwrap();
@@ -164,7 +164,7 @@ fn in_terminal(server: &Server, arguments: &str) -> Child {
 /// `timeout` leaves the foreground process group, so `^C` reaches only the supervisor.
 #[tokio::test]
 async fn ctrl_c_reaches_a_job_outside_the_foreground_group() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let mut script = in_terminal(&server, "run a timeout 600 sleep 600");
@@ -178,7 +178,7 @@ async fn ctrl_c_reaches_a_job_outside_the_foreground_group() {
 /// Without a shell, nothing could resume the stopped processes.
 #[tokio::test]
 async fn ctrl_z_is_undone_without_a_shell() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let resumed = temp_dir("woken").join("woken");
@@ -196,7 +196,7 @@ async fn ctrl_z_is_undone_without_a_shell() {
 /// The kernel sends `HUP` only to the session leader.
 #[tokio::test]
 async fn closing_the_terminal_terminates_the_job() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let script = in_terminal(&server, "run a sleep 600");
@@ -260,7 +260,7 @@ async fn detects_a_job_killed_by_a_real_time_signal() {
 /// The job fills the standard error pipe, and the test never reads it.
 #[tokio::test]
 async fn lost_lock_terminates_the_job_when_stderr_is_blocked() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let job = "head -c 65536 /dev/zero >&2; exec sleep 600";
@@ -280,7 +280,7 @@ async fn lost_lock_terminates_the_job_when_stderr_is_blocked() {
 
 #[tokio::test]
 async fn release_is_retried_while_the_server_is_unresponsive() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let client = client(&server).await;
     let lock = client.lock("away").unwrap();
     let trigger = temp_dir("away").join("go");
@@ -293,7 +293,7 @@ async fn release_is_retried_while_the_server_is_unresponsive() {
     let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
     let unconfirmed =
         async { while !lines.next_line().await.unwrap().unwrap().contains("has not confirmed") {} };
-    tokio::time::timeout(patience(TIMEOUT), unconfirmed)
+    tokio::time::timeout(scale_timeout(TIMEOUT), unconfirmed)
         .await
         .expect("the command logs the unconfirmed release");
     server.resume().await;

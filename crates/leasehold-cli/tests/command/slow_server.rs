@@ -9,7 +9,7 @@ use crate::support::{TIMEOUT, execute, leasehold, wait_for_exit};
 
 #[tokio::test]
 async fn wait_covers_a_server_that_starts_later() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     for arguments in [
         &["run", "a", "--wait", "--", "true"][..],
         &["run", "a", "--wait=1m", "--", "true"],
@@ -28,11 +28,11 @@ async fn wait_covers_a_server_that_starts_later() {
 /// Connecting takes 2.4 s here, which is longer than the wait.
 #[tokio::test]
 async fn a_distant_server_works_with_defaults_and_connecting_does_not_use_up_the_wait() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, Duration::from_millis(300));
     // `list` needs `SCAN`, which the library's user may not run.
-    let url = format!("{}/3", server.open_url().replace(server.address(), &relay.address()));
+    let url = format!("{}/3", server.admin_url().replace(server.address(), &relay.address()));
     for arguments in [&["run", "a", "--wait=2s", "--", "true"][..], &["list"]] {
         let outcome = execute(leasehold(&server, arguments).env("REDIS_URL", &url)).await;
         assert_eq!(outcome.code, Some(0), "{outcome:?}");
@@ -41,7 +41,7 @@ async fn a_distant_server_works_with_defaults_and_connecting_does_not_use_up_the
 
 #[tokio::test]
 async fn a_wait_shorter_than_a_round_trip_reports_a_free_lock_as_free() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, Duration::from_millis(20));
     let outcome = execute(leasehold(&server, &["wait", "a", "--wait=0"]).env("REDIS_URL", relay.url())).await;

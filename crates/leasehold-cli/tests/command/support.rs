@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use leasehold::{Client, Lock};
-use leasehold_testkit::{Server, eventually, patience};
+use leasehold_testkit::{Server, eventually, scale_timeout};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
@@ -58,13 +58,13 @@ impl From<std::process::Output> for Output {
 
 /// Runs the command to completion.
 pub(crate) async fn execute(command: &mut Command) -> Output {
-    let output = tokio::time::timeout(patience(TIMEOUT), command.output()).await;
+    let output = tokio::time::timeout(scale_timeout(TIMEOUT), command.output()).await;
     output.unwrap_or_else(|_| panic!("the command did not exit: {command:?}")).unwrap().into()
 }
 
 /// Waits for a spawned command to exit.
 pub(crate) async fn wait_for_exit(child: Child) -> Output {
-    let output = tokio::time::timeout(patience(TIMEOUT), child.wait_with_output()).await;
+    let output = tokio::time::timeout(scale_timeout(TIMEOUT), child.wait_with_output()).await;
     output.expect("the command did not exit").unwrap().into()
 }
 

@@ -25,7 +25,7 @@ async fn assert_same_lock(server: &Server, library_url: &str, command_url: &str)
 
 #[tokio::test]
 async fn the_db_parameter_selects_the_same_database_in_the_library_and_the_command() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let url = |suffix: &str| format!("{}{suffix}", server.url());
     for (library, command) in [("?db=1", "?db=1"), ("/1", "?db=1"), ("/1?db=1", "/?db=1"), ("", "?db=0")] {
         assert_same_lock(&server, &url(library), &url(command)).await;
@@ -34,8 +34,8 @@ async fn the_db_parameter_selects_the_same_database_in_the_library_and_the_comma
 
 #[tokio::test]
 async fn db_parameter_also_applies_to_the_raw_connection() {
-    let server = Server::own().await;
-    let url = format!("{}?db=1", server.open_url());
+    let server = Server::dedicated().await;
+    let url = format!("{}?db=1", server.admin_url());
     let client = Client::builder(&url).prefix(server.prefix()).connect().await.unwrap();
     let _guard = client.lock("lock:listed").unwrap().acquire().await.unwrap();
     let output = execute(leasehold(&server, &["list"]).env("REDIS_URL", &url)).await;
@@ -46,7 +46,7 @@ async fn db_parameter_also_applies_to_the_raw_connection() {
 async fn the_ssl_parameter_turns_tls_on() {
     let server = Server::builder().tls().start().await;
     let ca = temp_dir("ssl-parameter").join("ca.pem");
-    std::fs::write(&ca, server.authority().unwrap()).unwrap();
+    std::fs::write(&ca, server.ca_certificate().unwrap()).unwrap();
     let url = format!("{}?ssl=true", server.url().replacen("rediss", "redis", 1));
     // `list` also uses the raw connection.
     assert_eq!(server.admin().await.call(&["ACL", "SETUSER", server.user(), "+@read"]).await.error(), None);
@@ -94,7 +94,7 @@ async fn unsupported_and_conflicting_parts_are_refused_by_both_before_connecting
 #[tokio::test]
 async fn a_socket_path_and_its_database_mean_the_same_in_both() {
     let server = Server::builder().unix().start().await;
-    if server.shut_in() {
+    if server.skip_in_container() {
         return;
     }
     let url = format!("{}?db=1", server.url());

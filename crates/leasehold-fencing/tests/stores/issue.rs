@@ -79,7 +79,7 @@ async fn wait_for_reconnect(issuer: &Issuer) {
 
 #[tokio::test]
 async fn tokens_increase_after_restart_and_eviction() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let issuer = Issuer::new(client(&server).await);
     let mut history = TokenHistory::default();
     history.issue_five("no failure", &issuer).await;
@@ -101,12 +101,12 @@ async fn tokens_increase_after_restart_and_eviction() {
 
 #[tokio::test]
 async fn tokens_increase_after_promoting_a_lagging_replica() {
-    let (primary, replica) = (Server::own().await, Server::own().await);
+    let (primary, replica) = (Server::dedicated().await, Server::dedicated().await);
     let (on_primary, on_replica) = (Issuer::new(client(&primary).await), Issuer::new(client(&replica).await));
     let mut history = TokenHistory::default();
     history.issue_five("no failure", &on_primary).await;
 
-    let url = primary.open_url();
+    let url = primary.admin_url();
     let (user, password) =
         url.split_once("//").unwrap().1.split_once('@').unwrap().0.split_once(':').unwrap();
     let (host, port) = primary.address().rsplit_once(':').unwrap();
@@ -131,7 +131,7 @@ async fn tokens_increase_after_promoting_a_lagging_replica() {
 /// With plain numbering, a lost counter issues the same sequence again. The store tells the holders apart.
 #[tokio::test]
 async fn plain_duplicate_is_rejected_and_repaired() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await).plain();
     let stock: Memory<u32> = Memory::new();
@@ -159,7 +159,7 @@ async fn plain_duplicate_is_rejected_and_repaired() {
 /// ahead of the clock, and the counter is gone.
 #[tokio::test]
 async fn stale_token_after_clock_step_is_repaired() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
     let stock: Memory<u32> = Memory::new();
@@ -198,7 +198,7 @@ async fn stale_token_after_clock_step_is_repaired() {
 /// Tokens increase as long as the clock is behind by less than the time since the last token.
 #[tokio::test]
 async fn tokens_increase_once_the_clock_catches_up() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
     let ahead = clock(&mut admin).await + 2_000_000;
@@ -212,7 +212,7 @@ async fn tokens_increase_once_the_clock_catches_up() {
 
 #[tokio::test]
 async fn sequences_are_exact_up_to_the_maximum() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
     // Lua's default number format would round a 16-digit counter.
@@ -246,7 +246,7 @@ async fn sequences_are_exact_up_to_the_maximum() {
 
 #[tokio::test]
 async fn raise_rejects_a_mark_too_far_ahead() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let clock_based = Issuer::new(client(&server).await);
     let now = clock(&mut admin).await;
@@ -271,7 +271,7 @@ async fn raise_rejects_a_mark_too_far_ahead() {
 
 #[tokio::test]
 async fn counter_expires_a_minute_after_the_clock_passes_it() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
     let mut assert_expiry = async |sequence: u64| {
@@ -287,7 +287,7 @@ async fn counter_expires_a_minute_after_the_clock_passes_it() {
 
 #[tokio::test]
 async fn large_value_at_the_counter_key_is_not_read() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let issuer = Issuer::new(client(&server).await);
     admin.call(&["SET", "{job}:fence", &"7".repeat(1 << 20)]).await;
@@ -299,7 +299,7 @@ async fn large_value_at_the_counter_key_is_not_read() {
 
 #[tokio::test]
 async fn works_without_strlen_and_pttl_permission() {
-    let server = Server::builder().acl("~* +@all -strlen -pttl").own().start().await;
+    let server = Server::builder().acl("~* +@all -strlen -pttl").dedicated().start().await;
     let issuer = Issuer::new(client_at(&server.url()).await);
     assert_eq!(issuer.current("job").await.unwrap(), None);
     let first = issuer.issue("job", [1; 16]).await.unwrap().sequence();

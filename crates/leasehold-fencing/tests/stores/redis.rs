@@ -19,13 +19,13 @@ fn set(key: &str, value: impl AsRef<[u8]>) -> FencedCommand {
 
 #[tokio::test]
 async fn redis_conforms() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     conformance(&RedisStore::new(client(&server).await, "run"), "run").await.unwrap();
 }
 
 #[tokio::test]
 async fn paused_holder_loses_no_redis_write() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let fence = RedisFence::new(client(&server).await, "stock");
     for pause in 0..3_u64 {
         let (mark, key) = (format!("mark:{pause}"), format!("stock:{pause}"));
@@ -63,7 +63,7 @@ async fn paused_holder_loses_no_redis_write() {
 
 #[tokio::test]
 async fn rejects_missing_invalid_and_unrelated_marks() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let fence = RedisFence::new(client(&server).await, "stock");
     let ours = token("stock:1", 7, 1);
@@ -107,7 +107,7 @@ async fn rejects_missing_invalid_and_unrelated_marks() {
 
 #[tokio::test]
 async fn returns_replies_and_keeps_the_claim_after_errors() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
     let ours = token("stock:1", 7, 1);
@@ -130,13 +130,13 @@ async fn returns_replies_and_keeps_the_claim_after_errors() {
 /// By default, fred resends in-flight commands after it reconnects.
 #[tokio::test]
 async fn does_not_resend_after_a_lost_reply() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
-    let client = client_at(&server.open_url().replace(server.address(), &relay.address())).await;
+    let client = client_at(&server.admin_url().replace(server.address(), &relay.address())).await;
     let fence = RedisFence::new(client, "stock").timeout(Duration::from_secs(10));
     let claim = fence.claim(&token("stock:1", 7, 1), "mark").await.unwrap();
-    relay.hold(Direction::ToClient);
+    relay.pause(Direction::ToClient);
     let waiting = {
         let claim = claim.clone();
         tokio::spawn(async move { claim.call(FencedCommand::new("INCR").key("count")).await })
@@ -148,7 +148,7 @@ async fn does_not_resend_after_a_lost_reply() {
     relay.cut();
     // Wait until the held reply has been discarded with its connection.
     tokio::time::sleep(Duration::from_millis(300)).await;
-    relay.let_go();
+    relay.resume();
     let unknown = waiting.await.unwrap();
     assert!(matches!(unknown, Err(FenceError::Store(_))), "{unknown:?}");
     eventually("the client reconnects", Duration::from_secs(5), async || {
@@ -160,7 +160,7 @@ async fn does_not_resend_after_a_lost_reply() {
 
 #[tokio::test]
 async fn large_value_at_the_mark_key_is_not_read() {
-    let server = Server::own().await;
+    let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let fence = RedisFence::new(client(&server).await, "stock");
     admin.call(&["SET", "mark", &"x".repeat(1 << 20)]).await;

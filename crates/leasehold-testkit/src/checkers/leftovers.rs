@@ -9,10 +9,10 @@ pub(super) fn check(history: &History) -> Vec<String> {
     let alive: BTreeSet<_> =
         holds.iter().filter(|hold| !hold.ended).map(|hold| (&hold.lock, &hold.holder)).collect();
     let violations = history.lines().iter().filter_map(|line| match &line.event {
-        Event::Standing { lock, holder } if !alive.contains(&(lock, holder)) => {
+        Event::FinalHold { lock, holder } if !alive.contains(&(lock, holder)) => {
             Some(format!("{lock} is held by {holder}, but that owner has no live hold"))
         }
-        Event::Left { what } => Some(format!("left behind: {what}")),
+        Event::Leftover { what } => Some(format!("left behind: {what}")),
         _ => None,
     });
     violations.collect()
@@ -24,7 +24,7 @@ mod tests {
     use crate::checkers::fixtures::{acquire, acquired, history_of};
 
     fn final_hold() -> Event {
-        Event::Standing { lock: "a".to_owned(), holder: "owner 1".to_owned() }
+        Event::FinalHold { lock: "a".to_owned(), holder: "owner 1".to_owned() }
     }
 
     #[test]
@@ -40,7 +40,7 @@ mod tests {
             (1, "1", acquired(1, 50)),
             (2, "1", Event::Release),
             (9, "", final_hold()),
-            (9, "", Event::Left { what: "a queue".to_owned() }),
+            (9, "", Event::Leftover { what: "a queue".to_owned() }),
         ]);
         assert_eq!(check(&history).len(), 2);
     }

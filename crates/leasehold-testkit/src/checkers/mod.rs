@@ -12,4 +12,4 @@ mod replay;
 mod rule;
 mod tokens;
 
-pub use self::rule::{Rule, must_hold};
+pub use self::rule::{Rule, assert_rules};

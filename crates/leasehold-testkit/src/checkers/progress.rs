@@ -16,7 +16,7 @@ pub(super) fn check(history: &History, bound: Duration) -> Vec<String> {
 /// Finds acquisitions that never returned, or returned more than `bound` after both their start and the last fault.
 fn slow_acquisitions(history: &History, bound: u64) -> Vec<String> {
     let faults_ended =
-        history.lines().iter().rfind(|line| line.event == Event::Calm).map_or(0, |line| line.at);
+        history.lines().iter().rfind(|line| line.event == Event::FaultsEnded).map_or(0, |line| line.at);
     let mut pending = BTreeMap::new();
     let mut violations = Vec::new();
     for line in history.lines() {
@@ -97,7 +97,7 @@ mod tests {
             (0, "1.1", acquire()),
             (1, "1.2", acquire()),
             (2, "2.1", acquire()),
-            (1_000, "", Event::Calm),
+            (1_000, "", Event::FaultsEnded),
             (1_099, "1.2", acquired(1, 2_000)),
             (1_100, "1.1", Event::GaveUp { why: "busy".to_owned() }),
             (1_100, "", removed()),

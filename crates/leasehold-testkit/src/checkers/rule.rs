@@ -58,8 +58,7 @@ impl fmt::Display for Rule {
 /// # Panics
 /// If a rule is violated. The message lists the violations and names the file in which the history was saved.
 #[track_caller]
-// RENAME: assert_rules
-pub fn must_hold(history: &History, rules: &[Rule]) {
+pub fn assert_rules(history: &History, rules: &[Rule]) {
     let violations = rules.iter().flat_map(|rule| {
         // Limit the output per rule, so that one rule cannot hide the others.
         rule.check(history).into_iter().take(10).map(move |message| format!("{rule}: {message}"))
@@ -96,7 +95,7 @@ mod tests {
             (63, "1", write("x")),
             (64, "3", write("y")),
             (70, "", stored(["x", "y", "z"])),
-            (71, "", Event::Left { what: "a key".to_owned() }),
+            (71, "", Event::Leftover { what: "a key".to_owned() }),
         ]);
         let all = [
             (Rule::Exclusion, "C1 exclusion: 2 holds a with token 5, and so does 1"),
@@ -106,7 +105,7 @@ mod tests {
             (Rule::Progress(Duration::from_secs(1)), "C5 progress: 4 waits for a"),
             (Rule::Leftovers, "C6 leftovers: left behind: a key"),
         ];
-        let outcome = std::panic::catch_unwind(|| must_hold(&history, &all.map(|(rule, _)| rule)));
+        let outcome = std::panic::catch_unwind(|| assert_rules(&history, &all.map(|(rule, _)| rule)));
         let message = *outcome.unwrap_err().downcast::<String>().unwrap();
         for (_, expected) in all {
             assert!(message.contains(expected), "{message}");
@@ -115,6 +114,6 @@ mod tests {
         let saved = History::parse(&std::fs::read_to_string(path).unwrap()).unwrap();
         std::fs::remove_file(path).unwrap();
         assert_eq!(saved.lines(), history.lines());
-        must_hold(&History::default(), &all.map(|(rule, _)| rule));
+        assert_rules(&History::default(), &all.map(|(rule, _)| rule));
     }
 }

@@ -60,18 +60,15 @@ pub enum Event {
     Died { process: String },
     /// The test has stopped injecting faults.
     #[serde(rename = "calm")]
-    // RENAME: FaultsEnded
-    Calm,
+    FaultsEnded,
     /// The contents of the lock's store at the end of the test: the accepted writes, in order.
     Stored { lock: String, writes: Vec<String> },
     /// The server has a hold of this lock at the end of the test.
     #[serde(rename = "standing")]
-    // RENAME: FinalHold
-    Standing { lock: String, holder: String },
+    FinalHold { lock: String, holder: String },
     /// Some other state that should have been cleaned up remains at the end of the test.
     #[serde(rename = "left")]
-    // RENAME: Leftover
-    Left { what: String },
+    Leftover { what: String },
     /// A comment that the checkers ignore, such as an injected fault or a random seed.
     Note { text: String },
 }

@@ -35,8 +35,7 @@ impl History {
 
     /// Merges two histories.
     #[must_use]
-    // RENAME: merge
-    pub fn and(mut self, other: Self) -> Self {
+    pub fn merge(mut self, other: Self) -> Self {
         self.lines.extend(other.lines);
         Self::new(self.lines)
     }

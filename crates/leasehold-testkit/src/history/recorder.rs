@@ -51,23 +51,20 @@ impl Recorder {
 
     /// Returns a unique ID for a new acquisition.
     #[must_use]
-    // RENAME: next_op_id
-    pub fn op(&self) -> String {
+    pub fn next_op_id(&self) -> String {
         format!("{}.{}", self.0.process, self.0.next.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Records `event` at the current time. `op` is empty if the event belongs to no acquisition.
-    // RENAME: record
-    pub fn note(&self, op: &str, event: Event) {
-        self.note_at(Self::now(), op, event);
+    pub fn record(&self, op: &str, event: Event) {
+        self.record_at(Self::now(), op, event);
     }
 
     /// Records `event` with the timestamp `at`.
     ///
     /// # Panics
     /// If the file cannot be written.
-    // RENAME: record_at
-    pub fn note_at(&self, at: u64, op: &str, event: Event) {
+    pub fn record_at(&self, at: u64, op: &str, event: Event) {
         let line = Line { at, op: op.to_owned(), event };
         let Some(mut file) = self.0.file.as_ref() else {
             self.0.lines.lock().unwrap_or_else(PoisonError::into_inner).push(line);

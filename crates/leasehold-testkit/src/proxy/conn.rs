@@ -74,10 +74,10 @@ async fn forward_requests(
         match fault {
             None => {}
             Some(Fault::Lost) => return,
-            Some(Fault::Unanswered) => action = ReplyAction::Cut,
-            Some(Fault::Late(duration)) => sleep(duration).await,
-            Some(Fault::Twice) => duplicate = true,
-            Some(Fault::Again(duration)) => {
+            Some(Fault::ReplyLost) => action = ReplyAction::Cut,
+            Some(Fault::Delayed(duration)) => sleep(duration).await,
+            Some(Fault::Duplicated) => duplicate = true,
+            Some(Fault::Replayed(duration)) => {
                 let (shared, in_flight) = (Arc::clone(shared), InFlight::new(shared));
                 // A separate task, so that the copy is delivered even if this connection closes.
                 runtime::spawn(async move {
@@ -86,7 +86,7 @@ async fn forward_requests(
                     drop(in_flight);
                 });
             }
-            Some(Fault::Overtaken(command)) => send_separately(shared, &shared.users.admin, &command).await,
+            Some(Fault::PrecededBy(command)) => send_separately(shared, &shared.users.admin, &command).await,
         }
         pending.push(action, in_flight);
         if duplicate {
@@ -163,9 +163,9 @@ async fn forward_replies(
         };
         match shared.hooks.fault_for_push(conn, &payload) {
             Some(PushFault::Lost) => {}
-            Some(PushFault::Late(duration)) => delay(duration, false),
+            Some(PushFault::Delayed(duration)) => delay(duration, false),
             Some(PushFault::Swapped(duration)) => delay(duration, true),
-            Some(PushFault::Twice) => send_to_client(&mut to, &[&*frame, &*frame].concat()).await,
+            Some(PushFault::Duplicated) => send_to_client(&mut to, &[&*frame, &*frame].concat()).await,
             None => {
                 send_to_client(&mut to, &frame).await;
                 for push in delayed.extract_if(.., |push| push.swapped) {

@@ -8,21 +8,16 @@ pub enum Fault {
     /// The connection is closed before the request reaches the server.
     Lost,
     /// The server executes the request, but the connection is closed before the reply reaches the client.
-    // RENAME: ReplyLost
-    Unanswered,
+    ReplyLost,
     /// The request, and all later ones on its connection, are delayed by this long. The request reaches the server
     /// even if the client has closed the connection in the meantime.
-    // RENAME: Delayed
-    Late(Duration),
+    Delayed(Duration),
     /// The request reaches the server twice in a row. The second reply is discarded.
-    // RENAME: Duplicated
-    Twice,
+    Duplicated,
     /// A copy of the request reaches the server this much later, on a separate connection.
-    // RENAME: Replayed
-    Again(Duration),
+    Replayed(Duration),
     /// The admin user runs this command just before the request reaches the server.
-    // RENAME: PrecededBy
-    Overtaken(Vec<String>),
+    PrecededBy(Vec<String>),
 }
 
 /// A fault that affects one push, which is a pub/sub message from the server to a subscriber.
@@ -31,11 +26,9 @@ pub enum PushFault {
     /// The push is dropped.
     Lost,
     /// The push is delayed by this long. Later pushes can overtake it.
-    // RENAME: Delayed
-    Late(Duration),
+    Delayed(Duration),
     /// The push is delivered twice.
-    // RENAME: Duplicated
-    Twice,
+    Duplicated,
     /// The push is delivered after the next one, or after this long if no other push follows.
     Swapped(Duration),
 }

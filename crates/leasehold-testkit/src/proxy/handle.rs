@@ -14,7 +14,7 @@ use super::shared::Shared;
 use crate::port::listen;
 use crate::runtime;
 use crate::server::Server;
-use crate::wait::patience;
+use crate::wait::scale_timeout;
 
 /// A proxy that injects faults into individual requests and pushes. Dropping it closes its port and connections.
 ///
@@ -69,8 +69,7 @@ impl Proxy {
 
     /// Injects `fault` into the `nth` script call, counted from 0 across all connections since the proxy started.
     /// Replaces the hook set by [`on_request`](Self::on_request).
-    // RENAME: inject
-    pub fn strike(&self, nth: usize, fault: Fault) {
+    pub fn inject(&self, nth: usize, fault: Fault) {
         let mut fault = Some(fault);
         self.on_request(move |request| if request.script == Some(nth) { fault.take() } else { None });
     }
@@ -87,8 +86,7 @@ impl Proxy {
 
     /// Returns the traffic and fault counts so far.
     #[must_use]
-    // RENAME: counts
-    pub fn seen(&self) -> ProxyCounts {
+    pub fn counts(&self) -> ProxyCounts {
         self.shared.hooks.counts()
     }
 
@@ -101,11 +99,10 @@ impl Proxy {
     ///
     /// # Panics
     /// If that takes longer than `timeout`.
-    // RENAME: wait_until_drained
-    pub async fn settled(&self, timeout: Duration) {
+    pub async fn wait_until_drained(&self, timeout: Duration) {
         let mut in_flight = self.shared.in_flight.subscribe();
         let drained = async { in_flight.wait_for(|count| *count == 0).await.map(|_| ()) };
-        let result = tokio::time::timeout(patience(timeout), drained).await;
+        let result = tokio::time::timeout(scale_timeout(timeout), drained).await;
         assert!(result.is_ok(), "messages are still in flight after {timeout:?}");
     }
 }

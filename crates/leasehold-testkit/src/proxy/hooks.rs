@@ -14,8 +14,7 @@ pub struct Request<'a> {
     /// Its index among the script calls, or `None` for other commands such as `AUTH` and `PING`.
     pub script: Option<usize>,
     /// The command and its arguments.
-    // RENAME: args
-    pub words: &'a [Vec<u8>],
+    pub args: &'a [Vec<u8>],
 }
 
 /// A message on its way to a subscriber.
@@ -26,8 +25,7 @@ pub struct Push<'a> {
     /// Its index among all of this proxy's pushes.
     pub nth: usize,
     /// The message payload.
-    // RENAME: payload
-    pub text: &'a [u8],
+    pub payload: &'a [u8],
 }
 
 /// A proxy's traffic since it started.
@@ -40,8 +38,7 @@ pub struct ProxyCounts {
     /// The number of pushes.
     pub pushes: usize,
     /// The number of faults injected into requests and pushes.
-    // RENAME: faults
-    pub struck: usize,
+    pub faults: usize,
 }
 
 type RequestHook = Box<dyn FnMut(&Request<'_>) -> Option<Fault> + Send>;
@@ -74,20 +71,20 @@ impl Hooks {
     pub(super) fn fault_for_request(&self, conn: usize, args: &[Vec<u8>]) -> Option<Fault> {
         let mut inner = self.lock();
         let script = is_script(args).then_some(inner.counts.scripts);
-        let request = Request { conn, nth: inner.counts.requests, script, words: args };
+        let request = Request { conn, nth: inner.counts.requests, script, args };
         inner.counts.requests += 1;
         inner.counts.scripts += usize::from(script.is_some());
         let fault = inner.on_request.as_mut().and_then(|hook| hook(&request));
-        inner.counts.struck += usize::from(fault.is_some());
+        inner.counts.faults += usize::from(fault.is_some());
         fault
     }
 
     pub(super) fn fault_for_push(&self, conn: usize, payload: &[u8]) -> Option<PushFault> {
         let mut inner = self.lock();
-        let push = Push { conn, nth: inner.counts.pushes, text: payload };
+        let push = Push { conn, nth: inner.counts.pushes, payload };
         inner.counts.pushes += 1;
         let fault = inner.on_push.as_mut().and_then(|hook| hook(&push));
-        inner.counts.struck += usize::from(fault.is_some());
+        inner.counts.faults += usize::from(fault.is_some());
         fault
     }
 

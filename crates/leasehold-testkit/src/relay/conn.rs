@@ -102,15 +102,13 @@ impl Conn {
 
     /// Returns the client's address.
     #[must_use]
-    // RENAME: client_addr
-    pub const fn client(&self) -> Option<SocketAddr> {
+    pub const fn client_addr(&self) -> Option<SocketAddr> {
         self.client
     }
 
     /// Returns the relay's address as the server sees it (`addr` in `CLIENT LIST`), or `None` until it has connected.
     #[must_use]
-    // RENAME: upstream_addr
-    pub fn server_side(&self) -> Option<SocketAddr> {
+    pub fn upstream_addr(&self) -> Option<SocketAddr> {
         self.server_side.get().copied()
     }
 
@@ -122,15 +120,13 @@ impl Conn {
 
     /// Returns the number of bytes forwarded to the server.
     #[must_use]
-    // RENAME: bytes_to_server
-    pub fn to_server(&self) -> u64 {
+    pub fn bytes_to_server(&self) -> u64 {
         self.to_server.load(Ordering::Relaxed)
     }
 
     /// Returns the number of bytes forwarded to the client.
     #[must_use]
-    // RENAME: bytes_to_client
-    pub fn to_client(&self) -> u64 {
+    pub fn bytes_to_client(&self) -> u64 {
         self.to_client.load(Ordering::Relaxed)
     }
 
@@ -151,14 +147,12 @@ impl Conn {
     }
 
     /// Stops forwarding in `direction`. Buffered bytes are delivered when forwarding resumes.
-    // RENAME: pause
-    pub fn hold(&self, direction: Direction) {
+    pub fn pause(&self, direction: Direction) {
         self.set_paused(direction, true);
     }
 
     /// Resumes forwarding in both directions.
-    // RENAME: resume
-    pub fn let_go(&self) {
+    pub fn resume(&self) {
         self.set_paused(Direction::Both, false);
     }
 

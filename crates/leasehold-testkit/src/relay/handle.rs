@@ -85,8 +85,7 @@ impl Relay {
     }
 
     /// Forwards new connections to `server`, like a DNS or virtual IP change. Open connections are not affected.
-    // RENAME: redirect_to
-    pub fn lead_to(&self, server: &Server) {
+    pub fn redirect_to(&self, server: &Server) {
         server.address().clone_into(&mut self.registry.lock().target);
     }
 
@@ -94,14 +93,12 @@ impl Relay {
     ///
     /// Buffered bytes are delivered when forwarding resumes, unless their connection is cut first. With
     /// [`Direction::Both`] the relay acts as a black hole: it accepts connections and never replies.
-    // RENAME: pause
-    pub fn hold(&self, direction: Direction) {
+    pub fn pause(&self, direction: Direction) {
         self.update_links(|link| link.set_paused(direction, true));
     }
 
     /// Resumes forwarding in both directions on all connections.
-    // RENAME: resume
-    pub fn let_go(&self) {
+    pub fn resume(&self) {
         self.update_links(|link| link.set_paused(Direction::Both, false));
     }
 
@@ -160,8 +157,7 @@ impl Relay {
     /// Entries are matched to connections by address. A container engine's port forwarding changes the addresses, so in
     /// that case the restricted user's entries are matched by order. This requires that the user connects only through
     /// this relay.
-    // RENAME: find_conn
-    pub async fn conn_of(&self, admin: &mut Admin, attribute: &str) -> Option<Conn> {
+    pub async fn find_conn(&self, admin: &mut Admin, attribute: &str) -> Option<Conn> {
         let list = admin.call(&["CLIENT", "LIST"]).await.text();
         let field = |entry: &'_ str, name: &str| -> String {
             entry.split(' ').find_map(|field| field.strip_prefix(name)).unwrap_or_default().to_owned()
@@ -169,7 +165,7 @@ impl Relay {
         let conns = self.conns();
         let by_address = |entry: &str| {
             let address = field(entry, "addr=").parse().ok();
-            address.and_then(|address| conns.iter().find(|conn| conn.server_side() == Some(address)))
+            address.and_then(|address| conns.iter().find(|conn| conn.upstream_addr() == Some(address)))
         };
         // The server lists clients in the order in which they connected.
         let entries: Vec<_> = list

@@ -5,7 +5,7 @@ use crate::admin::Admin;
 use crate::config::Config;
 use crate::error::Error;
 use crate::inspect::keys;
-use crate::notice::say;
+use crate::notice::print_notice;
 use crate::random::random_id;
 use crate::user::{User, Users};
 
@@ -103,7 +103,7 @@ impl Drop for Tenant {
                 if let Ok(runtime) = runtime
                     && let Err(error) = runtime.block_on(self.clean_up())
                 {
-                    say(&format!("cannot delete the user {} and its keys: {error}", self.user));
+                    print_notice(&format!("cannot delete the user {} and its keys: {error}", self.user));
                 }
             });
         });

@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::port::free_port;
 use crate::runtime;
 use crate::user::Users;
-use crate::wait::patience;
+use crate::wait::scale_timeout;
 use crate::watchdog::Watchdog;
 
 const INNER_PORT: u16 = 6379;
@@ -103,7 +103,7 @@ impl Image {
             .with_cmd(["sh", "-c", COMMAND])
             .with_copy_to(format!("{DIR}/server.conf"), file.into_bytes())
             .with_mapped_port(port, INNER_PORT.tcp())
-            .with_startup_timeout(patience(Duration::from_secs(60)))
+            .with_startup_timeout(scale_timeout(Duration::from_secs(60)))
             .with_host_config_modifier(|host| {
                 // Publish on loopback only. By default the engine publishes ports on every interface.
                 for bindings in host.port_bindings.iter_mut().flat_map(|ports| ports.values_mut()) {

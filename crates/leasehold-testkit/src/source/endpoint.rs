@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::admin::Admin;
 use crate::error::Error;
 use crate::user::{User, Users};
-use crate::wait::patience;
+use crate::wait::scale_timeout;
 
 /// The addresses, users and key prefix of a running server.
 pub(crate) struct Endpoint {
@@ -34,7 +34,7 @@ pub(super) async fn wait_until_ready(
     user: &User,
     mut exit_error: impl AsyncFnMut() -> Option<Error>,
 ) -> Result<(), Error> {
-    let timeout = patience(Duration::from_secs(30));
+    let timeout = scale_timeout(Duration::from_secs(30));
     let start = Instant::now();
     loop {
         let failure = match Admin::connect(address, &user.name, &user.password).await {

@@ -9,7 +9,7 @@ use tokio::process::Command;
 
 use crate::error::Error;
 use crate::random::random_id;
-use crate::wait::patience;
+use crate::wait::scale_timeout;
 
 /// The pinned wheel. `pip` rejects a download that matches none of its hashes.
 const REQUIREMENTS: &str = include_str!("requirements.txt");
@@ -67,7 +67,7 @@ async fn python() -> Result<&'static str, Error> {
 
 async fn run(mut command: Command, name: &str) -> Result<(), Error> {
     command.stdin(Stdio::null()).kill_on_drop(true);
-    let output = tokio::time::timeout(patience(Duration::from_secs(120)), command.output()).await;
+    let output = tokio::time::timeout(scale_timeout(Duration::from_secs(120)), command.output()).await;
     let output = output.map_err(|_| Error::new(format!("{name}: timed out")))?;
     let output = output.map_err(|error| Error::new(format!("{name}: {error}")))?;
     if output.status.success() {

@@ -13,7 +13,7 @@ use super::instance::Instance;
 use super::{address, binary, package};
 use crate::config::Config;
 use crate::error::Error;
-use crate::notice::say;
+use crate::notice::print_notice;
 
 /// An available source of servers.
 #[derive(Clone, Debug)]
@@ -66,7 +66,7 @@ impl Source {
         };
         let line = format!("{version} from {} {location}", self.name());
         if PRINTED.lock().unwrap_or_else(PoisonError::into_inner).insert(line.clone()) {
-            say(&line);
+            print_notice(&line);
         }
     }
 }

@@ -1,8 +1,7 @@
 //! Validates lock names and derives their Redis keys.
 
 use std::fmt;
-use std::hash::{BuildHasher as _, RandomState};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 /// The maximum length of a key in bytes, including the prefix. Every push message contains the key.
 pub(crate) const MAX_KEY_BYTES: usize = 512;
@@ -113,13 +112,6 @@ impl Keys {
 
     pub(crate) fn kind(&self) -> Kind {
         self.kind
-    }
-
-    /// Returns a hash of the name that is stable within this process.
-    pub(crate) fn digest(&self) -> u32 {
-        // Randomly seeded, because lock names may come from untrusted input.
-        static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-        (HASHER.hash_one(&self.name) >> 32) as u32
     }
 
     /// Returns the key of the lock record, which is the name with its prefix.

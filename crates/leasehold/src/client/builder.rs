@@ -10,7 +10,7 @@ use tracing::{debug, warn};
 use uuid::Uuid;
 
 use crate::backend::api::{Backend, BackendError, PushHandler};
-use crate::backend::{BadEndpoint, Connector, Endpoint, NodeConfig, Quorum};
+use crate::backend::{Connector, Endpoint, EndpointError, NodeConfig, Quorum};
 use crate::base::background::Background;
 use crate::base::backoff::{Backoff, Rng};
 use crate::base::clock::{self, Moment};
@@ -42,7 +42,7 @@ pub struct ClientBuilder<C = Client> {
 
 #[derive(Debug)]
 struct Options {
-    endpoints: Vec<Result<Endpoint, BadEndpoint>>,
+    endpoints: Vec<Result<Endpoint, EndpointError>>,
     prefix: String,
     label: String,
     lease: Duration,
@@ -171,7 +171,7 @@ impl ClientBuilder<QuorumClient> {
 }
 
 impl<C> ClientBuilder<C> {
-    fn new(endpoints: Vec<Result<Endpoint, BadEndpoint>>) -> Self {
+    fn new(endpoints: Vec<Result<Endpoint, EndpointError>>) -> Self {
         let options = Options {
             endpoints,
             prefix: String::new(),
@@ -307,7 +307,7 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    fn map_endpoints(mut self, change: impl Fn(Endpoint) -> Result<Endpoint, BadEndpoint>) -> Self {
+    fn map_endpoints(mut self, change: impl Fn(Endpoint) -> Result<Endpoint, EndpointError>) -> Self {
         let endpoints = std::mem::take(&mut self.options.endpoints);
         self.options.endpoints = endpoints.into_iter().map(|endpoint| endpoint.and_then(&change)).collect();
         self
@@ -327,7 +327,7 @@ impl<C> ClientBuilder<C> {
         let foreground =
             Handle::try_current().ok().filter(|current| current.id() != background.runtime().id());
         Ok(Connector {
-            tuning: self.node_config(),
+            config: self.node_config(),
             client: Uuid::new_v4(),
             prefix: self.options.prefix.clone(),
             pushes: PushHandler::default(),

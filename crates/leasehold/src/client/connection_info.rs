@@ -1,6 +1,6 @@
 //! The URL parser and TLS setup, for connections that this library does not open itself.
 
-use crate::backend::{BadEndpoint, Endpoint};
+use crate::backend::{Endpoint, EndpointError};
 use crate::types::error::Error;
 
 /// A server's address, database, credentials and TLS settings, parsed from a URL.
@@ -104,6 +104,6 @@ impl ConnectionInfo {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
-fn invalid(error: BadEndpoint) -> Error {
+fn invalid(error: EndpointError) -> Error {
     Error::invalid(error.to_string())
 }

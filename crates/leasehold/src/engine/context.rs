@@ -76,8 +76,7 @@ impl Context {
     }
 
     /// Returns an owner ID that has never been used.
-    // RENAME: new_owner
-    pub(crate) fn fresh_owner(&self) -> OwnerId {
+    pub(crate) fn new_owner(&self) -> OwnerId {
         self.owner_id(self.next_owner.fetch_add(1, Ordering::Relaxed))
     }
 

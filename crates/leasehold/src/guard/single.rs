@@ -57,7 +57,7 @@ impl Guard {
     /// Adds a guard to a hold, unless the hold has ended.
     pub(crate) fn from_held(held: Held) -> Result<Self, Error> {
         let error = match held.state() {
-            HoldState::Safe | HoldState::AtRisk { .. } if held.record.join() => {
+            HoldState::Safe | HoldState::AtRisk { .. } if held.record.add_guard() => {
                 return Ok(Self { held, released: false });
             }
             HoldState::Lost(reason) => Error::lost(reason),
@@ -76,7 +76,7 @@ impl Guard {
     #[doc(alias("reentrant"))]
     pub fn reenter(&self) -> Self {
         // Cannot fail, because this guard keeps the count above zero.
-        self.held.record.join();
+        self.held.record.add_guard();
         Self { held: self.held.clone(), released: false }
     }
 
@@ -159,7 +159,7 @@ impl Guard {
             let message = "only a read-write lock can be upgraded or downgraded";
             return Err(Error::invalid(message).with_lock(self.lock()));
         }
-        engine::reshare(&self.driver.context, &self.record, share).await
+        engine::change_share(&self.driver.context, &self.record, share).await
     }
 
     /// Releases the lock, and reports whether it was held to the end. See [`Outcome`] for an example.
@@ -179,7 +179,7 @@ impl Guard {
     pub async fn release(mut self) -> Result<Outcome, Error> {
         self.released = true;
         let Held { driver, record } = &self.held;
-        if record.part() {
+        if record.remove_guard() {
             return engine::release(&driver.context, record).await;
         }
         match self.held.state() {
@@ -199,7 +199,7 @@ impl Deref for Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if !self.released && self.held.record.part() {
+        if !self.released && self.held.record.remove_guard() {
             engine::release_in_background(&self.held.driver.context, &self.held.record);
         }
     }

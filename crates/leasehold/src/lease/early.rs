@@ -23,8 +23,7 @@ pub(crate) struct RunId(pub(crate) u64);
 /// The time at which a push message was written, in microseconds on the clock of one server process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stamp {
-    // RENAME: run_id
-    pub(crate) process: RunId,
+    pub(crate) run_id: RunId,
     pub(crate) at: u64,
 }
 
@@ -120,7 +119,7 @@ impl Anchors {
     /// Returns the earliest time at which a push can have been written. Its arrival time would be unsafe, because
     /// the message may have been in transit for longer than the grant lasts.
     fn earliest_write(&mut self, token: u64, stamp: Stamp, arrived: Moment) -> Option<Moment> {
-        if self.run_id != Some(stamp.process) {
+        if self.run_id != Some(stamp.run_id) {
             return None;
         }
         let anchor = self.by_token.iter().rfind(|anchor| anchor.token < token)?;

@@ -10,4 +10,4 @@ mod terms;
 pub(crate) use deadline::deadline;
 pub(crate) use early::{Anchor, Anchors, EarlyStart, GrantSource, GrantedLease, RunId, Stamp};
 pub(crate) use schedule::{Schedule, Step};
-pub(crate) use terms::{Kind, MAX_LEASE, MIN_LEASE, claim_time, claim_time_at};
+pub(crate) use terms::{LeaseKind, MAX_LEASE, MIN_LEASE, claim_time, claim_time_at};

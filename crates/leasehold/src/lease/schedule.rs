@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::terms::Kind;
+use super::terms::LeaseKind;
 use crate::base::clock::Moment;
 
 /// The shortest delay before a retry, which protects a server that rejects every request.
@@ -28,7 +28,7 @@ pub(crate) enum Step {
 /// not move it once it has passed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Schedule {
-    kind: Kind,
+    kind: LeaseKind,
     lease: Duration,
     deadline: Moment,
     /// When the next request is due. While one is in flight, this assumes that it succeeds in time.
@@ -42,7 +42,7 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    pub(crate) fn new(kind: Kind, lease: Duration, first_renewal: Moment, deadline: Moment) -> Self {
+    pub(crate) fn new(kind: LeaseKind, lease: Duration, first_renewal: Moment, deadline: Moment) -> Self {
         let next = first_renewal.min(deadline);
         Self {
             kind,
@@ -88,8 +88,8 @@ impl Schedule {
     /// That extends nothing, but restores the key's expiry if it was removed.
     pub(crate) fn lease_to_request(&self, now: Moment) -> Duration {
         match self.kind {
-            Kind::Renewed => self.lease,
-            Kind::Fixed => self.deadline.since(now).max(Duration::from_millis(1)),
+            LeaseKind::Renewed => self.lease,
+            LeaseKind::Fixed => self.deadline.since(now).max(Duration::from_millis(1)),
         }
     }
 
@@ -146,7 +146,7 @@ impl Schedule {
 
     /// Records that the holder confirmed or extended the lease outside the schedule.
     pub(crate) fn extended(&mut self, sent: Moment, lease: Duration, deadline: Moment) {
-        if self.kind == Kind::Fixed {
+        if self.kind == LeaseKind::Fixed {
             // A shorter lease had no effect on the server, and must not make the requests more frequent.
             self.lease = self.lease.max(lease);
         }
@@ -169,7 +169,7 @@ impl Schedule {
         self.failures
     }
 
-    pub(crate) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> LeaseKind {
         self.kind
     }
 

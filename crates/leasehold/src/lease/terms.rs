@@ -10,8 +10,7 @@ pub(crate) const MAX_LEASE: Duration = Duration::from_secs(24 * 3600);
 
 /// Whether a lease is renewed while its guard exists, or ends after a fixed time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-// RENAME: LeaseKind
-pub(crate) enum Kind {
+pub(crate) enum LeaseKind {
     Renewed,
     Fixed,
 }

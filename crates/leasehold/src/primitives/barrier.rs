@@ -26,7 +26,7 @@ impl Barrier {
         if parties == 0 {
             return Err(lock.invalid("a barrier needs at least 1 party".to_owned()));
         }
-        Ok(Self { lock: lock.for_share(Share { count: 0, of: parties.into() }) })
+        Ok(Self { lock: lock.for_share(Share { count: 0, capacity: parties.into() }) })
     }
 
     /// Returns the key, including the prefix.

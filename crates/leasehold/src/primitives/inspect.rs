@@ -11,7 +11,7 @@ use crate::backend::api::{
 };
 use crate::base::clock;
 use crate::base::key::Keys;
-use crate::engine::{Context, again};
+use crate::engine::{Context, send_with_retries};
 use crate::types::busy::{Holder, Remaining};
 use crate::types::error::{Error, Phase};
 use crate::types::snapshot::{Evicted, Seen, SeenForeign, SeenHold, SeenShares};
@@ -19,11 +19,11 @@ use crate::types::snapshot::{Evicted, Seen, SeenForeign, SeenHold, SeenShares};
 pub(crate) async fn inspect(context: &Arc<Context>, keys: &Keys) -> Result<Seen, Error> {
     let timeout = context.settings.command_timeout;
     let LockSnapshot { at, holder, remaining, waiters } =
-        again(context, keys, Phase::Inspect, || context.backend.inspect(keys, timeout)).await?;
+        send_with_retries(context, keys, Phase::Inspect, || context.backend.inspect(keys, timeout)).await?;
     let remaining = remaining.into();
     Ok(match holder {
         None => Seen::Free { waiters },
-        Some(api::Holder::Foreign { kind, shown, print }) => {
+        Some(api::Holder::Foreign { kind, preview: shown, fingerprint: print }) => {
             Seen::Foreign(SeenForeign { kind, preview: shown, fingerprint: print, remaining, waiters })
         }
         Some(holder) => match Holder::new(holder, at) {
@@ -36,8 +36,8 @@ pub(crate) async fn inspect(context: &Arc<Context>, keys: &Keys) -> Result<Seen,
 
 pub(crate) async fn inspect_shared(context: &Arc<Context>, keys: &Keys) -> Result<SeenShares, Error> {
     let (backend, timeout) = (context.backend.require_extended()?, context.settings.command_timeout);
-    let SharedSnapshot { at, used, set, waiters, holds } =
-        again(context, keys, Phase::Inspect, || backend.inspect_shared(keys, timeout)).await?;
+    let SharedSnapshot { at, used, capacity: set, waiters, holds } =
+        send_with_retries(context, keys, Phase::Inspect, || backend.inspect_shared(keys, timeout)).await?;
     let holds = holds.into_iter().filter_map(|hold| match Holder::new(hold.holder, at) {
         Holder::Client(holder) => {
             Some(SeenHold { holder, remaining: Remaining::For(hold.remaining), waiters, share: hold.share })
@@ -52,7 +52,7 @@ pub(crate) async fn evict(context: &Arc<Context>, keys: &Keys, seen: &Seen) -> R
         // Ending a reservation early would defeat the purpose of `min_hold`.
         Seen::Free { .. } | Seen::Resting(_) => return Ok(Evicted::Changed),
         Seen::Held(hold) => return evict_hold(context, keys, hold).await,
-        Seen::Foreign(record) => Target::Foreign { kind: &record.kind, print: &record.fingerprint },
+        Seen::Foreign(record) => Target::Foreign { kind: &record.kind, fingerprint: &record.fingerprint },
     };
     release_by_force(context, keys, target).await
 }
@@ -62,7 +62,7 @@ pub(crate) async fn evict_hold(
     keys: &Keys,
     seen: &SeenHold,
 ) -> Result<Evicted, Error> {
-    let target = Target::Seen { owner: seen.holder.owner(), token: seen.holder.token() };
+    let target = Target::Inspected { owner: seen.holder.owner(), token: seen.holder.token() };
     release_by_force(context, keys, target).await
 }
 
@@ -71,7 +71,7 @@ async fn release_by_force(context: &Arc<Context>, keys: &Keys, target: Target<'_
     let sent = clock::now();
     let request = Release { keys, target, tombstone: None, min_hold: Duration::ZERO };
     let reply_lost = AtomicBool::new(false);
-    let reply = again(context, keys, Phase::Inspect, || {
+    let reply = send_with_retries(context, keys, Phase::Inspect, || {
         let reply = context.backend.release(request, timeout);
         Box::pin(async {
             let reply = reply.await;
@@ -88,7 +88,7 @@ async fn release_by_force(context: &Arc<Context>, keys: &Keys, target: Target<'_
         }
         ReleaseReply::NotHeld { .. } if reply_lost.into_inner() => {
             let text = "the inspected hold has ended, but a reply was lost, so it is unknown whether this call ended it".to_owned();
-            let error = BackendError { kind: BackendErrorKind::TimedOut, text, may_have_run: true };
+            let error = BackendError { kind: BackendErrorKind::TimedOut, message: text, may_have_run: true };
             Err(Error::from(error).with_lock(keys.name()).at(
                 Phase::Inspect,
                 context.backend.address(),

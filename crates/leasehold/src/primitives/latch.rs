@@ -67,7 +67,7 @@ impl Latch {
     /// After cancellation the change may or may not have been applied. It is never applied twice.
     #[doc(alias("trySetCount"))]
     pub async fn close(&self, count: u32) -> Result<bool, Error> {
-        Ok(matches!(self.change(ChangeOp::Close(count.into(), self.life)).await?, ChangeReply::Yes(_)))
+        Ok(matches!(self.change(ChangeOp::Close(count.into(), self.life)).await?, ChangeReply::Applied(_)))
     }
 
     /// Counts down by one, and returns the remaining count. An open latch stays open.
@@ -79,9 +79,9 @@ impl Latch {
     /// Counts down by `count`, and returns the remaining count. `u32::MAX` always opens the latch.
     #[doc = behaves_like!("Latch::close")]
     pub async fn count_down_by(&self, count: u32) -> Result<u64, Error> {
-        match self.change(ChangeOp::Down(count.into())).await? {
-            ChangeReply::Yes(left) => Ok(left),
-            ChangeReply::Busy | ChangeReply::Gone => Ok(0),
+        match self.change(ChangeOp::CountDown(count.into())).await? {
+            ChangeReply::Applied(left) => Ok(left),
+            ChangeReply::Busy | ChangeReply::NotHeld => Ok(0),
         }
     }
 
@@ -116,7 +116,7 @@ impl Latch {
 
     async fn change(&self, operation: ChangeOp) -> Result<ChangeReply, Error> {
         let context = &self.lock.driver.context;
-        engine::change(context, &self.lock.spec.keys, context.fresh_owner(), operation).await
+        engine::change(context, &self.lock.spec.keys, context.new_owner(), operation).await
     }
 }
 

@@ -100,10 +100,11 @@ impl Lock {
             return entered.map(Attempt::Acquired);
         }
         let timer = AcquireTimer::begin(&self.spec.class);
-        let result = engine::attempt(&self.driver.context, &self.spec).await.map(|outcome| match outcome {
-            TryOutcome::Held(record) => Attempt::Acquired(Guard::new(self.driver.clone(), record)),
-            TryOutcome::Busy(busy) => Attempt::Busy(busy),
-        });
+        let result =
+            engine::try_acquire(&self.driver.context, &self.spec).await.map(|outcome| match outcome {
+                TryOutcome::Held(record) => Attempt::Acquired(Guard::new(self.driver.clone(), record)),
+                TryOutcome::Busy(busy) => Attempt::Busy(busy),
+            });
         timer.end(outcome_label(&result));
         result
     }
@@ -263,7 +264,7 @@ impl Lock {
 
     /// Waits in the queue without keeping the lock. Returns `false` if `within` elapses first.
     pub(crate) async fn wait_for_turn(&self, within: Option<Duration>) -> Result<bool, Error> {
-        engine::until_free(&self.driver.context, &self.spec, within).await
+        engine::wait_until_free(&self.driver.context, &self.spec, within).await
     }
 
     /// Reads the holder and the length of the queue. Sends one command. See [`Seen`] for an example.
@@ -325,7 +326,7 @@ impl fmt::Debug for Lock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Lock")
             .field("name", &self.name())
-            .field("kind", &self.spec.kind)
+            .field("kind", &self.spec.lease_kind)
             .field("lease", &self.spec.lease)
             .field("max_hold", &self.spec.max_hold)
             .finish_non_exhaustive()

@@ -109,7 +109,7 @@ impl AllLocks {
         let one_script = specs.iter().all(|spec| driver.context.backend.status(&spec.keys).can_mix_hash_tags)
             || specs.windows(2).all(|pair| pair[0].keys.hash_tag() == pair[1].keys.hash_tag());
         if one_script {
-            match engine::attempt_all(&driver.context, &specs).await? {
+            match engine::try_acquire_all(&driver.context, &specs).await? {
                 TryAllOutcome::Held(records) => {
                     guards.extend(records.into_iter().map(hold));
                     return Ok(AllAttempt::Acquired(AllGuard::new(guards)));
@@ -120,7 +120,7 @@ impl AllLocks {
             }
         }
         for spec in &specs {
-            match engine::attempt(&driver.context, spec).await? {
+            match engine::try_acquire(&driver.context, spec).await? {
                 TryOutcome::Held(record) => guards.push(hold(record)),
                 TryOutcome::Busy(busy) => return Ok(AllAttempt::Busy(busy)),
             }

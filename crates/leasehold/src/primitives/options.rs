@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::lock::Lock;
 use crate::base::holder_info;
-use crate::lease::Kind;
+use crate::lease::LeaseKind;
 use crate::types::busy::Busy;
 use crate::types::error::Error;
 use crate::types::limits;
@@ -22,7 +22,7 @@ impl Lock {
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `lease` is below 200 ms or above 24 h.
     #[doc(alias("watchdog"))]
     pub fn renewed(self, lease: Duration) -> Result<Self, Error> {
-        self.with_lease(lease, Kind::Renewed)
+        self.with_lease(lease, LeaseKind::Renewed)
     }
 
     /// Ends each hold after `lease`, unless it is released earlier or [extended](crate::Guard::extend_to).
@@ -34,12 +34,12 @@ impl Lock {
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `lease` is below 200 ms or above 24 h.
     #[doc(alias("leaseTime", "ttl"))]
     pub fn fixed(self, lease: Duration) -> Result<Self, Error> {
-        self.with_lease(lease, Kind::Fixed)
+        self.with_lease(lease, LeaseKind::Fixed)
     }
 
-    fn with_lease(self, lease: Duration, kind: Kind) -> Result<Self, Error> {
+    fn with_lease(self, lease: Duration, kind: LeaseKind) -> Result<Self, Error> {
         limits::check_lease(lease).map_err(|message| self.invalid(message))?;
-        Ok(self.with(|spec| (spec.lease, spec.kind) = (lease, kind)))
+        Ok(self.with(|spec| (spec.lease, spec.lease_kind) = (lease, kind)))
     }
 
     /// Limits how long a hold may last, which bounds the effect of a job that hangs. By default there is no limit.
@@ -107,13 +107,13 @@ impl Lock {
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it is longer than 32 bytes or has a control character.
     pub fn label(self, label: &str) -> Result<Self, Error> {
         limits::check_label(label).map_err(|message| self.invalid(message))?;
-        Ok(self.with(|spec| spec.who = holder_info::encode(label)))
+        Ok(self.with(|spec| spec.holder_info = holder_info::encode(label)))
     }
 
     /// Hides the holder's process, host and label from other clients. A later [`label`](Self::label) undoes this.
     #[must_use]
     pub fn anonymous(self) -> Self {
-        self.with(|spec| spec.who.clear())
+        self.with(|spec| spec.holder_info.clear())
     }
 
     /// Calls `callback` in the waiting task when an acquisition has to wait, and when the holder or the position in the

@@ -45,7 +45,7 @@ impl Semaphore {
                 lock.invalid("a semaphore needs at least 1 permit; use `resize(0)` to pause one".to_owned())
             );
         }
-        Ok(Self { lock: lock.for_share(Share { count: 1, of: size.into() }), size })
+        Ok(Self { lock: lock.for_share(Share { count: 1, capacity: size.into() }), size })
     }
 
     fn lock_for(&self, count: u32) -> Result<Lock, Error> {
@@ -56,7 +56,7 @@ impl Semaphore {
             );
             return Err(self.lock.invalid(message));
         }
-        Ok(self.lock.for_share(Share { count: count.into(), of: self.size.into() }))
+        Ok(self.lock.for_share(Share { count: count.into(), capacity: self.size.into() }))
     }
 
     /// Returns the number of permits that this handle was created with.
@@ -175,7 +175,7 @@ impl Semaphore {
 
     async fn store_size(&self, size: Option<u64>) -> Result<(), Error> {
         let context = &self.lock.driver.context;
-        engine::change(context, &self.lock.spec.keys, context.fresh_owner(), ChangeOp::Size(size))
+        engine::change(context, &self.lock.spec.keys, context.new_owner(), ChangeOp::Resize(size))
             .await
             .map(drop)
     }

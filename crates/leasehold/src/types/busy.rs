@@ -140,7 +140,14 @@ pub enum Holder {
 impl Holder {
     pub(crate) fn new(holder: api::Holder, at: ServerTime) -> Self {
         match holder {
-            api::Holder::Ours { owner, token, since, lease, who, resting } => {
+            api::Holder::Leasehold {
+                owner,
+                token,
+                since,
+                lease,
+                holder_info: who,
+                min_hold_pending: resting,
+            } => {
                 let (process, host, label) = holder_info::parse(&who);
                 let client =
                     ClientHolder { owner, token, since, lease, observed_at: at, process, host, label };

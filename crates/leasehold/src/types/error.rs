@@ -221,17 +221,17 @@ impl From<BackendError> for Error {
         let kind = match cause.kind {
             BackendErrorKind::Unavailable | BackendErrorKind::Refusing => ErrorKind::Unavailable,
             BackendErrorKind::TimedOut => ErrorKind::TimedOut,
-            BackendErrorKind::Full => ErrorKind::ServerFull,
+            BackendErrorKind::OutOfMemory => ErrorKind::ServerFull,
             BackendErrorKind::Denied => ErrorKind::Denied,
-            BackendErrorKind::WrongType | BackendErrorKind::OtherKind | BackendErrorKind::Counter => {
+            BackendErrorKind::WrongType | BackendErrorKind::OtherKind | BackendErrorKind::BadCounter => {
                 ErrorKind::WrongKind
             }
             BackendErrorKind::Foreign => ErrorKind::Foreign,
-            BackendErrorKind::Unfit | BackendErrorKind::Absurd => ErrorKind::Invalid,
+            BackendErrorKind::Unsupported | BackendErrorKind::TokenOutOfRange => ErrorKind::Invalid,
             BackendErrorKind::Closed => ErrorKind::Closed,
             BackendErrorKind::Protocol => ErrorKind::Protocol,
         };
-        let mut error = Self::new(kind, cause.text.clone());
+        let mut error = Self::new(kind, cause.message.clone());
         error.0.cause = Some(cause);
         error
     }
@@ -276,8 +276,11 @@ mod tests {
     #[test]
     fn mentions_a_possible_change_only_if_the_request_may_have_run() {
         let error = |may_have_run| {
-            let cause =
-                BackendError { kind: BackendErrorKind::TimedOut, text: "no reply".to_owned(), may_have_run };
+            let cause = BackendError {
+                kind: BackendErrorKind::TimedOut,
+                message: "no reply".to_owned(),
+                may_have_run,
+            };
             Error::from(cause).with_lock("orders:42").at(Phase::Acquire, "redis:6379", Duration::from_secs(1))
         };
         assert_eq!(error(false).to_string(), "lock \"orders:42\": no reply");

@@ -3,7 +3,7 @@
 use leasehold::{Evicted, Outcome, Seen};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::take;
+use leasehold_tests::acquire_free;
 
 use crate::lock::large_values::support::{
     LARGE, Monitor, VALUES, Value, setup, setup_with_old_acl, try_every_kind,
@@ -103,7 +103,7 @@ async fn a_holder_does_not_read_a_large_value_that_replaced_its_record() {
             let guard = if operation.ends_with("permit") {
                 client.semaphore(&name, 2).unwrap().acquire().await.unwrap()
             } else {
-                take(&lock).await
+                acquire_free(&lock).await
             };
             value.write(&mut admin, &key).await;
             let monitor = Monitor::start(&server).await;
@@ -123,7 +123,7 @@ async fn a_holder_does_not_read_a_large_value_that_replaced_its_record() {
 
 #[tokio::test]
 async fn a_quorum_vote_does_not_read_a_large_value() {
-    let servers = [Server::own().await, Server::own().await, Server::own().await];
+    let servers = [Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     let (server, client) = (&servers[0], quorum_client(&servers).await);
     let mut admin = server.admin().await;
     let side_keys = [key(server, "leasehold:born"), side_key(server, "1", "fence")];

@@ -3,7 +3,7 @@
 use leasehold::{ErrorKind, Evicted, Seen};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::Server;
-use leasehold_tests::{give_up, take};
+use leasehold_tests::{acquire_free, time_out_in_queue};
 
 use crate::lock::large_values::support::{
     Monitor, OLD_RULE, VALUES, Value, connect, setup_with_old_acl, try_every_kind,
@@ -53,8 +53,8 @@ async fn the_old_acl_does_not_read_a_large_value_to_acquire() {
     Value::ManyFields.write(&mut admin, &waiters).await;
     let monitor = Monitor::start(&server).await;
     let lock = client.lock("b").unwrap();
-    let _guard = take(&lock).await;
-    give_up(&lock).await;
+    let _guard = acquire_free(&lock).await;
+    time_out_in_queue(&lock).await;
     monitor.assert_bounded(&mut admin, &waiters, Value::ManyFields).await;
 }
 
@@ -62,7 +62,7 @@ async fn the_old_acl_does_not_read_a_large_value_to_acquire() {
 async fn the_old_acl_runs_every_kind_without_a_denied_command() {
     let (server, mut admin, client) = setup_with_old_acl().await;
     let lock = client.lock("lock").unwrap().label("first").unwrap();
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let seen = lock.inspect().await.unwrap();
     assert_eq!(seen.held().unwrap().holder().label(), Some("first"));
     let token = guard.token();

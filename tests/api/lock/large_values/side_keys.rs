@@ -3,7 +3,7 @@
 use leasehold::{Client, ErrorKind, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::stats;
-use leasehold_tests::{give_up, take};
+use leasehold_tests::{acquire_free, time_out_in_queue};
 
 use crate::lock::large_values::support::{Monitor, Value, setup, setup_with_old_acl};
 use crate::lock::support::TIMEOUT;
@@ -40,7 +40,7 @@ async fn try_counter_users(client: &Client) {
 async fn raise_and_hand_over_do_not_read_a_large_string_at_the_counter() {
     let (server, mut admin, client) = setup().await;
     let (lock, fence) = (client.lock("a").unwrap(), side_key(&server, "a", "fence"));
-    let guard = take(&lock).await;
+    let guard = acquire_free(&lock).await;
     let waiter = tokio::spawn({
         let lock = lock.clone();
         async move { lock.acquire().await }
@@ -74,8 +74,8 @@ async fn a_large_hash_at_the_waiters_key_is_not_read() {
             match kind {
                 "lock" => {
                     let lock = client.lock(&name).unwrap();
-                    guards.push(take(&lock).await);
-                    give_up(&lock).await;
+                    guards.push(acquire_free(&lock).await);
+                    time_out_in_queue(&lock).await;
                 }
                 "semaphore" => {
                     let permits = client.semaphore(&name, 1).unwrap();
@@ -98,15 +98,15 @@ async fn a_waiters_hash_that_grew_with_its_queue_is_still_swept() {
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
         let lock = client.lock("a").unwrap();
         let (queue, waiters) = (side_key(&server, "a", "queue"), side_key(&server, "a", "waiters"));
-        let _guard = take(&lock).await;
+        let _guard = acquire_free(&lock).await;
         let fill = "for i = 1, 10000 do
             redis.call('ZADD', KEYS[1], i, i .. ':1')
             redis.call('HSET', KEYS[2], 'c:' .. i, '1 c channel')
         end";
         assert_eq!(admin.call(&["EVAL", fill, "2", &queue, &waiters]).await.error(), None);
-        give_up(&lock).await;
+        time_out_in_queue(&lock).await;
         admin.call(&["DEL", &queue]).await;
-        give_up(&lock).await;
+        time_out_in_queue(&lock).await;
         assert!(admin.call(&["HLEN", &waiters]).await.int() < 10);
     }
 }

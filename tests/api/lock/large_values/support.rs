@@ -128,11 +128,11 @@ pub(crate) fn size(reply: &Reply) -> usize {
 }
 
 pub(crate) async fn setup() -> (Server, Admin, Client) {
-    connect(Server::own().await).await
+    connect(Server::dedicated().await).await
 }
 
 pub(crate) async fn setup_with_old_acl() -> (Server, Admin, Client) {
-    connect(Server::builder().acl(OLD_RULE).own().start().await).await
+    connect(Server::builder().acl(OLD_RULE).dedicated().start().await).await
 }
 
 pub(crate) async fn connect(server: Server) -> (Server, Admin, Client) {

@@ -9,7 +9,7 @@ use fred::types::config::{Config, ReconnectPolicy};
 use leasehold_testkit::Server;
 
 pub(crate) async fn client(server: &Server) -> Client {
-    client_at(&server.open_url()).await
+    client_at(&server.admin_url()).await
 }
 
 /// Keeps fred's default of three attempts per command, which the fence must override.

@@ -2,12 +2,11 @@
 
 /// A failed backend call.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("{text}")]
+#[error("{message}")]
 pub(crate) struct BackendError {
     pub(crate) kind: BackendErrorKind,
     /// A complete statement for the user: the cause, then what to do. Never contains a secret.
-    // RENAME: message
-    pub(crate) text: String,
+    pub(crate) message: String,
     /// `false` only if the request certainly had no effect.
     pub(crate) may_have_run: bool,
 }
@@ -21,8 +20,7 @@ pub(crate) enum BackendErrorKind {
     /// The server refuses requests for now, for example because it is loading or is a replica.
     Refusing,
     /// The server is out of memory. Nothing was written.
-    // RENAME: OutOfMemory
-    Full,
+    OutOfMemory,
     /// The login failed, or the user lacks a permission.
     Denied,
     /// One of the lock's keys has the wrong type.
@@ -32,14 +30,11 @@ pub(crate) enum BackendErrorKind {
     /// The name holds a value that this library did not write.
     Foreign,
     /// The fencing counter is unusable.
-    // RENAME: BadCounter
-    Counter,
+    BadCounter,
     /// The server or the operation is not supported: a Cluster node, a Sentinel, a missing database.
-    // RENAME: Unsupported
-    Unfit,
+    Unsupported,
     /// A store's token is so far ahead of the clock that the counter was not raised above it.
-    // RENAME: TokenOutOfRange
-    Absurd,
+    TokenOutOfRange,
     /// The client is closed.
     Closed,
     /// The reply could not be decoded.
@@ -49,12 +44,12 @@ pub(crate) enum BackendErrorKind {
 impl BackendError {
     /// Creates an error for a request that certainly had no effect.
     pub(crate) fn not_applied(kind: BackendErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, text: message.into(), may_have_run: false }
+        Self { kind, message: message.into(), may_have_run: false }
     }
 
     /// Creates an error for a request whose outcome is unknown.
     pub(crate) fn maybe_applied(kind: BackendErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, text: message.into(), may_have_run: true }
+        Self { kind, message: message.into(), may_have_run: true }
     }
 
     pub(crate) fn closed() -> Self {
@@ -69,12 +64,11 @@ impl BackendError {
     /// Creates the error for an operation that a quorum cannot perform.
     pub(crate) fn unsupported() -> Self {
         let message = "a quorum does not support this operation; use a client for a single server";
-        Self::not_applied(BackendErrorKind::Unfit, message)
+        Self::not_applied(BackendErrorKind::Unsupported, message)
     }
 
     /// Creates the error for a reply that cannot be decoded. `detail` names the call or the defect.
-    // RENAME: unexpected_reply
-    pub(crate) fn garbled(detail: &str) -> Self {
+    pub(crate) fn unexpected_reply(detail: &str) -> Self {
         let message = format!("the server sent an unexpected reply ({detail})");
         Self::maybe_applied(BackendErrorKind::Protocol, message)
     }
@@ -92,8 +86,7 @@ impl BackendError {
         )
     }
 
-    // RENAME: is_out_of_memory
-    pub(crate) fn is_full(&self) -> bool {
-        self.kind == BackendErrorKind::Full
+    pub(crate) fn is_out_of_memory(&self) -> bool {
+        self.kind == BackendErrorKind::OutOfMemory
     }
 }

@@ -20,8 +20,7 @@ pub(crate) enum Push {
     CounterBroken { lock: String, owner: OwnerId },
     /// The lock was released before its minimum hold time ended. The next waiter, which belongs to this client,
     /// can acquire it after `remaining`.
-    // RENAME: MinHoldPending
-    Resting { lock: String, remaining: Duration },
+    MinHoldPending { lock: String, remaining: Duration },
     /// Another client or the server changed the records of these locks, or of all locks if the list is empty.
     /// Sent at most once per renewal, and only for exclusive locks: every shared holder writes to the record.
     Changed(Vec<String>),
@@ -39,13 +38,11 @@ impl PushHandler {
     /// Sets the push handler. Later calls are ignored, and earlier pushes are dropped.
     ///
     /// The handler must not block or panic, because other pushes wait for it.
-    // RENAME: set
-    pub(crate) fn go_to(&self, handler: impl Fn(Push) + Send + Sync + 'static) {
+    pub(crate) fn set(&self, handler: impl Fn(Push) + Send + Sync + 'static) {
         let _ = self.0.set(Box::new(handler));
     }
 
-    // RENAME: notify
-    pub(crate) fn tell(&self, push: Push) {
+    pub(crate) fn notify(&self, push: Push) {
         if let Some(handler) = self.0.get() {
             handler(push);
         }

@@ -20,15 +20,14 @@ pub(crate) struct Reply<T> {
     /// Grants to *other* owners of this client. They replace a push, or repeat one that may have been lost.
     pub(crate) grants: Vec<Grant>,
     /// The script reached its grant limit. Any release continues with the remaining waiters.
-    // RENAME: more_to_grant
-    pub(crate) more: bool,
+    pub(crate) more_to_grant: bool,
     pub(crate) body: T,
 }
 
 impl<T> Reply<T> {
     /// Creates a reply without grants.
     pub(crate) fn new(at: ServerTime, body: T) -> Self {
-        Self { at, grants: Vec::new(), more: false, body }
+        Self { at, grants: Vec::new(), more_to_grant: false, body }
     }
 }
 
@@ -40,23 +39,18 @@ pub(crate) enum AcquireReply {
     Queued {
         ticket: Ticket,
         /// The number of waiters ahead of it.
-        // RENAME: position
-        place: u64,
+        position: u64,
         /// The request had a ticket, but the owner was no longer in the queue.
-        // RENAME: requeued
-        missing: bool,
+        requeued: bool,
         subscribers: Subscribers,
-        // RENAME: contention
-        seen: Contention,
+        contention: Contention,
     },
     /// The lock is held, and the request does not wait.
     Busy(Contention),
     /// The lock is held, and the queue has reached `max_waiters`. The owner did not join it.
-    // RENAME: QueueFull
-    Full(Contention),
+    QueueFull(Contention),
     /// The owner has a tombstone, so it can never hold the lock.
-    // RENAME: OwnerEnded
-    Void,
+    OwnerEnded,
 }
 
 #[derive(Debug, Clone)]
@@ -68,8 +62,7 @@ pub(crate) enum AcquireAllReply {
     /// Nothing was acquired, because the name at this index is in use by another kind of primitive.
     Refused(usize, BackendError),
     /// One of the owners has a tombstone.
-    // RENAME: OwnerEnded
-    Void,
+    OwnerEnded,
 }
 
 #[derive(Debug, Clone)]
@@ -79,8 +72,7 @@ pub(crate) enum VoteReply {
     /// Another owner holds the lock on this server.
     Busy(Contention),
     /// The owner has a tombstone on this server.
-    // RENAME: OwnerEnded
-    Void,
+    OwnerEnded,
 }
 
 /// The number of subscribers to this client's channel, as seen by the server that ran the request.
@@ -111,27 +103,22 @@ pub(crate) enum Remaining {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Holder {
     /// A record of this library, possibly of another version. Missing or unreadable metadata is `None`.
-    // RENAME: Leasehold
-    Ours {
+    Leasehold {
         owner: String,
         token: u64,
         since: Option<ServerTime>,
         lease: Option<Duration>,
-        // RENAME: holder_info
-        who: String,
+        holder_info: String,
         /// The holder has released the lock, which stays blocked until the minimum hold time ends.
-        // RENAME: min_hold_pending
-        resting: bool,
+        min_hold_pending: bool,
     },
     /// A value that another program wrote. Only an inspection fills in the preview and the fingerprint.
     Foreign {
         /// The Redis type name.
         kind: String,
         /// A short excerpt of the value.
-        // RENAME: preview
-        shown: String,
-        // RENAME: fingerprint
-        print: String,
+        preview: String,
+        fingerprint: String,
     },
     /// Several shared holders, which the script did not list.
     Several,
@@ -155,11 +142,9 @@ pub(crate) struct Grant {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ownership {
     /// The owner holds the lock with this token, and `remaining` was left when the script ran.
-    // RENAME: Held
-    Yes { token: u64, remaining: Duration },
+    Held { token: u64, remaining: Duration },
     /// The owner does not hold the lock.
-    // RENAME: NotHeld
-    No(Found),
+    NotHeld(Found),
 }
 
 /// What a script found in place of the owner's hold.
@@ -175,38 +160,33 @@ pub(crate) enum ReleaseReply {
     /// The target held the lock and has released it.
     Released {
         /// A side key of the wrong type, or a denied channel, that prevented the hand-over.
-        // RENAME: broken_key
-        broken: Option<String>,
+        broken_key: Option<String>,
         /// How long the lock stays blocked.
-        // RENAME: min_hold_remaining
-        rest: Duration,
+        min_hold_remaining: Duration,
     },
     /// The target did not hold the lock.
     NotHeld {
         /// The target was in the queue.
         queued: bool,
         /// The target was the last owner to release the lock.
-        // RENAME: already_released
-        before: bool,
+        already_released: bool,
         found: Found,
     },
 }
 
 impl ReleaseReply {
     /// A release with nothing else to report.
-    pub(crate) const RELEASED: Self = Self::Released { broken: None, rest: Duration::ZERO };
+    pub(crate) const RELEASED: Self = Self::Released { broken_key: None, min_hold_remaining: Duration::ZERO };
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ChangeReply {
     /// The change was made. For a latch, the value is the remaining count.
-    // RENAME: Applied
-    Yes(u64),
+    Applied(u64),
     /// Other holders leave too little capacity, or the latch is already closed.
     Busy,
     /// The owner no longer has a hold.
-    // RENAME: NotHeld
-    Gone,
+    NotHeld,
 }
 
 #[derive(Debug, Clone)]
@@ -225,8 +205,7 @@ pub(crate) struct SharedSnapshot {
     /// The capacity in use. For a latch, the remaining count.
     pub(crate) used: u64,
     /// The capacity stored on the server, which overrides that of each client.
-    // RENAME: capacity
-    pub(crate) set: Option<u64>,
+    pub(crate) capacity: Option<u64>,
     pub(crate) waiters: u64,
     /// At most 1,000 of the holds.
     pub(crate) holds: Vec<ShareHold>,

@@ -22,18 +22,17 @@ pub(crate) struct Ticket(pub(crate) u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Share {
     pub(crate) count: u64,
-    // RENAME: capacity
-    pub(crate) of: u64,
+    pub(crate) capacity: u64,
 }
 
 impl Share {
     /// The capacity of a read-write lock: effectively unlimited, and exactly representable in Lua.
     pub(crate) const ALL: u64 = 1 << 32;
 
-    pub(crate) const LOCK: Self = Self { count: 1, of: 1 };
-    pub(crate) const READER: Self = Self { count: 1, of: Self::ALL };
-    pub(crate) const WRITER: Self = Self { count: Self::ALL, of: Self::ALL };
-    pub(crate) const NOTHING: Self = Self { count: 0, of: 0 };
+    pub(crate) const LOCK: Self = Self { count: 1, capacity: 1 };
+    pub(crate) const READER: Self = Self { count: 1, capacity: Self::ALL };
+    pub(crate) const WRITER: Self = Self { count: Self::ALL, capacity: Self::ALL };
+    pub(crate) const NOTHING: Self = Self { count: 0, capacity: 0 };
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -43,17 +42,14 @@ pub(crate) struct Acquire<'a> {
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
     /// How long a grant lasts unless it is claimed.
-    // RENAME: claim_lease
-    pub(crate) claim: Duration,
+    pub(crate) claim_lease: Duration,
     pub(crate) mode: Mode,
     /// The longest time until this client checks the lock again.
-    // RENAME: max_recheck_delay
-    pub(crate) check_max: Duration,
+    pub(crate) max_recheck_delay: Duration,
     /// An owner without a ticket joins the queue only if it is shorter than this. Zero means no limit.
     pub(crate) max_waiters: u32,
     /// The label, host and process that other clients see. Starts with a letter, and has at most 64 bytes.
-    // RENAME: holder_info
-    pub(crate) who: &'a str,
+    pub(crate) holder_info: &'a str,
 }
 
 /// What an acquisition does if the lock is held.
@@ -70,8 +66,7 @@ pub(crate) struct AcquireAll<'a> {
     /// Every client must list the locks in the same order.
     pub(crate) locks: Vec<(&'a Keys, OwnerId)>,
     pub(crate) lease: Duration,
-    // RENAME: holder_info
-    pub(crate) who: &'a str,
+    pub(crate) holder_info: &'a str,
 }
 
 /// A request for one server's vote. It owns its data, because late replies are awaited in the background.
@@ -79,15 +74,12 @@ pub(crate) struct AcquireAll<'a> {
 pub(crate) struct Vote {
     pub(crate) keys: Keys,
     /// The key that records since when the server's process has had its data.
-    // RENAME: start_key
-    pub(crate) born: Arc<str>,
+    pub(crate) start_key: Arc<str>,
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
-    // RENAME: holder_info
-    pub(crate) who: Arc<str>,
+    pub(crate) holder_info: Arc<str>,
     /// The smallest token that the server may issue.
-    // RENAME: min_token
-    pub(crate) least: u64,
+    pub(crate) min_token: u64,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -97,8 +89,7 @@ pub(crate) struct Claim<'a> {
     pub(crate) lease: Duration,
     /// The lease counts from the grant instead of from the claim.
     pub(crate) fixed: bool,
-    // RENAME: holder_info
-    pub(crate) who: &'a str,
+    pub(crate) holder_info: &'a str,
 }
 
 #[derive(Debug, Clone)]
@@ -107,8 +98,7 @@ pub(crate) struct Renew {
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
     /// Requests a notification of the record's next change, if the backend supports that.
-    // RENAME: track
-    pub(crate) watch: bool,
+    pub(crate) track: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -137,31 +127,23 @@ pub(crate) enum Target<'a> {
     /// The hold or queue entry of one of this client's owners.
     Own(OwnerId),
     /// Any client's hold, if it still matches an earlier inspection.
-    // RENAME: Inspected
-    Seen { owner: &'a str, token: u64 },
+    Inspected { owner: &'a str, token: u64 },
     /// A foreign value, if it still matches an earlier inspection.
-    Foreign {
-        kind: &'a str,
-        // RENAME: fingerprint
-        print: &'a str,
-    },
+    Foreign { kind: &'a str, fingerprint: &'a str },
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Adopt<'a> {
     pub(crate) keys: &'a Keys,
     /// The owner that handed the hold off.
-    // RENAME: previous_owner
-    pub(crate) giver: OwnerId,
-    // RENAME: previous_token
-    pub(crate) given: u64,
+    pub(crate) previous_owner: OwnerId,
+    pub(crate) previous_token: u64,
     /// The owner that takes the hold over.
     pub(crate) owner: OwnerId,
     pub(crate) lease: Duration,
     /// How long the server rejects late acquire requests of the previous owner.
     pub(crate) tombstone: Duration,
-    // RENAME: holder_info
-    pub(crate) who: &'a str,
+    pub(crate) holder_info: &'a str,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -169,8 +151,7 @@ pub(crate) struct RaiseToken<'a> {
     pub(crate) keys: &'a Keys,
     pub(crate) owner: OwnerId,
     /// The new token must be greater than this.
-    // RENAME: above
-    pub(crate) past: u64,
+    pub(crate) above: u64,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -178,8 +159,7 @@ pub(crate) struct Change<'a> {
     pub(crate) keys: &'a Keys,
     /// For [`ChangeOp::Share`], the holder. Otherwise an owner used only for this change, which makes it idempotent.
     pub(crate) owner: OwnerId,
-    // RENAME: op
-    pub(crate) what: ChangeOp,
+    pub(crate) op: ChangeOp,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -188,11 +168,9 @@ pub(crate) enum ChangeOp {
     /// that a delayed request cannot undo a later one.
     Share(Share, u64),
     /// Stores a semaphore's capacity for all clients. With `None`, each client uses its own again.
-    // RENAME: Resize
-    Size(Option<u64>),
+    Resize(Option<u64>),
     /// Closes an open latch with this count and an optional expiry.
     Close(u64, Option<Duration>),
     /// Counts a latch down by this amount.
-    // RENAME: CountDown
-    Down(u64),
+    CountDown(u64),
 }

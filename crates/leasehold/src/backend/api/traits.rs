@@ -30,15 +30,14 @@ pub(crate) type Call<'a, T> = BoxFuture<'a, Result<T, BackendError>>;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timeout {
     /// After this time the reply is overdue, and the connection is checked.
-    // RENAME: overdue_after
-    pub(crate) within: Duration,
+    pub(crate) overdue_after: Duration,
     /// An overdue reply is still accepted for this much longer.
     pub(crate) grace: Duration,
 }
 
 impl From<Duration> for Timeout {
     fn from(timeout: Duration) -> Self {
-        Self { within: timeout, grace: Duration::ZERO }
+        Self { overdue_after: timeout, grace: Duration::ZERO }
     }
 }
 

@@ -30,11 +30,11 @@ pub(super) async fn try_acquire(
     let Acquire { keys, owner, lease, .. } = request;
     if quorum.owners.get(owner).barred.len() > 0 {
         // An earlier attempt is still being withdrawn, which would also remove the votes of this one.
-        return Ok(Reply::new(ServerTime::default(), AcquireReply::Void));
+        return Ok(Reply::new(ServerTime::default(), AcquireReply::OwnerEnded));
     }
     let servers = quorum.available();
     let leader = servers.first().copied().unwrap_or(0);
-    let (mut votes, vote) = (Votes::default(), quorum.vote_request(keys, owner, lease, request.who));
+    let (mut votes, vote) = (Votes::default(), quorum.vote_request(keys, owner, lease, request.holder_info));
     let late = voting::collect(quorum, &mut votes, &vote, &servers, Some(leader), timeout).await;
     quorum.owners.update(owner, |state| state.leader = leader);
 
@@ -56,7 +56,7 @@ pub(super) async fn try_acquire(
 
     voting::withdraw(quorum, &votes, &vote, None, timeout).await;
     if votes.dissent.values().any(|dissent| matches!(dissent, Dissent::OwnerEnded)) {
-        return Ok(Reply::new(ServerTime::default(), AcquireReply::Void));
+        return Ok(Reply::new(ServerTime::default(), AcquireReply::OwnerEnded));
     } else if let Some(Err(error)) = won {
         return Err(error);
     }
@@ -78,7 +78,7 @@ pub(super) async fn enqueue(
 ) -> Result<Reply<AcquireReply>, BackendError> {
     let Acquire { keys, owner, lease, .. } = request;
     if quorum.cannot_win(owner) {
-        return Ok(Reply::new(ServerTime::default(), AcquireReply::Void));
+        return Ok(Reply::new(ServerTime::default(), AcquireReply::OwnerEnded));
     }
     let mut failures = Votes::default();
     for leader in quorum.available() {
@@ -118,7 +118,7 @@ pub(super) async fn enqueue(
             AcquireReply::Held { token, remaining, unclaimed: false } => {
                 member.note_clock(reply.at, sent);
                 let (mut votes, vote) =
-                    (Votes::default(), quorum.vote_request(keys, owner, lease, request.who));
+                    (Votes::default(), quorum.vote_request(keys, owner, lease, request.holder_info));
                 reply.body = match voting::complete(quorum, &mut votes, &vote, leader, timeout).await {
                     Ok((token, remaining)) => AcquireReply::Held { token, remaining, unclaimed: false },
                     // The lock is held, and only this server has lost the record. It is left free, so that the
@@ -135,7 +135,7 @@ pub(super) async fn enqueue(
                     Err(error) => return Err(error),
                 };
             }
-            AcquireReply::Full(_) => {
+            AcquireReply::QueueFull(_) => {
                 // The engine will not release this owner, but an earlier request may still enqueue it elsewhere.
                 for server in quorum.owners.remove(owner).unwrap_or_default().unconfirmed.iter() {
                     MemberCleanup::new(quorum, keys, owner).run_in_background(server);
@@ -154,15 +154,15 @@ pub(super) async fn claim(
     request: Claim<'_>,
     limit: Timeout,
 ) -> Result<Reply<Ownership>, BackendError> {
-    let (owner, timeout) = (request.owner, limit.within);
+    let (owner, timeout) = (request.owner, limit.overdue_after);
     if quorum.cannot_win(owner) {
-        return Ok(Reply::new(ServerTime::default(), Ownership::No(Found::Absent)));
+        return Ok(Reply::new(ServerTime::default(), Ownership::NotHeld(Found::Absent)));
     }
     let leader = quorum.owners.get(owner).leader;
     let member = &quorum.members[leader];
     let backend = member.backend().ok_or_else(BackendError::unsupported)?;
     let (mut votes, vote) =
-        (Votes::default(), quorum.vote_request(request.keys, owner, request.lease, request.who));
+        (Votes::default(), quorum.vote_request(request.keys, owner, request.lease, request.holder_info));
     let voters = quorum.voters(owner);
     // Both are sent at once, because the other servers are almost always free by now.
     let (claimed, late) = join(
@@ -171,7 +171,7 @@ pub(super) async fn claim(
     )
     .await;
     member.note_result(claimed.as_ref().err());
-    let Ok(Reply { at, body: Ownership::Yes { remaining, .. }, .. }) = claimed else {
+    let Ok(Reply { at, body: Ownership::Held { remaining, .. }, .. }) = claimed else {
         voting::withdraw(quorum, &votes, &vote, Some(leader), timeout).await;
         return claimed.map_err(|error| {
             // If only the leader refuses, the error is temporary: the waiter can queue on the next server.
@@ -186,7 +186,7 @@ pub(super) async fn claim(
     }
     let (token, remaining) = voting::complete(quorum, &mut votes, &vote, leader, timeout).await?;
     repair::after_acquisition(quorum, &votes, late, vote, timeout);
-    Ok(Reply::new(at, Ownership::Yes { token, remaining }))
+    Ok(Reply::new(at, Ownership::Held { token, remaining }))
 }
 
 /// Opens the push connection to one server. That takes many round trips, so a concurrent probe detects an

@@ -42,7 +42,7 @@ impl Quorum {
     ) -> Result<Arc<dyn Backend>, BackendError> {
         let mut connector = connector.clone();
         // Only a majority can decide that a hold is lost, so one server's invalidation is of no use.
-        connector.tuning.watch = false;
+        connector.config.track_changes = false;
         endpoints.sort_by(|a, b| a.address().cmp(b.address()));
         let addresses: Vec<_> = endpoints.iter().map(Endpoint::address).collect();
         let members = addresses.iter().copied().map(Member::new).collect();
@@ -56,7 +56,7 @@ impl Quorum {
         }
         drop(report);
         // After this time, servers that hang are waited for only if the majority needs them.
-        let mut deadline = std::pin::pin!(tokio::time::sleep(state.connector.tuning.connect_timeout));
+        let mut deadline = std::pin::pin!(tokio::time::sleep(state.connector.config.connect_timeout));
         let (mut connected, mut failures) = (0, Votes::default());
         loop {
             tokio::select! {
@@ -99,7 +99,7 @@ async fn connect_member(
             member.note_connect_failure(error);
             failures = failures.saturating_add(1);
             tokio::time::sleep(
-                connector.tuning.backoff().delay(failures, &quorum.rng).max(MIN_CONNECT_DELAY),
+                connector.config.backoff().delay(failures, &quorum.rng).max(MIN_CONNECT_DELAY),
             )
             .await;
         }
@@ -140,7 +140,7 @@ impl Backend for Quorum {
     fn release<'a>(&'a self, request: Release<'a>, timeout: Duration) -> Call<'a, Reply<ReleaseReply>> {
         match request.target {
             Target::Own(owner) => Box::pin(release::release(&self.state, request, owner, timeout)),
-            Target::Seen { owner, .. } => {
+            Target::Inspected { owner, .. } => {
                 Box::pin(release::force_release(&self.state, request.keys, owner, timeout))
             }
             Target::Foreign { .. } => Box::pin(std::future::ready(Err(BackendError::unsupported()))),

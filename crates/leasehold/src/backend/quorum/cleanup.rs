@@ -129,7 +129,7 @@ impl MemberCleanup {
         let mut reply = backend.release(request, limit).await?;
         if !reply.grants.is_empty() {
             // The server pushes no grants to the releasing client, and the caller may not wait for this reply.
-            self.quorum.connector.pushes.tell(Push::Grants(std::mem::take(&mut reply.grants)));
+            self.quorum.connector.pushes.notify(Push::Grants(std::mem::take(&mut reply.grants)));
         }
         Ok(reply)
     }

@@ -69,7 +69,7 @@ fn diagnose(server: usize, member: &Member, votes: &Votes) -> Option<(Problem, O
         Some(Dissent::Failed(error)) => {
             let unreachable =
                 matches!(error.kind, BackendErrorKind::Unavailable | BackendErrorKind::TimedOut);
-            (if unreachable { Problem::Unreachable } else { Problem::Refused }, Some(error.text.clone()))
+            (if unreachable { Problem::Unreachable } else { Problem::Refused }, Some(error.message.clone()))
         }
         Some(Dissent::Settling(wait)) => {
             let (address, seconds) = (&member.address, wait.as_millis().div_ceil(1_000));
@@ -81,7 +81,7 @@ fn diagnose(server: usize, member: &Member, votes: &Votes) -> Option<(Problem, O
         None if votes.is_busy(server) => (Problem::Busy, None),
         // The request was not sent to this server, or did not wait for it.
         None if !votes.is_yes(server) && member.is_skipped(clock::now()) => {
-            (Problem::Unreachable, Some(member.unavailable().text))
+            (Problem::Unreachable, Some(member.unavailable().message))
         }
         None => return None,
     })
@@ -106,7 +106,7 @@ mod tests {
         let error = no_majority(&["s0", "s1", "s2", "s3", "s4"].map(Member::new), &votes);
         assert!(error.is_temporary());
         assert_eq!(
-            error.text,
+            error.message,
             "3 of 5 servers are unreachable (s2, s3, s4), 1 cannot vote yet (s1), and 3 are needed; s2 is slow; \
              there is no connection to s4 yet; s1 was started or emptied recently, so try again in 2 s"
         );

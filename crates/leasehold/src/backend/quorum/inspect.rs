@@ -35,7 +35,7 @@ pub(super) async fn inspect(
     let mut by_owner: HashMap<&str, Vec<&LockSnapshot>> = HashMap::new();
     for snapshot in snapshots.values() {
         match &snapshot.holder {
-            Some(Holder::Ours { owner, .. }) => by_owner.entry(owner).or_default().push(snapshot),
+            Some(Holder::Leasehold { owner, .. }) => by_owner.entry(owner).or_default().push(snapshot),
             // All foreign values count as one holder.
             Some(_) => by_owner.entry("").or_default().push(snapshot),
             None => {}

@@ -83,7 +83,7 @@ impl Member {
 
     /// Returns the error to report for this server while it is skipped.
     pub(super) fn unavailable(&self) -> BackendError {
-        let cause = self.health.lock().last_error.clone().map(|error| error.text);
+        let cause = self.health.lock().last_error.clone().map(|error| error.message);
         let message = cause.unwrap_or_else(|| format!("there is no connection to {} yet", self.address));
         BackendError::not_applied(BackendErrorKind::Unavailable, message)
     }

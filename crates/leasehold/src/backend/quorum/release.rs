@@ -79,8 +79,8 @@ pub(super) async fn force_release(
         let (keys, target) = (keys.clone(), owner.to_owned());
         async move {
             match backend.inspect(&keys, timeout).await?.holder {
-                Some(Holder::Ours { owner, token, .. }) if owner == target => {
-                    let target = Target::Seen { owner: &owner, token };
+                Some(Holder::Leasehold { owner, token, .. }) if owner == target => {
+                    let target = Target::Inspected { owner: &owner, token };
                     let request = Release { keys: &keys, target, tombstone: None, min_hold: Duration::ZERO };
                     backend.release(request, timeout).await.map(Some)
                 }
@@ -114,5 +114,5 @@ pub(super) async fn force_release(
 }
 
 fn not_found(found: Found) -> ReleaseReply {
-    ReleaseReply::NotHeld { queued: false, before: false, found }
+    ReleaseReply::NotHeld { queued: false, already_released: false, found }
 }

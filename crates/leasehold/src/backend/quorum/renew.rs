@@ -25,8 +25,8 @@ struct Tally {
 impl Tally {
     fn record(&mut self, server: usize, result: Result<Ownership, BackendError>) {
         match result {
-            Ok(Ownership::Yes { token, remaining }) => self.votes.yes.push(Yes { server, token, remaining }),
-            Ok(Ownership::No(found)) => {
+            Ok(Ownership::Held { token, remaining }) => self.votes.yes.push(Yes { server, token, remaining }),
+            Ok(Ownership::NotHeld(found)) => {
                 self.not_held.push(found);
                 self.votes.record_dissent(server, Dissent::NotHeld);
             }
@@ -38,10 +38,12 @@ impl Tally {
     fn outcome(&self, quorum: &QuorumState) -> Option<Ownership> {
         if self.votes.yes.len() >= quorum.majority {
             // The servers' tokens may differ from the agreed one, which the hold keeps.
-            return Some(Ownership::Yes { token: 0, remaining: self.votes.remaining(quorum.majority) });
+            return Some(Ownership::Held { token: 0, remaining: self.votes.remaining(quorum.majority) });
         }
         let found = self.not_held.iter().copied().find(|found| *found != Found::Absent);
-        quorum.blocks_majority(self.not_held.len()).then_some(Ownership::No(found.unwrap_or(Found::Absent)))
+        quorum
+            .blocks_majority(self.not_held.len())
+            .then_some(Ownership::NotHeld(found.unwrap_or(Found::Absent)))
     }
 }
 
@@ -62,14 +64,14 @@ pub(super) async fn renew(
             let results = backend.renew(&batch, timeout).await?;
             // Recorded here, because the caller may not wait for this reply.
             for (hold, result) in batch.iter().zip(&results) {
-                if matches!(result, Ok(Ownership::No(Found::Absent))) {
+                if matches!(result, Ok(Ownership::NotHeld(Found::Absent))) {
                     quorum.owners.update_live(hold.owner, |state| state.missing.insert(server));
                 }
             }
             Ok(results)
         }
     });
-    let overdue = Instant::now() + timeout.within + round_trip * 2;
+    let overdue = Instant::now() + timeout.overdue_after + round_trip * 2;
     let mut tallies = vec![Tally::default(); batch.len()];
     loop {
         let next = match tallies.iter().filter(|tally| tally.outcome(quorum).is_some()).count() {
@@ -89,8 +91,8 @@ pub(super) async fn renew(
             kind: BackendErrorKind::Unavailable,
             ..no_majority(&quorum.members, &tally.votes)
         })?;
-        if matches!(outcome, Ownership::Yes { .. }) {
-            repair::after_renewal(quorum, hold, timeout.within);
+        if matches!(outcome, Ownership::Held { .. }) {
+            repair::after_renewal(quorum, hold, timeout.overdue_after);
         }
         Ok(outcome)
     };
@@ -102,10 +104,10 @@ pub(super) async fn raise_token(
     request: RaiseToken<'_>,
     timeout: Duration,
 ) -> Result<Reply<Ownership>, BackendError> {
-    let RaiseToken { keys, owner, past: above } = request;
+    let RaiseToken { keys, owner, above } = request;
     let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
         let keys = keys.clone();
-        async move { backend.raise_token(RaiseToken { keys: &keys, owner, past: above }, timeout).await }
+        async move { backend.raise_token(RaiseToken { keys: &keys, owner, above }, timeout).await }
     });
     let mut tally = Tally::default();
     while tally.votes.yes.len() < quorum.majority
@@ -114,7 +116,7 @@ pub(super) async fn raise_token(
         tally.record(server, result.map(|reply| reply.body));
     }
     let mut outcome = tally.outcome(quorum).ok_or_else(|| no_majority(&quorum.members, &tally.votes))?;
-    if let Ownership::Yes { token, .. } = &mut outcome {
+    if let Ownership::Held { token, .. } = &mut outcome {
         *token = voting::agree_on_token(quorum, &tally.votes, keys, owner, timeout).await?;
     }
     Ok(Reply::new(ServerTime::default(), outcome))

@@ -88,11 +88,11 @@ impl QuorumState {
         let (keys, start_key) = (keys.clone(), self.start_key.clone());
         Arc::new(Vote {
             keys,
-            born: start_key,
+            start_key,
             owner,
             lease,
-            who: holder_info.into(),
-            least: self.min_token(),
+            holder_info: holder_info.into(),
+            min_token: self.min_token(),
         })
     }
 

@@ -32,7 +32,7 @@ impl Fixture {
     async fn new() -> Self {
         let mut servers = Vec::new();
         for _ in 0..3 {
-            servers.push(TestServer::own().await);
+            servers.push(TestServer::dedicated().await);
         }
         servers.sort_by_key(|server| server.address().to_owned());
         let (client, prefix) = (Uuid::new_v4(), servers[0].prefix());
@@ -58,11 +58,11 @@ impl Fixture {
             share: Share::LOCK,
             owner,
             lease: LEASE,
-            claim: LEASE,
+            claim_lease: LEASE,
             mode,
-            check_max: LEASE,
+            max_recheck_delay: LEASE,
             max_waiters: 0,
-            who: "wtest",
+            holder_info: "wtest",
         };
         self.quorum.acquire(request, TIMEOUT).await.map(|reply| reply.body)
     }
@@ -90,7 +90,7 @@ async fn owner_cannot_retry_while_its_votes_are_withdrawn() {
     require_replicas("0").await;
     let again = fixture.try_acquire(first).await;
     assert!(
-        matches!(again, Ok(AcquireReply::Void)),
+        matches!(again, Ok(AcquireReply::OwnerEnded)),
         "its tombstones could arrive after new votes: {again:?}"
     );
     let next = fixture.try_acquire(fixture.owner(2)).await;
@@ -134,10 +134,10 @@ async fn claim_does_not_wait_for_the_slowest_server() {
     let first = &fixture.servers[0];
     assert_eq!(first.admin().await.call(&["PEXPIRE", fixture.keys.name(), "5000"]).await.error(), None);
     fixture.servers[2].pause().await;
-    let claim = Claim { keys: &fixture.keys, owner, lease: LEASE, fixed: false, who: "wtest" };
+    let claim = Claim { keys: &fixture.keys, owner, lease: LEASE, fixed: false, holder_info: "wtest" };
     let claimed = tokio::time::timeout(TIMEOUT / 2, fixture.quorum.claim(claim, TIMEOUT.into())).await;
     let claimed = claimed.expect("two of three servers have replied").unwrap();
-    let Ownership::Yes { remaining, .. } = claimed.body else { panic!("{claimed:?}") };
+    let Ownership::Held { remaining, .. } = claimed.body else { panic!("{claimed:?}") };
     assert!(remaining > LEASE / 2, "even if the claim ran after the vote: {remaining:?}");
 }
 
@@ -182,13 +182,13 @@ async fn claim_collects_more_votes_if_one_has_a_short_lease() {
     }
     let slow = &fixture.servers[2];
     slow.pause().await;
-    let claim = Claim { keys: &fixture.keys, owner, lease: LEASE, fixed: false, who: "wtest" };
+    let claim = Claim { keys: &fixture.keys, owner, lease: LEASE, fixed: false, holder_info: "wtest" };
     let soon = async {
         tokio::time::sleep(Duration::from_millis(200)).await;
         slow.resume().await;
     };
     let (claimed, ()) = tokio::join!(fixture.quorum.claim(claim, TIMEOUT.into()), soon);
-    let Ownership::Yes { remaining, .. } = claimed.unwrap().body else { panic!("the claim failed") };
+    let Ownership::Held { remaining, .. } = claimed.unwrap().body else { panic!("the claim failed") };
     assert!(remaining > LEASE / 2, "{remaining:?}");
 }
 
@@ -197,7 +197,7 @@ async fn claim_collects_more_votes_if_one_has_a_short_lease() {
 async fn retried_release_notifies_the_next_local_waiter() {
     let fixture = Fixture::new().await;
     let (sender, mut grants) = tokio::sync::mpsc::unbounded_channel();
-    fixture.pushes.go_to(move |push| {
+    fixture.pushes.set(move |push| {
         if let Push::Grants(all) = push {
             for grant in all {
                 let _ = sender.send(grant.owner);

@@ -49,7 +49,7 @@ impl Votes {
                 self.record_dissent(server, Dissent::Settling(settle.saturating_sub(age)));
             }
             VoteReply::Busy(contention) => self.busy.push((server, contention)),
-            VoteReply::Void => self.record_dissent(server, Dissent::OwnerEnded),
+            VoteReply::OwnerEnded => self.record_dissent(server, Dissent::OwnerEnded),
         }
     }
 
@@ -136,12 +136,12 @@ mod tests {
     #[test]
     fn refusals_count_only_if_they_leave_no_majority() {
         let mut votes = Votes::default();
-        let out_of_memory = || BackendError::not_applied(BackendErrorKind::Full, "OOM");
+        let out_of_memory = || BackendError::not_applied(BackendErrorKind::OutOfMemory, "OOM");
         for server in [0, 1, 1] {
             votes.record_error(server, out_of_memory());
             assert_eq!(votes.refusal(5), None);
         }
         votes.record_error(2, out_of_memory());
-        assert_eq!(votes.refusal(5), Some(BackendErrorKind::Full));
+        assert_eq!(votes.refusal(5), Some(BackendErrorKind::OutOfMemory));
     }
 }

@@ -32,7 +32,7 @@ pub(super) async fn collect(
         for server in servers {
             state.note_vote_sent(*server);
         }
-        (state.holder_info, state.lease) = (Some(request.who.clone()), request.lease);
+        (state.holder_info, state.lease) = (Some(request.holder_info.clone()), request.lease);
     });
     let sent = clock::now();
     let mut replies = fan_out(quorum, servers.iter().copied(), |server, backend| {
@@ -84,13 +84,13 @@ pub(super) async fn agree_on_token(
     }
     let mut replies = fan_out(quorum, lagging(), |_, backend| {
         let keys = keys.clone();
-        async move { backend.raise_token(RaiseToken { keys: &keys, owner, past: token - 1 }, timeout).await }
+        async move { backend.raise_token(RaiseToken { keys: &keys, owner, above: token - 1 }, timeout).await }
     });
     let mut votes = votes.clone();
     while let Some((server, result)) = replies.next().await {
         match result.map(|reply| reply.body) {
-            Ok(Ownership::Yes { .. }) => agreed += 1,
-            Ok(Ownership::No(_)) => votes.record_dissent(server, Dissent::NotHeld),
+            Ok(Ownership::Held { .. }) => agreed += 1,
+            Ok(Ownership::NotHeld(_)) => votes.record_dissent(server, Dissent::NotHeld),
             Err(error) => votes.record_error(server, error),
         }
         if agreed >= quorum.majority {

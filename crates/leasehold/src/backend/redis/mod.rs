@@ -11,7 +11,7 @@ mod tests;
 
 pub(crate) use conn::config::NodeConfig;
 pub(crate) use conn::endpoint::Endpoint;
-pub(crate) use conn::endpoint_error::BadEndpoint;
+pub(crate) use conn::endpoint_error::EndpointError;
 #[cfg(test)]
-use node::backend::RedisServer;
+use node::backend::RedisNode;
 pub(crate) use node::connector::Connector;

@@ -62,11 +62,11 @@ impl AcquireCall {
             share: spec.share,
             owner: self.owner,
             lease: spec.lease,
-            claim: lease::claim_time_at(spec.lease, context.backend.status(&spec.keys).round_trip),
+            claim_lease: lease::claim_time_at(spec.lease, context.backend.status(&spec.keys).round_trip),
             mode: self.mode,
-            check_max: self.liveness_interval,
+            max_recheck_delay: self.liveness_interval,
             max_waiters: spec.max_waiters,
-            who: &spec.who,
+            holder_info: &spec.holder_info,
         };
         context.backend.acquire(request, context.settings.command_timeout)
     }
@@ -129,7 +129,7 @@ impl AcquireCall {
             } else {
                 Win::Acquired { sent, token, remaining }
             })),
-            AcquireReply::Queued { ticket, place, seen: contention, .. } => {
+            AcquireReply::Queued { ticket, position: place, contention, .. } => {
                 pending.queued = matches!(pending.stage, Stage::Waiting);
                 pending.busy = pending.wants_busy.then(|| Box::new(busy(contention, Some(place + 1))));
                 table.set_ticket(owner, *ticket);
@@ -147,12 +147,12 @@ impl AcquireCall {
                 pending.busy = Some(Box::new(busy(contention, None)));
                 foreign_data_error(contention).map(Stage::Foreign)
             }
-            AcquireReply::Full(contention) => {
+            AcquireReply::QueueFull(contention) => {
                 pending.wrote_nothing();
                 pending.busy = Some(Box::new(Busy { queue_full: true, ..busy(contention, None) }));
                 Some(Stage::QueueFull)
             }
-            AcquireReply::Void => Some(Stage::Tombstoned),
+            AcquireReply::OwnerEnded => Some(Stage::Tombstoned),
         };
         if let Some(stage) = stage {
             table.set_stage(owner, stage);
@@ -162,7 +162,7 @@ impl AcquireCall {
     fn apply_error(&self, context: &Context, table: &mut Table, error: &BackendError) {
         let Some(pending) = table.pending(self.owner.count) else { return };
         // A waiter keeps its ticket through an outage, and while the server is out of memory.
-        let keeps_waiting = pending.ticket.is_some() && (error.is_temporary() || error.is_full());
+        let keeps_waiting = pending.ticket.is_some() && (error.is_temporary() || error.is_out_of_memory());
         if keeps_waiting || !matches!(pending.stage, Stage::Waiting) {
             debug!(lock = self.spec.keys.name(), owner = %self.owner, fault = %error, "a recheck failed");
             self.schedule_recheck(context, table, context.settings.backoff.cap.max(MIN_INTERVAL));
@@ -180,11 +180,11 @@ impl AcquireCall {
     /// Returns a clock anchor for later grants, if the reply names the holder.
     fn anchor(&self, result: &Result<Reply<AcquireReply>, BackendError>) -> Option<Anchor> {
         let Reply { at, body, .. } = result.as_ref().ok()?;
-        let (AcquireReply::Queued { seen: contention, .. } | AcquireReply::Busy(contention)) = body else {
+        let (AcquireReply::Queued { contention, .. } | AcquireReply::Busy(contention)) = body else {
             return None;
         };
         // Unreadable metadata yields token 0, which would sort before every holder.
-        let Some(Holder::Ours { token: token @ 1.., .. }) = contention.holder else { return None };
+        let Some(Holder::Leasehold { token: token @ 1.., .. }) = contention.holder else { return None };
         Some(Anchor { sent: self.first_sent, server_time: at.0, token })
     }
 }
@@ -192,7 +192,7 @@ impl AcquireCall {
 /// Whether the reply to a queued owner shows that the server has lost the queue, or that the owner's grant was
 /// missed. Either may affect the client's other waiters too. A normal hand-over is still unclaimed.
 fn shows_lost_queue(reply: &AcquireReply) -> bool {
-    matches!(reply, AcquireReply::Queued { missing: true, .. } | AcquireReply::Held { unclaimed: false, .. })
+    matches!(reply, AcquireReply::Queued { requeued: true, .. } | AcquireReply::Held { unclaimed: false, .. })
 }
 
 /// Returns an error message if the key holds foreign data that is not worth waiting for: a value that is not a

@@ -15,9 +15,9 @@ pub(crate) fn handle_reply_grants<T>(context: &Context, keys: &Keys, reply: &Rep
     for grant in &reply.grants {
         handle(context, grant, GrantSource::Reply { sent });
     }
-    if reply.more {
+    if reply.more_to_grant {
         // The script hit its grant limit. Continue with a release for an unused owner ID.
-        context.queue_release(ReleaseJob::for_owner(keys, context.fresh_owner(), false));
+        context.queue_release(ReleaseJob::for_owner(keys, context.new_owner(), false));
     }
 }
 

@@ -20,7 +20,7 @@ const BATCH_SPACING: Duration = Duration::from_millis(2);
 /// Sets the push handler. It holds a weak reference, so that the backend's tasks do not keep the client alive.
 pub(crate) fn register(context: &Arc<Context>, pushes: &PushHandler) {
     let context = Arc::downgrade(context);
-    pushes.go_to(move |push| {
+    pushes.set(move |push| {
         if let Some(context) = context.upgrade() {
             panic::contain("push", || handle(&context, push));
         }
@@ -46,7 +46,7 @@ fn handle(context: &Context, push: Push) {
             // The recheck fails with an error that the waiter can return.
             timers::recheck_now(context, |keys| keys.name() == lock);
         }
-        Push::Resting { lock, remaining } => {
+        Push::MinHoldPending { lock, remaining } => {
             if let Ok(keys) = Keys::new("", &lock) {
                 timers::recheck_within(context, &mut context.table(), &keys, remaining);
             }

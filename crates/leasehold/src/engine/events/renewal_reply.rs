@@ -51,7 +51,7 @@ fn apply(
     }
     let (lock, owner) = (record.keys.name(), record.owner);
     match result {
-        Ok(Ownership::Yes { token, remaining }) => {
+        Ok(Ownership::Held { token, remaining }) => {
             metrics::renewal("renewed");
             let deadline = lease::deadline(sent, remaining, context.margin(now));
             schedule.succeeded(sent, deadline);
@@ -62,7 +62,7 @@ fn apply(
             trace!(lock, %owner, token, ?remaining, "renewed");
             Ok(record.renewed(token, deadline))
         }
-        Ok(Ownership::No(found)) => {
+        Ok(Ownership::NotHeld(found)) => {
             metrics::renewal("lost");
             Err(loss::reason_for(found))
         }

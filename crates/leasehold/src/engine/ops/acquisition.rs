@@ -61,7 +61,7 @@ impl<'a> Acquisition<'a> {
         let mut acquisition = Self {
             context,
             spec,
-            owner: context.fresh_owner(),
+            owner: context.new_owner(),
             phase: Phase::Acquire,
             role: Role::Trying,
             started: clock::now(),
@@ -107,7 +107,7 @@ impl<'a> Acquisition<'a> {
     /// could overtake the release and find the lock taken.
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
         let previous = self.unregister();
-        self.owner = self.context.fresh_owner();
+        self.owner = self.context.new_owner();
         self.register(
             previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.into_successor()),
         )
@@ -206,7 +206,7 @@ impl<'a> Acquisition<'a> {
     ) -> Result<Arc<Record>, Error> {
         let (context, spec, now) = (self.context, self.spec, clock::now());
         let mut record = Record::new(spec, self.owner, token, now, deadline)
-            .map_err(|_| self.error(BackendError::garbled("acquire")))?;
+            .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
         // Logged before the hold is in the table. If a subscriber panicked later, the hold would have no guard and
         // be renewed indefinitely.
         debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");
@@ -219,7 +219,7 @@ impl<'a> Acquisition<'a> {
         let record = Arc::new(record);
         let wake_renewal = table.insert_hold(Hold {
             record: record.clone(),
-            schedule: Schedule::new(spec.kind, spec.lease, first_renewal, deadline),
+            schedule: Schedule::new(spec.lease_kind, spec.lease, first_renewal, deadline),
             unclaimed: unclaimed.then(|| spec.clone()),
             tracked: false,
         });
@@ -241,7 +241,7 @@ impl<'a> Acquisition<'a> {
     }
 
     pub(crate) fn timeout_error(&self, message: String) -> Error {
-        self.error(BackendError { kind: BackendErrorKind::TimedOut, text: message, may_have_run: true })
+        self.error(BackendError { kind: BackendErrorKind::TimedOut, message, may_have_run: true })
     }
 
     pub(crate) fn too_late_error(&self) -> Error {
@@ -254,7 +254,7 @@ impl<'a> Acquisition<'a> {
         // Closing removes the owner from the table, so it is no longer known whether a request was sent.
         let error = if self.registered || self.changed_server {
             let message = Error::closed().to_string();
-            Error::from(BackendError { kind: BackendErrorKind::Closed, text: message, may_have_run: true })
+            Error::from(BackendError { kind: BackendErrorKind::Closed, message, may_have_run: true })
         } else {
             Error::closed()
         };

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use tracing::debug;
 
-use super::retry::again;
+use super::retry::send_with_retries;
 use crate::backend::api::{Change, ChangeOp, ChangeReply, Share};
 use crate::base::clock;
 use crate::base::key::Keys;
@@ -17,19 +17,18 @@ use crate::types::error::{Error, Phase};
 
 /// Changes a hold's share without waiting. Returns `false` if other holders leave too little capacity. If the future
 /// is dropped, the hold has either share.
-// RENAME: change_share
-pub(crate) async fn reshare(context: &Context, record: &Record, share: Share) -> Result<bool, Error> {
+pub(crate) async fn change_share(context: &Context, record: &Record, share: Share) -> Result<bool, Error> {
     loss::ensure_held(context, record)?;
     // The owner counter doubles as a source of increasing change numbers.
-    let number = context.fresh_owner().count;
+    let number = context.new_owner().count;
     record.request_share(share.count, number);
     match change(context, &record.keys, record.owner, ChangeOp::Share(share, number)).await? {
-        ChangeReply::Yes(_) => {
+        ChangeReply::Applied(_) => {
             record.confirm_share(share.count, number);
             Ok(true)
         }
         ChangeReply::Busy => Ok(false),
-        ChangeReply::Gone => {
+        ChangeReply::NotHeld => {
             loss::lose(context, record, LostReason::Gone);
             Err(loss::ended_error(record))
         }
@@ -45,10 +44,10 @@ pub(crate) async fn change(
 ) -> Result<ChangeReply, Error> {
     let backend = context.backend.require_extended()?;
     let unanswered = UnansweredRequests { context, keys, count: AtomicU32::new(0) };
-    let (sent, reply) = again(context, keys, Phase::Change, || {
+    let (sent, reply) = send_with_retries(context, keys, Phase::Change, || {
         let sent = clock::now();
         unanswered.count.fetch_add(1, Ordering::Relaxed);
-        let reply = backend.change(Change { keys, owner, what: op }, context.settings.command_timeout);
+        let reply = backend.change(Change { keys, owner, op }, context.settings.command_timeout);
         Box::pin(async move { Ok((sent, reply.await?)) })
     })
     .await?;

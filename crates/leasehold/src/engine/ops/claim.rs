@@ -26,7 +26,7 @@ pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> R
 /// Whether a hold may start before it is claimed. A shared hold may not, because replies do not name a previous
 /// holder to use as an anchor. A fixed hold may not, because its end must be known when it starts.
 pub(crate) fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
-    let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.kind == lease::Kind::Renewed;
+    let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.lease_kind == lease::LeaseKind::Renewed;
     is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
 }
 
@@ -54,8 +54,8 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
     loop {
         let result = context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await;
         let error = match result.map(|reply| reply.body) {
-            Ok(Ownership::Yes { token, remaining }) => return acquisition.accept(sent, token, remaining),
-            Ok(Ownership::No(found)) => {
+            Ok(Ownership::Held { token, remaining }) => return acquisition.accept(sent, token, remaining),
+            Ok(Ownership::NotHeld(found)) => {
                 debug!(lock = spec.keys.name(), %owner, ?found, "the grant ended before it was claimed");
                 return Ok(Accepted::NotClaimed);
             }

@@ -59,14 +59,14 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
     let (owner, sent) = (record.owner, clock::now());
     let request = context.table().hold(owner.count).map(|hold| {
         let lease = extend_to.unwrap_or_else(|| hold.schedule.lease_to_request(sent));
-        [Renew { keys: record.keys.clone(), owner, lease, watch: hold.tracked }]
+        [Renew { keys: record.keys.clone(), owner, lease, track: hold.tracked }]
     });
     // If the hold has ended meanwhile, the caller reports the original reason instead of this one.
     let Some(request) = request else { return Ok(Err(record.expiry_reason())) };
     let mut results = context.backend.renew(&request, context.settings.command_timeout.into()).await?;
-    let (token, remaining) = match results.pop().ok_or_else(|| BackendError::garbled("renew"))?? {
-        Ownership::Yes { token, remaining } => (token, remaining),
-        Ownership::No(found) => return Ok(Err(loss::reason_for(found))),
+    let (token, remaining) = match results.pop().ok_or_else(|| BackendError::unexpected_reply("renew"))?? {
+        Ownership::Held { token, remaining } => (token, remaining),
+        Ownership::NotHeld(found) => return Ok(Err(loss::reason_for(found))),
     };
     let now = clock::now();
     let deadline = lease::deadline(sent, remaining, context.margin(now));
@@ -86,10 +86,10 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
 }
 
 async fn raise_token(context: &Context, record: &Record, above: u64) -> HoldResult<Token> {
-    let request = RaiseToken { keys: &record.keys, owner: record.owner, past: above };
+    let request = RaiseToken { keys: &record.keys, owner: record.owner, above };
     match context.backend.raise_token(request, context.settings.command_timeout).await?.body {
-        Ownership::Yes { token, .. } => record.update_token(token),
-        Ownership::No(found) => return Ok(Err(loss::reason_for(found))),
+        Ownership::Held { token, .. } => record.update_token(token),
+        Ownership::NotHeld(found) => return Ok(Err(loss::reason_for(found))),
     }
     let now = clock::now();
     context.table().update_hold(record.owner.count, |hold| {

@@ -58,23 +58,23 @@ pub(crate) async fn adopt(
         let sent = acquisition.with_pending(|pending| pending.begin_request(clock::now()))?;
         let request = Adopt {
             keys: &spec.keys,
-            giver: hand_off.owner(),
-            given: hand_off.token().sequence(),
+            previous_owner: hand_off.owner(),
+            previous_token: hand_off.token().sequence(),
             owner: acquisition.owner,
             lease: spec.lease,
             tombstone: TOMBSTONE_TTL,
-            who: &spec.who,
+            holder_info: &spec.holder_info,
         };
         let result = backend.adopt(request, context.settings.command_timeout).await;
         acquisition.with_pending(|pending| pending.end_request(result.as_ref().err()))?;
         match result.map(|reply| reply.body) {
-            Ok(Ownership::Yes { token, remaining }) => match acquisition.accept(sent, token, remaining)? {
+            Ok(Ownership::Held { token, remaining }) => match acquisition.accept(sent, token, remaining)? {
                 Accepted::Held(record) => return Ok(record),
                 // A new request gives a later deadline.
                 _ if may_retry(retry) => {}
                 _ => return Err(acquisition.too_late_error()),
             },
-            Ok(Ownership::No(found)) => {
+            Ok(Ownership::NotHeld(found)) => {
                 acquisition.with_pending(PendingAcquire::wrote_nothing)?;
                 return Err(acquisition.annotate(Error::lost(loss::reason_for(found))));
             }

@@ -25,8 +25,7 @@ pub(crate) enum TryAllOutcome {
 /// Acquires all locks if all are free. They all get the lease of the first.
 ///
 /// Each lock has its own [`Acquisition`], which cleans up after a failure or cancellation.
-// RENAME: try_acquire_all
-pub(crate) async fn attempt_all(context: &Context, specs: &[Arc<Spec>]) -> Result<TryAllOutcome, Error> {
+pub(crate) async fn try_acquire_all(context: &Context, specs: &[Arc<Spec>]) -> Result<TryAllOutcome, Error> {
     let Some(first) = specs.first() else { return Ok(TryAllOutcome::Held(Vec::new())) };
     let backend = context.backend.require_extended()?;
     let mut all = Vec::new();
@@ -49,7 +48,7 @@ pub(crate) async fn attempt_all(context: &Context, specs: &[Arc<Spec>]) -> Resul
             locks.push((&acquisition.spec.keys, acquisition.owner));
             sent.push(acquisition.with_pending(|pending| pending.begin_request(clock::now()))?);
         }
-        let request = AcquireAll { locks, lease: first.lease, who: &first.who };
+        let request = AcquireAll { locks, lease: first.lease, holder_info: &first.holder_info };
         let result = backend.acquire_all(request, context.settings.command_timeout).await;
         let result = result.map(|reply| (reply.at, reply.body));
         for acquisition in &all {
@@ -75,7 +74,7 @@ pub(crate) async fn attempt_all(context: &Context, specs: &[Arc<Spec>]) -> Resul
             Ok((_, AcquireAllReply::Refused(index, error))) => {
                 return Err(all.get(index).unwrap_or(&all[0]).error(error));
             }
-            Ok((_, AcquireAllReply::Void)) => {
+            Ok((_, AcquireAllReply::OwnerEnded)) => {
                 all.iter_mut().try_for_each(Acquisition::restart)?;
                 continue;
             }

@@ -66,11 +66,11 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         lock.released_at = clock::now();
     }
     match &reply.body {
-        ReleaseReply::Released { broken: Some(broken), .. } => {
+        ReleaseReply::Released { broken_key: Some(broken), .. } => {
             warn!(lock = keys.name(), %owner, broken, "the lock was released, but its waiters could not be notified");
         }
         // `min_hold` delays the hand-over. If the next waiter belongs to this client, it gets no other notice.
-        ReleaseReply::Released { rest: delay, .. } if !delay.is_zero() => {
+        ReleaseReply::Released { min_hold_remaining: delay, .. } if !delay.is_zero() => {
             timers::recheck_within(context, &mut context.table(), keys, *delay);
         }
         ReleaseReply::Released { .. } => {}
@@ -88,7 +88,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
 pub(crate) fn outcome(reply: &ReleaseReply, is_retry: bool) -> Outcome {
     match reply {
         ReleaseReply::Released { .. } => Outcome::Released,
-        ReleaseReply::NotHeld { before: true, .. } if is_retry => Outcome::Released,
+        ReleaseReply::NotHeld { already_released: true, .. } if is_retry => Outcome::Released,
         ReleaseReply::NotHeld { .. } if is_retry => Outcome::Unknown,
         ReleaseReply::NotHeld { found, .. } => Outcome::Lost(loss::reason_for(*found)),
     }

@@ -20,8 +20,7 @@ pub(crate) enum TryOutcome {
 }
 
 /// Acquires the lock if it is free, and otherwise reports its holder.
-// RENAME: try_acquire
-pub(crate) async fn attempt(context: &Context, spec: &Arc<Spec>) -> Result<TryOutcome, Error> {
+pub(crate) async fn try_acquire(context: &Context, spec: &Arc<Spec>) -> Result<TryOutcome, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
     context.earlier_releases(&spec.keys).await;
     let mut retry = 0;
@@ -29,7 +28,7 @@ pub(crate) async fn attempt(context: &Context, spec: &Arc<Spec>) -> Result<TryOu
         acquisition.send(Purpose::Try).await;
         match acquisition.stage() {
             Stage::Waiting => {
-                let malformed = || acquisition.error(BackendError::garbled("acquire"));
+                let malformed = || acquisition.error(BackendError::unexpected_reply("acquire"));
                 return acquisition.busy().map(TryOutcome::Busy).ok_or_else(malformed);
             }
             Stage::Won(win) => match accept_win(&mut acquisition, win).await? {

@@ -81,8 +81,7 @@ async fn wait_for_hold(
 }
 
 /// Waits for the caller's turn and gives it up at once. Returns `false` if the time limit is reached first.
-// RENAME: wait_until_free
-pub(crate) async fn until_free(
+pub(crate) async fn wait_until_free(
     context: &Context,
     spec: &Arc<Spec>,
     within: Option<Duration>,

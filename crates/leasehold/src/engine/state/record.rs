@@ -15,7 +15,7 @@ use crate::base::key::Keys;
 use crate::base::metrics::{self, Class};
 use crate::base::outcome::{HoldState, LostReason};
 use crate::base::owner::OwnerId;
-use crate::lease::Kind;
+use crate::lease::LeaseKind;
 
 /// One hold. A client may have 100,000 of them, so the size matters.
 ///
@@ -198,10 +198,10 @@ impl Record {
 
     /// Records a failed renewal, and returns whether the state has changed, like [`renewed`](Self::renewed).
     #[must_use]
-    pub(crate) fn renewal_failed(&self, kind: Kind) -> bool {
+    pub(crate) fn renewal_failed(&self, kind: LeaseKind) -> bool {
         self.transition(|status| {
             // A fixed lease ends at the same time either way, so its loss is not blamed on the failure.
-            status.renewal_failed = kind == Kind::Renewed;
+            status.renewal_failed = kind == LeaseKind::Renewed;
             Some(Phase::AtRisk)
         })
     }
@@ -243,16 +243,14 @@ impl Record {
     }
 
     /// Adds a guard. Returns `false` if the last guard is already gone.
-    // RENAME: add_guard
-    pub(crate) fn join(&self) -> bool {
+    pub(crate) fn add_guard(&self) -> bool {
         let mut status = self.status.lock();
         status.guards += u32::from(status.guards > 0);
         status.guards > 0
     }
 
     /// Removes a guard, and returns whether it was the last one. A hold that was handed off has none.
-    // RENAME: remove_guard
-    pub(crate) fn part(&self) -> bool {
+    pub(crate) fn remove_guard(&self) -> bool {
         let mut status = self.status.lock();
         let was_last = status.guards == 1;
         status.guards = status.guards.saturating_sub(1);

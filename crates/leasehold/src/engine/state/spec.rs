@@ -6,7 +6,7 @@ use crate::backend::api::{Claim, Share};
 use crate::base::key::Keys;
 use crate::base::metrics::Class;
 use crate::base::owner::OwnerId;
-use crate::lease::Kind;
+use crate::lease::LeaseKind;
 
 /// Which lock to acquire, and on what terms.
 #[derive(Debug, Clone)]
@@ -14,8 +14,7 @@ pub(crate) struct Spec {
     pub(crate) keys: Keys,
     pub(crate) share: Share,
     pub(crate) lease: Duration,
-    // RENAME: lease_kind
-    pub(crate) kind: Kind,
+    pub(crate) lease_kind: LeaseKind,
     pub(crate) max_hold: Option<Duration>,
     /// The lock stays unavailable for this long after it was acquired, even if it is released.
     pub(crate) min_hold: Duration,
@@ -24,8 +23,7 @@ pub(crate) struct Spec {
     /// A grant is claimed before the caller gets its guard.
     pub(crate) confirm_first: bool,
     /// The label, host and process ID that other clients see.
-    // RENAME: holder_info
-    pub(crate) who: String,
+    pub(crate) holder_info: String,
     pub(crate) class: Class,
 }
 
@@ -36,18 +34,24 @@ impl Spec {
             keys,
             share: Share::LOCK,
             lease,
-            kind: Kind::Renewed,
+            lease_kind: LeaseKind::Renewed,
             max_hold: None,
             min_hold: Duration::ZERO,
             max_waiters: 0,
             confirm_first: false,
-            who: holder_info,
+            holder_info,
             class: Class::default(),
         }
     }
 
     /// Builds the request that extends a grant to the full lease.
     pub(crate) fn claim(&self, owner: OwnerId) -> Claim<'_> {
-        Claim { keys: &self.keys, owner, lease: self.lease, fixed: self.kind == Kind::Fixed, who: &self.who }
+        Claim {
+            keys: &self.keys,
+            owner,
+            lease: self.lease,
+            fixed: self.lease_kind == LeaseKind::Fixed,
+            holder_info: &self.holder_info,
+        }
     }
 }

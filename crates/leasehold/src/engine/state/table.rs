@@ -295,7 +295,7 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
             }
             match &hold.unclaimed {
                 Some(spec) => due.claims.push((record.clone(), spec.clone())),
-                None => due.renewals.push(Renew { keys: keys.clone(), owner, lease, watch: hold.tracked }),
+                None => due.renewals.push(Renew { keys: keys.clone(), owner, lease, track: hold.tracked }),
             }
         }
     }

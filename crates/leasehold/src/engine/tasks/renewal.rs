@@ -100,7 +100,7 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
     let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {
         None => return Vec::new(),
         Some(Ok(results)) if results.len() == batch.len() => results,
-        Some(Ok(_)) => vec![Err(BackendError::garbled("renew")); batch.len()],
+        Some(Ok(_)) => vec![Err(BackendError::unexpected_reply("renew")); batch.len()],
         Some(Err(error))
             if batch.len() > 1 && !error.is_temporary() && error.kind != BackendErrorKind::Closed =>
         {
@@ -142,14 +142,14 @@ async fn await_reply<'a, T>(
         let deadlines = owners.iter().filter_map(|owner| Some(table.hold(*owner)?.schedule.deadline()));
         deadlines.max().unwrap_or(sent).since(sent)
     };
-    let mut reply = call(Timeout { within, grace: remaining.min(MAX_GRACE) });
+    let mut reply = call(Timeout { overdue_after: within, grace: remaining.min(MAX_GRACE) });
     // On a slow link every reply takes a round trip. Half of the remaining time is kept for a retry.
     let overdue = (within + context.backend.status(keys).round_trip * 2).min(remaining / 2).max(within);
     if let Ok(result) = tokio::time::timeout(overdue, &mut reply).await {
         return Some(result);
     }
     let message = "the server did not reply in time".to_owned();
-    let error = BackendError { kind: BackendErrorKind::TimedOut, text: message, may_have_run: true };
+    let error = BackendError { kind: BackendErrorKind::TimedOut, message, may_have_run: true };
     renewal_reply::handle(context, owners, repeat(Err(error)), sent);
     context.wake_renewal.notify_one();
     reply.await.ok().map(Ok)

@@ -35,7 +35,7 @@ async fn resent_request_is_not_a_reentry() {
         acquisition.resume_waiting();
         AcquireCall::begin(context, acquisition.owner, Purpose::Wait).unwrap().finish(context, result);
     }
-    assert!(accept(&mut acquisition).part(), "the hold has exactly one guard");
+    assert!(accept(&mut acquisition).remove_guard(), "the hold has exactly one guard");
 }
 
 /// An owner never has two requests in flight, but a second successful reply would be harmless too.
@@ -86,7 +86,7 @@ async fn restart_keeps_the_last_known_holder() {
 #[test]
 fn foreign_data_is_an_error_unless_it_is_an_expiring_hash() {
     let foreign = |kind: &str| {
-        Some(Holder::Foreign { kind: kind.to_owned(), shown: String::new(), print: String::new() })
+        Some(Holder::Foreign { kind: kind.to_owned(), preview: String::new(), fingerprint: String::new() })
     };
     let expiring = Remaining::For(Duration::from_secs(1));
     for (holder, remaining, is_error) in [
@@ -107,6 +107,6 @@ async fn multi_lock_keeps_nothing_after_an_invalid_token() {
         let Request::AcquireAll(responder) = request else { panic!("{request:?}") };
         responder.send(reply(AcquireAllReply::Held(vec![(7, LEASE), (u64::MAX, LEASE)])));
     };
-    assert!(harness.serve(attempt_all(harness.context(), &specs), respond).await.1.is_err());
+    assert!(harness.serve(try_acquire_all(harness.context(), &specs), respond).await.1.is_err());
     harness.expect_no_holds().await;
 }

@@ -57,7 +57,7 @@ async fn close_does_not_wait_for_a_cancelled_release_that_was_resent() {
 #[tokio::test]
 async fn closing_during_a_request_reports_a_possible_change() {
     let harness = Harness::new();
-    let task = harness.spawn(|context| async move { attempt(&context, &spec("a", LEASE)).await.err() });
+    let task = harness.spawn(|context| async move { try_acquire(&context, &spec("a", LEASE)).await.err() });
     let (owner, responder) = harness.expect_acquire().await;
     harness.context().table().remove(owner.count);
     responder.send(acquired(LEASE));

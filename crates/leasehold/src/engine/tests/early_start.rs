@@ -18,7 +18,7 @@ async fn queue_with_anchor(harness: &Harness, spec: Arc<Spec>) -> (OwnerId, Wait
 }
 
 fn push_stamped_grant(harness: &Harness, owner: OwnerId) {
-    let stamp = Some(Stamp { process: RunId(1), at: 2 });
+    let stamp = Some(Stamp { run_id: RunId(1), at: 2 });
     harness.push(Push::Grants(vec![Grant { remaining: CLAIM_TIME, stamp, ..grant(owner, 6) }]));
 }
 
@@ -71,7 +71,7 @@ async fn quick_release_skips_the_claim() {
 async fn rejected_claim_loses_the_hold() {
     let harness = Harness::new();
     let record = start_early(&harness).await;
-    harness.expect_claim_of(record.owner).await.send(reply(Ownership::No(Found::Other)));
+    harness.expect_claim_of(record.owner).await.send(reply(Ownership::NotHeld(Found::Other)));
     assert_eq!(timeout(SHORT, record.lost()).await.unwrap(), LostReason::Taken);
 }
 
@@ -117,7 +117,7 @@ async fn needs_a_renewed_exclusive_lock_on_a_known_server() {
     assert!(!may_start_early(&lock, backend), "the server process is unknown");
     harness.state().run_id = Some(RunId(1));
     assert!(may_start_early(&lock, backend));
-    let fixed = Spec { kind: lease::Kind::Fixed, ..lock.clone() };
+    let fixed = Spec { lease_kind: lease::LeaseKind::Fixed, ..lock.clone() };
     let reader = Spec { keys: lock.keys.clone().of_kind(Kind::RwLock), share: Share::READER, ..lock };
     assert!(!may_start_early(&fixed, backend) && !may_start_early(&reader, backend));
 }

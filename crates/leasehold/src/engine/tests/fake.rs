@@ -16,7 +16,7 @@ use crate::base::background::Background;
 use crate::base::backoff::Backoff;
 use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
-use crate::engine::{Context, Driver, Record, Settings, Spec, TryOutcome, WaitOutcome, attempt, wait};
+use crate::engine::{Context, Driver, Record, Settings, Spec, TryOutcome, WaitOutcome, try_acquire, wait};
 use crate::lease::RunId;
 use crate::types::error::Error;
 
@@ -124,7 +124,9 @@ impl Backend for FakeBackend {
 
     fn claim<'a>(&'a self, request: Claim<'a>, limit: Timeout) -> Call<'a, Reply<Ownership>> {
         assert!(!request.fixed, "these tests claim only renewed leases");
-        self.call(limit.within + limit.grace, move |responder| Request::Claim(request.owner, responder))
+        self.call(limit.overdue_after + limit.grace, move |responder| {
+            Request::Claim(request.owner, responder)
+        })
     }
 
     /// Fails the whole batch if it contains a lock named "denied" or "unreachable".
@@ -139,7 +141,7 @@ impl Backend for FakeBackend {
         } else {
             Ok(batch
                 .iter()
-                .map(|request| Ok(Ownership::Yes { token: 7, remaining: request.lease }))
+                .map(|request| Ok(Ownership::Held { token: 7, remaining: request.lease }))
                 .collect())
         }))
     }
@@ -254,7 +256,7 @@ impl Harness {
     }
 
     pub(super) fn push(&self, push: Push) {
-        self.pushes.tell(push);
+        self.pushes.notify(push);
     }
 
     pub(super) fn push_grant(&self, owner: OwnerId, token: u64, remaining: Duration) {
@@ -323,7 +325,8 @@ impl Harness {
     pub(super) async fn hold(&self, name: &str, lease: Duration) -> Arc<Record> {
         let spec = spec(name, lease);
         let server = async { self.expect_acquire().await.1.send(acquired(lease)) };
-        let (Ok(TryOutcome::Held(record)), ()) = tokio::join!(attempt(self.context(), &spec), server) else {
+        let (Ok(TryOutcome::Held(record)), ()) = tokio::join!(try_acquire(self.context(), &spec), server)
+        else {
             panic!("the lock was not acquired")
         };
         record
@@ -403,7 +406,7 @@ pub(super) fn spec(name: &str, lease: Duration) -> Arc<Spec> {
 }
 
 pub(super) fn failure(kind: BackendErrorKind) -> BackendError {
-    BackendError { kind, text: "injected failure".to_owned(), may_have_run: true }
+    BackendError { kind, message: "injected failure".to_owned(), may_have_run: true }
 }
 
 pub(super) fn unavailable() -> BackendError {
@@ -415,7 +418,7 @@ pub(super) fn not_sent() -> BackendError {
 }
 
 pub(super) fn reply<T>(body: T) -> Reply<T> {
-    Reply { at: ServerTime(1), grants: Vec::new(), more: false, body }
+    Reply { at: ServerTime(1), grants: Vec::new(), more_to_grant: false, body }
 }
 
 pub(super) fn acquired(remaining: Duration) -> Reply<AcquireReply> {
@@ -423,11 +426,11 @@ pub(super) fn acquired(remaining: Duration) -> Reply<AcquireReply> {
 }
 
 pub(super) fn owned(token: u64, remaining: Duration) -> Reply<Ownership> {
-    reply(Ownership::Yes { token, remaining })
+    reply(Ownership::Held { token, remaining })
 }
 
 pub(super) fn released() -> Reply<ReleaseReply> {
-    reply(ReleaseReply::Released { broken: None, rest: Duration::ZERO })
+    reply(ReleaseReply::Released { broken_key: None, min_hold_remaining: Duration::ZERO })
 }
 
 pub(super) fn grant(owner: OwnerId, token: u64) -> Grant {
@@ -436,8 +439,14 @@ pub(super) fn grant(owner: OwnerId, token: u64) -> Grant {
 
 pub(super) fn held_by_other(remaining: Duration) -> Contention {
     let owner = format!("{}:1", Uuid::from_u128(1));
-    let holder =
-        Holder::Ours { owner, token: 3, since: None, lease: None, who: "other".to_owned(), resting: false };
+    let holder = Holder::Leasehold {
+        owner,
+        token: 3,
+        since: None,
+        lease: None,
+        holder_info: "other".to_owned(),
+        min_hold_pending: false,
+    };
     Contention { remaining: Remaining::For(remaining), holder: Some(holder) }
 }
 
@@ -447,5 +456,5 @@ pub(super) fn queued(ticket: u64, remaining: Duration) -> Reply<AcquireReply> {
 
 pub(super) fn queued_with(ticket: u64, contention: Contention, missing: bool) -> Reply<AcquireReply> {
     let (ticket, subscribers) = (Ticket(ticket), Subscribers::Count(1));
-    reply(AcquireReply::Queued { ticket, place: 0, missing, subscribers, seen: contention })
+    reply(AcquireReply::Queued { ticket, position: 0, requeued: missing, subscribers, contention })
 }

@@ -73,7 +73,7 @@ async fn grant_for_a_finished_owner_is_released_once() {
     let harness = Harness::new();
     let (owner, task) = harness.queue(5, LEASE).await;
     task.abort();
-    let left_queue = ReleaseReply::NotHeld { queued: true, before: false, found: Found::Other };
+    let left_queue = ReleaseReply::NotHeld { queued: true, already_released: false, found: Found::Other };
     harness.expect_release_of(owner).await.send(reply(left_queue));
     harness.context().cleanup.idle().await;
     for _ in 0..5 {

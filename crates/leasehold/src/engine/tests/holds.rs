@@ -11,7 +11,7 @@ fn batch_sizes(holds: impl IntoIterator<Item = (Kind, u64)>) -> Vec<(u128, usize
     let (owner, command_timeout) = (OwnerId { client: uuid::Uuid::nil(), count: 1 }, Duration::from_secs(2));
     let request = |(kind, lease)| {
         let keys = Keys::new("", "a").unwrap().of_kind(kind);
-        Renew { keys, owner, lease: Duration::from_millis(lease), watch: true }
+        Renew { keys, owner, lease: Duration::from_millis(lease), track: true }
     };
     let batches = batches(holds.into_iter().map(request).collect(), command_timeout, true);
     batches.iter().map(|batch| (reply_timeout(&batch[0], command_timeout).as_millis(), batch.len())).collect()
@@ -87,7 +87,7 @@ async fn hand_off_needs_an_exclusive_lock_on_one_server() {
         harness.state().is_quorum = is_quorum;
         let (spec, now) =
             (Spec::new(Keys::new("", "a").unwrap().of_kind(kind), LEASE, String::new()), clock::now());
-        let record = Record::new(&spec, harness.context().fresh_owner(), 7, now, now + LEASE).unwrap();
+        let record = Record::new(&spec, harness.context().new_owner(), 7, now, now + LEASE).unwrap();
         assert_eq!(hand_off(harness.context(), &record).is_ok(), allowed, "{kind:?}, quorum: {is_quorum}");
     }
 }
@@ -131,7 +131,7 @@ async fn unanswered_downgrade_leaves_a_reader() {
     assert_eq!(record.share(), Share::WRITER.count);
     // An unanswered upgrade does not restore the writer either.
     for share in [Share::READER, Share::WRITER] {
-        let change = reshare(harness.context(), &record, share);
+        let change = change_share(harness.context(), &record, share);
         let (_, result) = harness.serve(change, |request| request.fail(unavailable())).await;
         assert!(result.unwrap_err().may_have_changed_server());
         assert_eq!(record.share(), Share::READER.count);
@@ -142,7 +142,7 @@ async fn unanswered_downgrade_leaves_a_reader() {
 async fn last_share_change_wins_regardless_of_reply_order() {
     let harness = Harness::new();
     let record = harness.hold("a", LEASE).await;
-    let change_to = |share| reshare(harness.context(), &record, share);
+    let change_to = |share| change_share(harness.context(), &record, share);
     let next_change = async || match harness.next_request().await {
         Request::Change(responder) => responder,
         other => panic!("expected a change, got {other:?}"),
@@ -150,7 +150,7 @@ async fn last_share_change_wins_regardless_of_reply_order() {
     let server = async {
         let (first, second) = (next_change().await, next_change().await);
         for responder in [second, first] {
-            responder.send(reply(ChangeReply::Yes(0)));
+            responder.send(reply(ChangeReply::Applied(0)));
             sleep(Duration::from_millis(20)).await;
         }
     };
@@ -163,7 +163,7 @@ async fn last_share_change_wins_regardless_of_reply_order() {
     let mut upgrade = std::pin::pin!(change_to(Share::WRITER));
     assert!(futures_util::poll!(&mut upgrade).is_pending());
     assert!(futures_util::poll!(Box::pin(change_to(Share::READER))).is_pending());
-    next_change().await.send(reply(ChangeReply::Yes(0)));
+    next_change().await.send(reply(ChangeReply::Applied(0)));
     assert!(upgrade.await.unwrap());
     assert_eq!(record.share(), Share::READER.count);
 }

@@ -110,7 +110,7 @@ async fn push_panic_does_not_affect_later_pushes() {
     let harness = Harness::new();
     let (owner, _task) = harness.queue(5, LEASE).await;
     harness.state().panics = ("status", 1);
-    harness.push(Push::Resting { lock: "a".to_owned(), remaining: LEASE });
+    harness.push(Push::MinHoldPending { lock: "a".to_owned(), remaining: LEASE });
     assert_eq!(harness.state().panics.1, 0, "the backend should have panicked");
     harness.push_grant(owner, 6, LEASE);
     harness.expect_claim_of(owner).await;
@@ -121,7 +121,7 @@ async fn push_panic_does_not_affect_later_pushes() {
 async fn multi_lock_keeps_nothing_after_a_subscriber_panic() {
     let (harness, specs) = (Harness::new(), [spec("a", LEASE), spec("b", LEASE)]);
     let subscriber = OnEvent(|_, fields: String| assert!(!fields.contains(r#"message=acquired lock="b""#)));
-    let operation = harness.serve(attempt_all(harness.context(), &specs), |request| {
+    let operation = harness.serve(try_acquire_all(harness.context(), &specs), |request| {
         let Request::AcquireAll(responder) = request else { panic!("{request:?}") };
         responder.send(reply(AcquireAllReply::Held(vec![(7, LEASE), (8, LEASE)])));
     });

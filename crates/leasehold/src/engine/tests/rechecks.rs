@@ -74,7 +74,7 @@ async fn rechecks_after_the_min_hold_of_an_own_release() {
     harness
         .expect_release_of(records[1].owner)
         .await
-        .send(reply(ReleaseReply::Released { broken: None, rest: SHORT }));
+        .send(reply(ReleaseReply::Released { broken_key: None, min_hold_remaining: SHORT }));
     harness.expect_acquire_of(waiter).await;
 }
 
@@ -97,7 +97,7 @@ async fn waiter_keeps_its_place_while_the_server_is_full() {
     let harness = Harness::new();
     let (owner, _task) = harness.queue(5, Duration::ZERO).await;
     for _ in 0..2 {
-        harness.expect_acquire_of(owner).await.fail(failure(BackendErrorKind::Full));
+        harness.expect_acquire_of(owner).await.fail(failure(BackendErrorKind::OutOfMemory));
     }
     harness.expect_acquire_of(owner).await;
 }

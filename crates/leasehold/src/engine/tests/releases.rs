@@ -5,7 +5,7 @@ use crate::engine::ops::release::outcome;
 
 #[test]
 fn retried_release_cannot_prove_a_loss() {
-    let not_held = |before, found| ReleaseReply::NotHeld { queued: false, before, found };
+    let not_held = |before, found| ReleaseReply::NotHeld { queued: false, already_released: before, found };
     let (gone, taken) = (Outcome::Lost(LostReason::Gone), Outcome::Lost(LostReason::Taken));
     for (reply, first, retried) in [
         (released().body, Outcome::Released, Outcome::Released),
@@ -33,7 +33,7 @@ async fn hand_over_continues_after_the_grant_limit() {
     let harness = Harness::new();
     let record = harness.hold("a", LEASE).await;
     release_in_background(harness.context(), &record);
-    harness.expect_release_of(record.owner).await.send(Reply { more: true, ..released() });
+    harness.expect_release_of(record.owner).await.send(Reply { more_to_grant: true, ..released() });
     let Request::Release(owner, responder) = harness.next_request().await else {
         panic!("expected a release")
     };

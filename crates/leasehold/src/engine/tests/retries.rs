@@ -20,10 +20,10 @@ async fn fail_each_operation(
     let record = harness.hold("d", LEASE).await;
     let [a, b, c] = ["a", "b", "c"].map(|name| spec(name, LEASE));
     let (count_down, both) =
-        (change(context, &a.keys, context.fresh_owner(), ChangeOp::Down(1)), [a.clone(), b]);
+        (change(context, &a.keys, context.new_owner(), ChangeOp::CountDown(1)), [a.clone(), b]);
     [
-        ("acquire", harness.serve(async { attempt(context, &a).await.err() }, &respond).await),
-        ("acquire all", harness.serve(async { attempt_all(context, &both).await.err() }, &respond).await),
+        ("acquire", harness.serve(async { try_acquire(context, &a).await.err() }, &respond).await),
+        ("acquire all", harness.serve(async { try_acquire_all(context, &both).await.err() }, &respond).await),
         ("change", harness.serve(async { count_down.await.err() }, &respond).await),
         ("adopt", harness.serve(async { adopt(context, &c, &handed_off).await.err() }, &respond).await),
         ("reissue", harness.serve(async { reissue(context, &record, 9).await.err() }, &respond).await),
@@ -86,9 +86,9 @@ async fn try_waits_three_times_for_a_connection_and_sends_nothing() {
     for multi in [false, true] {
         harness.state().outages = 4;
         let error = if multi {
-            attempt_all(context, &specs).await.err()
+            try_acquire_all(context, &specs).await.err()
         } else {
-            attempt(context, &specs[0]).await.err()
+            try_acquire(context, &specs[0]).await.err()
         };
         let error = error.unwrap();
         assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::Unavailable, false));
@@ -116,11 +116,11 @@ async fn nearly_expired_lease_is_released_and_attempted_three_times() {
         Request::Adopt(responder) => responder.send(owned(8, TOO_LITTLE)),
         other => panic!("{other:?}"),
     };
-    let (count, result) = harness.serve(attempt(context, &a), respond).await;
+    let (count, result) = harness.serve(try_acquire(context, &a), respond).await;
     assert_eq!((count, result.err().unwrap().kind()), (3, ErrorKind::TimedOut));
     let (count, result) = harness.serve(adopt(context, &c, &handed_off), respond).await;
     assert_eq!((count, result.err().unwrap().kind()), (3, ErrorKind::TimedOut));
-    let (count, result) = harness.serve(attempt_all(context, &[a, b]), respond).await;
+    let (count, result) = harness.serve(try_acquire_all(context, &[a, b]), respond).await;
     assert_eq!((count, result.err().unwrap().kind()), (3, ErrorKind::TimedOut));
     harness.expect_no_holds().await;
 }
@@ -129,14 +129,15 @@ async fn nearly_expired_lease_is_released_and_attempted_three_times() {
 #[tokio::test]
 async fn nearly_expired_lease_is_released_before_the_retry() {
     let harness = Harness::new();
-    let _task = harness.spawn(|context| async move { attempt(&context, &spec("a", LEASE)).await.is_ok() });
+    let _task =
+        harness.spawn(|context| async move { try_acquire(&context, &spec("a", LEASE)).await.is_ok() });
     let (owner, responder) = harness.expect_acquire().await;
     responder.send(acquired(TOO_LITTLE));
     harness.expect_release_of(owner).await;
 
     let harness = Harness::new();
     let _task =
-        harness.spawn(|context| async move { attempt_all(&context, &[spec("b", LEASE)]).await.is_ok() });
+        harness.spawn(|context| async move { try_acquire_all(&context, &[spec("b", LEASE)]).await.is_ok() });
     let Request::AcquireAll(responder) = harness.next_request().await else { panic!("expected an acquire") };
     responder.send(reply(AcquireAllReply::Held(vec![(8, TOO_LITTLE)])));
     let request = harness.next_request().await;
@@ -154,7 +155,7 @@ async fn slow_reply_is_attempted_three_times() {
             responder.send(acquired(lease));
         });
     };
-    let (count, result) = harness.serve(attempt(harness.context(), &spec("a", lease)), respond).await;
+    let (count, result) = harness.serve(try_acquire(harness.context(), &spec("a", lease)), respond).await;
     assert_eq!((count, result.err().unwrap().kind()), (3, ErrorKind::TimedOut));
 }
 
@@ -166,7 +167,7 @@ async fn multi_lock_succeeds_after_one_late_reply() {
         let Request::AcquireAll(responder) = request else { panic!("{request:?}") };
         responder.send(reply(AcquireAllReply::Held(vec![(7, LEASE), (8, remaining.replace(LEASE))])));
     };
-    let (count, result) = harness.serve(attempt_all(harness.context(), &specs), respond).await;
+    let (count, result) = harness.serve(try_acquire_all(harness.context(), &specs), respond).await;
     let Ok(TryAllOutcome::Held(records)) = result else { panic!("the locks were not acquired") };
     assert_eq!((count, records.len()), (2, 2));
     assert!(records.iter().all(|record| record.is_live()));

@@ -13,7 +13,7 @@ async fn recheck_during_resubscription(
     harness.state().subscribed = false;
     // An expired grant makes the waiter rejoin the queue, and makes the lock's recheck due.
     harness.push_grant(owner, 6, Duration::ZERO);
-    harness.expect_claim_of(owner).await.send(reply(Ownership::No(Found::Absent)));
+    harness.expect_claim_of(owner).await.send(reply(Ownership::NotHeld(Found::Absent)));
     let subscription = harness.reject_try().await;
     (task, harness.expect_acquire_of(owner).await, subscription)
 }
@@ -91,7 +91,7 @@ async fn cancelled_waiter_leaves_the_queue() {
 #[tokio::test]
 async fn timeout_without_a_reply_is_an_error() {
     let harness = Harness::new();
-    let error = until_free(harness.context(), &spec("a", LEASE), Some(SHORT)).await.unwrap_err();
+    let error = wait_until_free(harness.context(), &spec("a", LEASE), Some(SHORT)).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::TimedOut);
 }
 
@@ -99,6 +99,6 @@ async fn timeout_without_a_reply_is_an_error() {
 async fn timeout_while_subscribing_reports_the_lock_as_held() {
     let (harness, spec) = (Harness::new(), spec("a", LEASE));
     let (is_free, _unanswered) =
-        tokio::join!(until_free(harness.context(), &spec, Some(SHORT)), harness.reject_try());
+        tokio::join!(wait_until_free(harness.context(), &spec, Some(SHORT)), harness.reject_try());
     assert!(!is_free.unwrap());
 }

@@ -21,7 +21,7 @@ fn anchor(ms: u64, token: u64) -> Anchor {
 }
 
 fn push(written: u64, token: u64, arrived: u64) -> GrantedLease {
-    let stamp = Some(Stamp { process: SERVER, at: server_time(written) });
+    let stamp = Some(Stamp { run_id: SERVER, at: server_time(written) });
     GrantedLease { token, remaining: CLAIM, source: GrantSource::Push { arrived: at(arrived), stamp } }
 }
 
@@ -78,7 +78,7 @@ fn claims_first_if_less_than_half_remains() {
 fn claims_first_without_an_anchor_from_the_same_server() {
     assert_eq!(start(&mut Anchors::default(), push(2_000, 4, 2_001), 2_001), None);
     let source = |process| GrantSource::Push { arrived: at(2_001), stamp: process };
-    let other = Some(Stamp { process: RunId(2), at: server_time(2_000) });
+    let other = Some(Stamp { run_id: RunId(2), at: server_time(2_000) });
     for stamp in [None, other] {
         let grant = GrantedLease { source: source(stamp), ..push(2_000, 4, 2_001) };
         assert_eq!(start(&mut anchored(), grant, 2_001), None);
@@ -171,7 +171,7 @@ proptest! {
             }
         }
         let claim = Duration::from_millis(claim);
-        let stamp = Some(Stamp { process: SERVER, at: written });
+        let stamp = Some(Stamp { run_id: SERVER, at: written });
         let source = GrantSource::Push { arrived: client_time(arrived), stamp };
         let grant = GrantedLease { token: 3, remaining: claim, source };
         let last = anchors.by_token.iter().rfind(|anchor| anchor.token < 3).copied();

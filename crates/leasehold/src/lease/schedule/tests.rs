@@ -5,7 +5,7 @@ fn at(ms: u64) -> Moment {
 }
 
 fn renewed() -> Schedule {
-    Schedule::new(Kind::Renewed, Duration::from_secs(3), at(1_000), at(2_600))
+    Schedule::new(LeaseKind::Renewed, Duration::from_secs(3), at(1_000), at(2_600))
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn short_extension_does_not_postpone_the_renewal() {
 
 #[test]
 fn fixed_lease_is_verified_but_not_extended() {
-    let mut schedule = Schedule::new(Kind::Fixed, Duration::from_secs(3), at(1_000), at(2_600));
+    let mut schedule = Schedule::new(LeaseKind::Fixed, Duration::from_secs(3), at(1_000), at(2_600));
     assert_eq!(schedule.step(at(1_000)), Step::Renew);
     assert_eq!(schedule.begin_request(at(1_000)), Duration::from_millis(1_600));
     schedule.succeeded(at(1_000), at(2_600));

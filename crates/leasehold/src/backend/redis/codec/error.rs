@@ -5,7 +5,8 @@ use fred::error::{Error, ErrorKind};
 use super::acl;
 use crate::backend::api::BackendError;
 use crate::backend::api::BackendErrorKind::{
-    self, Absurd, Counter, Denied, Full, Protocol, Refusing, TimedOut, Unavailable, Unfit, WrongType,
+    self, BadCounter, Denied, OutOfMemory, Protocol, Refusing, TimedOut, TokenOutOfRange, Unavailable,
+    Unsupported, WrongType,
 };
 
 const CLUSTER_NODE: &str = "{server} is a Cluster node, which is not supported yet; use a standalone server";
@@ -27,7 +28,7 @@ const SERVER_ERRORS: [(&str, BackendErrorKind, bool, &str); 25] = [
     ("CLUSTERDOWN", Refusing, false, "the cluster behind {server} is down (CLUSTERDOWN); try again later"),
     ("TRYAGAIN", Refusing, false, "the cluster behind {server} is moving keys (TRYAGAIN); try again later"),
     ("ERR max number of clients", Unavailable, false, "{server} has too many connections; raise its maxclients"),
-    ("OOM", Full, false, "{server} is out of memory (OOM); free some memory or raise its maxmemory"),
+    ("OOM", OutOfMemory, false, "{server} is out of memory (OOM); free some memory or raise its maxmemory"),
     ("NOPERM", Denied, false, MISSING_PERMISSION),
     ("NOAUTH", Denied, false, "{server} requires a password; put it in the URL or use `ClientBuilder::credentials`"),
     ("WRONGPASS", Denied, false, "{server} rejected the user name or password; check both, and that the user is enabled"),
@@ -35,11 +36,11 @@ const SERVER_ERRORS: [(&str, BackendErrorKind, bool, &str); 25] = [
     ("DENIED", Denied, false, "{server} is in protected mode and accepts only local clients; set a password on it"),
     ("WRONGTYPE", WrongType, false, "a key on {server} has the wrong type: {detail}; delete it or use another name"),
     // The owner may have joined the queue.
-    ("COUNTER", Counter, true, "a fencing counter on {server} is unusable: {detail}; set it to the last issued token"),
-    ("ABSURD", Absurd, false, "{detail}; correct the token in the store"),
-    ("MOVED", Unfit, false, CLUSTER_NODE),
-    ("ASK", Unfit, false, CLUSTER_NODE),
-    ("ERR DB index is out of range", Unfit, false, "{server} has no database with that number; correct the URL"),
+    ("COUNTER", BadCounter, true, "a fencing counter on {server} is unusable: {detail}; set it to the last issued token"),
+    ("ABSURD", TokenOutOfRange, false, "{detail}; correct the token in the store"),
+    ("MOVED", Unsupported, false, CLUSTER_NODE),
+    ("ASK", Unsupported, false, CLUSTER_NODE),
+    ("ERR DB index is out of range", Unsupported, false, "{server} has no database with that number; correct the URL"),
     ("CROSSSLOT", Protocol, false, "{server} cannot use keys of several slots at once (CROSSSLOT); use one hash tag"),
     // Normally handled by sending the script's source.
     ("NOSCRIPT", Protocol, false, "{server} does not have the script (NOSCRIPT); try again"),
@@ -134,7 +135,7 @@ impl ErrorDecoder {
         }
         let message = template.replace("{server}", &self.address).replace("{rule}", &acl::rule(&self.prefix));
         let message = message.replace("{reply}", reply).replace("{detail}", detail);
-        Some(BackendError { kind, text: message, may_have_run })
+        Some(BackendError { kind, message, may_have_run })
     }
 
     /// Converts the errors whose message is the same for a command and a connection attempt.

@@ -14,7 +14,7 @@ impl Fields {
     pub(super) fn new(reply: Value) -> Result<Self, BackendError> {
         match reply {
             Value::Array(fields) => Ok(Self(fields.into_iter())),
-            _ => Err(BackendError::garbled("expected an array")),
+            _ => Err(BackendError::unexpected_reply("expected an array")),
         }
     }
 
@@ -29,7 +29,7 @@ impl Fields {
     }
 
     fn next(&mut self) -> Result<Value, BackendError> {
-        self.0.next().ok_or_else(|| BackendError::garbled("too few fields"))
+        self.0.next().ok_or_else(|| BackendError::unexpected_reply("too few fields"))
     }
 
     pub(super) fn string(&mut self) -> Result<Str, BackendError> {
@@ -43,7 +43,7 @@ impl Fields {
             _ => None,
         };
         let number = number.and_then(|number| T::try_from(number).ok());
-        number.ok_or_else(|| BackendError::garbled("invalid number"))
+        number.ok_or_else(|| BackendError::unexpected_reply("invalid number"))
     }
 
     pub(super) fn flag(&mut self) -> Result<bool, BackendError> {
@@ -74,16 +74,16 @@ impl Fields {
             "several" => Some(Holder::Several),
             kind => Some(Holder::Foreign {
                 kind: kind.to_owned(),
-                shown: if_inspected(&first),
-                print: if_inspected(&second),
+                preview: if_inspected(&first),
+                fingerprint: if_inspected(&second),
             }),
         })
     }
 
     pub(super) fn ownership(&mut self, tag: &str) -> Result<Ownership, BackendError> {
         match tag {
-            "yes" => Ok(Ownership::Yes { token: token(&self.string()?), remaining: self.duration()? }),
-            "no" => Ok(Ownership::No(self.found()?)),
+            "yes" => Ok(Ownership::Held { token: token(&self.string()?), remaining: self.duration()? }),
+            "no" => Ok(Ownership::NotHeld(self.found()?)),
             _ => Err(unknown(tag)),
         }
     }
@@ -99,13 +99,13 @@ impl Fields {
 }
 
 pub(super) fn holder(owner: &str, metadata: &str, holder_info: &str, min_hold_pending: bool) -> Holder {
-    Holder::Ours {
+    Holder::Leasehold {
         owner: owner.to_owned(),
         token: token(metadata),
         since: metadata_item(metadata, 's').map(ServerTime),
         lease: metadata_item(metadata, 'l').map(Duration::from_millis),
-        who: holder_info.to_owned(),
-        resting: min_hold_pending,
+        holder_info: holder_info.to_owned(),
+        min_hold_pending,
     }
 }
 
@@ -126,11 +126,11 @@ pub(super) fn string(value: Value) -> Result<Str, BackendError> {
         Value::String(string) => Ok(string),
         Value::Bytes(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned().into()),
         Value::Integer(number) => Ok(number.to_string().into()),
-        _ => Err(BackendError::garbled("expected a string")),
+        _ => Err(BackendError::unexpected_reply("expected a string")),
     }
 }
 
 pub(super) fn unknown(value: &str) -> BackendError {
     let excerpt: String = value.chars().take(32).collect();
-    BackendError::garbled(&format!("unknown value {excerpt:?}"))
+    BackendError::unexpected_reply(&format!("unknown value {excerpt:?}"))
 }

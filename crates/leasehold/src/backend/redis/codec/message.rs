@@ -36,12 +36,13 @@ pub(crate) fn decode(message: &str, client: Uuid, sender: Option<RunId>) -> Opti
     Some(match tag {
         "g" => {
             // A script that cannot count subscribers may have run on another process than `sender`.
-            let stamp = sender.filter(|_| !suffix.starts_with(" ?")).map(|process| Stamp { process, at });
+            let stamp =
+                sender.filter(|_| !suffix.starts_with(" ?")).map(|process| Stamp { run_id: process, at });
             Push::Grants(vec![Grant { lock, kind: Kind::Lock, owner, token, remaining, stamp }])
         }
         "e" => Push::Evicted { lock, owner, token },
         "c" => Push::CounterBroken { lock, owner },
-        "r" => Push::Resting { lock, remaining },
+        "r" => Push::MinHoldPending { lock, remaining },
         _ => {
             let kind = Kind::of_letter(tag.strip_prefix('g')?)?;
             let first = Grant { lock, kind, owner, token, remaining, stamp: None };

@@ -22,9 +22,9 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
     if !value.is_array() {
         return Ok(acquired_at(ServerTime(token(&string(value)?)), request.lease));
     }
-    let (Reply { at, mut grants, more, body: tag }, mut fields) = header(value, request.keys)?;
+    let (Reply { at, mut grants, more_to_grant: more, body: tag }, mut fields) = header(value, request.keys)?;
     let body = match &*tag {
-        "void" => AcquireReply::Void,
+        "void" => AcquireReply::OwnerEnded,
         "held" => AcquireReply::Held {
             token: fields.number()?,
             remaining: fields.duration()?,
@@ -35,20 +35,20 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
             grants.extend(sibling_grant(&contention, request));
             match &*tag {
                 "busy" => AcquireReply::Busy(contention),
-                "full" => AcquireReply::Full(contention),
+                "full" => AcquireReply::QueueFull(contention),
                 _ => AcquireReply::Queued {
                     ticket: Ticket(fields.number()?),
-                    place: fields.number()?,
-                    missing: fields.flag()?,
+                    position: fields.number()?,
+                    requeued: fields.flag()?,
                     subscribers: u64::try_from(fields.number::<i64>()?)
                         .map_or(Subscribers::Unknown, Subscribers::Count),
-                    seen: contention,
+                    contention,
                 },
             }
         }
         _ => return Err(unknown(&tag)),
     };
-    Ok(Reply { at, grants, more, body })
+    Ok(Reply { at, grants, more_to_grant: more, body })
 }
 
 /// Returns the reply for a lock that was acquired on the fast path, where the token is the server's time.
@@ -70,7 +70,7 @@ pub(crate) fn acquire_all(
             let contention = contention(&mut fields)?;
             AcquireAllReply::Busy(fields.number()?, contention)
         }
-        "void" => AcquireAllReply::Void,
+        "void" => AcquireAllReply::OwnerEnded,
         "kind" => {
             let error = wrong_kind(&fields.string()?, Kind::Lock);
             AcquireAllReply::Refused(fields.number()?, error)
@@ -96,7 +96,7 @@ pub(crate) fn vote(value: Value, request: &Vote) -> Result<Reply<VoteReply>, Bac
     let body = match &*tag {
         "yes" => yes(at, fields.number()?, fields.duration()?, fields.number()?),
         "busy" => VoteReply::Busy(contention(&mut fields)?),
-        "void" => VoteReply::Void,
+        "void" => VoteReply::OwnerEnded,
         _ => return Err(unknown(&tag)),
     };
     Ok(Reply::new(at, body))
@@ -116,10 +116,14 @@ pub(crate) fn renew(
 ) -> Result<Vec<Result<Ownership, BackendError>>, BackendError> {
     // Results are matched to holds by position, so a wrong count invalidates all of them.
     let check_count = |count| {
-        if count == batch.len() { Ok(()) } else { Err(BackendError::garbled("wrong number of renewals")) }
+        if count == batch.len() {
+            Ok(())
+        } else {
+            Err(BackendError::unexpected_reply("wrong number of renewals"))
+        }
     };
     let held =
-        |metadata: &str, hold: &Renew| Ownership::Yes { token: token(metadata), remaining: hold.lease };
+        |metadata: &str, hold: &Renew| Ownership::Held { token: token(metadata), remaining: hold.lease };
     let Value::Array(results) = value else {
         let lines = string(value)?;
         check_count(lines.split('\n').count())?;
@@ -146,15 +150,17 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>, 
         let at = if reply == "released" { 0 } else { reply.parse().map_err(|_| unknown(&reply))? };
         return Ok(Reply::new(ServerTime(at), ReleaseReply::RELEASED));
     }
-    let (Reply { at, mut grants, more, body: tag }, mut fields) = header(value, keys)?;
+    let (Reply { at, mut grants, more_to_grant: more, body: tag }, mut fields) = header(value, keys)?;
     let mut body = match &*tag {
         "released" => {
             let key = Some(fields.string()?.to_string()).filter(|key| !key.is_empty());
-            ReleaseReply::Released { broken: key, rest: Duration::ZERO }
+            ReleaseReply::Released { broken_key: key, min_hold_remaining: Duration::ZERO }
         }
-        "not" => {
-            ReleaseReply::NotHeld { found: fields.found()?, queued: fields.flag()?, before: fields.flag()? }
-        }
+        "not" => ReleaseReply::NotHeld {
+            found: fields.found()?,
+            queued: fields.flag()?,
+            already_released: fields.flag()?,
+        },
         _ => return Err(unknown(&tag)),
     };
     if keys.kind() == Kind::Lock {
@@ -163,11 +169,11 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>, 
         if let (Ok(owner), Ok(ttl)) = (owner.parse(), u64::try_from(ttl)) {
             grants.push(grant(keys, owner, token(&metadata), Duration::from_millis(ttl)));
         }
-        if let ReleaseReply::Released { rest: blocked_for, .. } = &mut body {
+        if let ReleaseReply::Released { min_hold_remaining: blocked_for, .. } = &mut body {
             *blocked_for = fields.duration()?;
         }
     }
-    Ok(Reply { at, grants, more, body })
+    Ok(Reply { at, grants, more_to_grant: more, body })
 }
 
 /// Decodes the reply to a batch of `count` operations: the server's time, then `y` or `n` for each. Returns that
@@ -186,14 +192,14 @@ pub(crate) fn batch(value: Value, count: usize) -> Result<Vec<Option<ServerTime>
 }
 
 pub(crate) fn change(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>, BackendError> {
-    let (Reply { at, grants, more, body: tag }, mut fields) = header(value, keys)?;
+    let (Reply { at, grants, more_to_grant: more, body: tag }, mut fields) = header(value, keys)?;
     let body = match &*tag {
-        "yes" => ChangeReply::Yes(fields.number()?),
+        "yes" => ChangeReply::Applied(fields.number()?),
         "busy" => ChangeReply::Busy,
-        "no" => ChangeReply::Gone,
+        "no" => ChangeReply::NotHeld,
         _ => return Err(unknown(&tag)),
     };
-    Ok(Reply { at, grants, more, body })
+    Ok(Reply { at, grants, more_to_grant: more, body })
 }
 
 pub(crate) fn inspect(value: Value) -> Result<LockSnapshot, BackendError> {
@@ -216,7 +222,7 @@ pub(crate) fn inspect_shared(value: Value, keys: &Keys) -> Result<SharedSnapshot
         let holder = holder(&owner, &fields.string()?, &fields.string()?, false);
         holds.push(ShareHold { share, remaining, holder });
     }
-    Ok(SharedSnapshot { at, used, set: capacity, waiters, holds })
+    Ok(SharedSnapshot { at, used, capacity, waiters, holds })
 }
 
 /// Reads the tag, the server's time and, for shared primitives, the grants. The tag is returned as the body.
@@ -228,7 +234,7 @@ fn header(value: Value, keys: &Keys) -> Result<(Reply<Str>, Fields), BackendErro
     }
     let mut reply = Reply::new(at, tag);
     if keys.kind() != Kind::Lock {
-        reply.more = fields.flag()?;
+        reply.more_to_grant = fields.flag()?;
         reply.grants = message::grants(&fields.string()?, keys.name(), keys.kind());
     }
     Ok((reply, fields))
@@ -240,8 +246,11 @@ fn contention(fields: &mut Fields) -> Result<Contention, BackendError> {
 
 /// Returns a grant if another owner of the same client holds this exclusive lock. Its push may have been lost.
 fn sibling_grant(contention: &Contention, request: &Acquire<'_>) -> Option<Grant> {
-    let (Kind::Lock, Some(Holder::Ours { owner, token, resting: false, .. }), Remaining::For(remaining)) =
-        (request.keys.kind(), &contention.holder, contention.remaining)
+    let (
+        Kind::Lock,
+        Some(Holder::Leasehold { owner, token, min_hold_pending: false, .. }),
+        Remaining::For(remaining),
+    ) = (request.keys.kind(), &contention.holder, contention.remaining)
     else {
         return None;
     };

@@ -56,18 +56,18 @@ impl Encoder {
         // Only the slow path reads these. They form one argument, because each argument costs the server time.
         let slow_path = format!(
             "{} {mode} {ticket} {} {} {} {} {}",
-            millis(request.claim),
-            millis(request.check_max),
+            millis(request.claim_lease),
+            millis(request.max_recheck_delay),
             request.max_waiters,
             self.client,
             if polls { "p" } else { "c" },
             self.channel(),
         );
         let args = all_keys(request.keys).arg(request.owner).arg(request.lease).arg(self.fence_ttl);
-        let args = args.arg(request.who).arg(&*slow_path);
+        let args = args.arg(request.holder_info).arg(&*slow_path);
         match request.keys.kind() {
             Kind::Lock => args,
-            kind => args.arg(kind.letter()).arg(request.share.count).arg(request.share.of),
+            kind => args.arg(kind.letter()).arg(request.share.count).arg(request.share.capacity),
         }
     }
 
@@ -75,7 +75,7 @@ impl Encoder {
     pub(crate) fn release(&self, request: &Release<'_>, run_id: Option<RunId>) -> Args {
         let args = match request.target {
             Target::Own(owner) => all_keys(request.keys).arg(owner),
-            Target::Seen { owner: target, .. } | Target::Foreign { kind: target, .. } => {
+            Target::Inspected { owner: target, .. } | Target::Foreign { kind: target, .. } => {
                 all_keys(request.keys).arg(target)
             }
         };
@@ -88,10 +88,10 @@ impl Encoder {
         let args = args.arg(self.client).arg(tombstone);
         let args = match request.target {
             Target::Own(_) => args.args(["own", "", ""]),
-            Target::Seen { owner, token } => {
+            Target::Inspected { owner, token } => {
                 args.arg("seen").arg(token).arg(&*self.channel_of(owner, run_id))
             }
-            Target::Foreign { print: fingerprint, .. } => args.args(["foreign", fingerprint, ""]),
+            Target::Foreign { fingerprint, .. } => args.args(["foreign", fingerprint, ""]),
         };
         let kind = request.keys.kind();
         args.arg(request.min_hold).args((kind != Kind::Lock).then(|| kind.letter()))
@@ -122,37 +122,46 @@ impl Encoder {
     pub(crate) fn acquire_all(&self, request: &AcquireAll<'_>) -> Args {
         let locks = request.locks.iter();
         let args = locks.clone().fold(Args::new(4 * locks.len()), |args, (keys, _)| lock_keys(args, keys));
-        args.arg(request.lease).arg(self.fence_ttl).arg(request.who).args(locks.map(|(_, owner)| *owner))
+        args.arg(request.lease)
+            .arg(self.fence_ttl)
+            .arg(request.holder_info)
+            .args(locks.map(|(_, owner)| *owner))
     }
 
     pub(crate) fn vote(&self, request: &Vote) -> Args {
         let keys = &request.keys;
-        let args = Args::new(4).arg(keys.name()).args([keys.fence(), keys.waiters()]).arg(&*request.born);
-        args.arg(request.owner).arg(request.lease).arg(self.fence_ttl).arg(&*request.who).arg(request.least)
+        let args =
+            Args::new(4).arg(keys.name()).args([keys.fence(), keys.waiters()]).arg(&*request.start_key);
+        args.arg(request.owner)
+            .arg(request.lease)
+            .arg(self.fence_ttl)
+            .arg(&*request.holder_info)
+            .arg(request.min_token)
     }
 
     pub(crate) fn adopt(&self, request: &Adopt<'_>) -> Args {
-        let args = all_keys(request.keys).arg(request.giver).arg(request.given).arg(request.owner);
-        args.args([request.lease, request.tombstone, self.fence_ttl]).arg(request.who)
+        let args =
+            all_keys(request.keys).arg(request.previous_owner).arg(request.previous_token).arg(request.owner);
+        args.args([request.lease, request.tombstone, self.fence_ttl]).arg(request.holder_info)
     }
 
     pub(crate) fn raise_token(&self, request: &RaiseToken<'_>) -> Args {
         let args = Args::new(2).arg(request.keys.name()).arg(request.keys.fence());
-        args.arg(request.owner).arg(self.fence_ttl).arg(request.past)
+        args.arg(request.owner).arg(self.fence_ttl).arg(request.above)
     }
 
     pub(crate) fn change(&self, request: &Change<'_>) -> Args {
         let args = all_keys(request.keys).arg(self.client).arg(self.fence_ttl).arg(request.owner);
         let kind = request.keys.kind().letter();
         // The operation, its amount, the capacity, the expiry and the kind.
-        match request.what {
+        match request.op {
             ChangeOp::Share(share, sequence) => {
-                args.arg("share").args([share.count, share.of, 0]).arg(kind).arg(sequence)
+                args.arg("share").args([share.count, share.capacity, 0]).arg(kind).arg(sequence)
             }
-            ChangeOp::Size(Some(size)) => args.arg("size").args([size, 0, 0]).arg(kind),
-            ChangeOp::Size(None) => args.args(["size", "", "0", "0", kind]),
+            ChangeOp::Resize(Some(size)) => args.arg("size").args([size, 0, 0]).arg(kind),
+            ChangeOp::Resize(None) => args.args(["size", "", "0", "0", kind]),
             ChangeOp::Close(count, ttl) => args.arg("set").args([count, 0, ttl.map_or(0, millis)]).arg(kind),
-            ChangeOp::Down(count) => args.arg("down").args([count, 0, 0]).arg(kind),
+            ChangeOp::CountDown(count) => args.arg("down").args([count, 0, 0]).arg(kind),
         }
     }
 
@@ -174,7 +183,7 @@ pub(crate) fn claim(request: &Claim<'_>) -> Args {
         _ => Args::new(1).arg(keys.name()),
     };
     let mode = if request.fixed { "fixed" } else { "renewed" };
-    args.arg(request.owner).arg(request.lease).arg(mode).arg(request.who)
+    args.arg(request.owner).arg(request.lease).arg(mode).arg(request.holder_info)
 }
 
 /// The client ID is sent once, and so is the lease if all holds share it.

@@ -29,8 +29,7 @@ pub(crate) struct NodeConfig {
     /// Whether to open a push connection at all.
     pub(crate) push: bool,
     /// Whether the server is asked to report changes to held locks.
-    // RENAME: track_changes
-    pub(crate) watch: bool,
+    pub(crate) track_changes: bool,
     /// The delay before a refused subscription is tried again, in case the permissions have changed.
     pub(crate) resubscribe_delay: Duration,
     /// How long a fencing counter outlives its last token. Zero selects plain tokens, whose counters never expire.
@@ -59,7 +58,7 @@ impl Default for NodeConfig {
             push_ping_interval: Duration::from_secs(5),
             push_idle_timeout: Duration::from_secs(60),
             push: true,
-            watch: true,
+            track_changes: true,
             resubscribe_delay: Duration::from_secs(300),
             fence_ttl: Duration::from_secs(60),
             label: None,

@@ -67,7 +67,7 @@ impl Connection {
         let (connection, handshake, info) = result.map_err(|error| errors.connect(&error))?;
         match unsupported_reason(&info) {
             Some(reason) => Err(BackendError::not_applied(
-                BackendErrorKind::Unfit,
+                BackendErrorKind::Unsupported,
                 format!("{} {reason}", errors.address),
             )),
             None => Ok((connection, handshake)),

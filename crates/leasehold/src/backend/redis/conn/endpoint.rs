@@ -6,7 +6,7 @@ use fred::clients::Client;
 use fred::interfaces::ClientLike;
 use fred::types::config::{Config, ServerConfig};
 
-use super::endpoint_error::BadEndpoint;
+use super::endpoint_error::EndpointError;
 use super::parse_url;
 
 /// One server and how to log in to it. The `Debug` output omits the password.
@@ -20,12 +20,12 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    pub(crate) fn from_url(url: &str) -> Result<Self, BadEndpoint> {
+    pub(crate) fn from_url(url: &str) -> Result<Self, EndpointError> {
         // fred's parser is not used. It drops parameters, panics if two crypto providers are linked, and fails if
         // one system certificate is unreadable.
         let parsed = parse_url::parse(url)?;
         if parsed.tls && !cfg!(feature = "tls") {
-            return Err(BadEndpoint::NeedsFeature { what: "TLS", feature: "tls" });
+            return Err(EndpointError::NeedsFeature { what: "TLS", feature: "tls" });
         }
         let endpoint = Self::new(parsed.config);
         #[cfg(feature = "tls")]
@@ -35,12 +35,12 @@ impl Endpoint {
 
     /// Copies the server, credentials and TLS settings of `client`. Its connection is not shared, because its
     /// traffic could delay renewals.
-    pub(crate) fn from_client(client: &Client) -> Result<Self, BadEndpoint> {
+    pub(crate) fn from_client(client: &Client) -> Result<Self, EndpointError> {
         let config = client.client_config();
         if config.server.is_clustered() {
-            Err(BadEndpoint::Unsupported("cluster"))
+            Err(EndpointError::Unsupported("cluster"))
         } else if config.server.is_sentinel() {
-            Err(BadEndpoint::Unsupported("Sentinel"))
+            Err(EndpointError::Unsupported("Sentinel"))
         } else {
             Ok(Self::new(config))
         }
@@ -68,30 +68,30 @@ impl Endpoint {
 
     /// Trusts exactly these authorities (PEM) instead of those of the system.
     #[cfg(feature = "tls")]
-    pub(crate) fn with_ca(mut self, pem: &[u8]) -> Result<Self, BadEndpoint> {
+    pub(crate) fn with_ca(mut self, pem: &[u8]) -> Result<Self, EndpointError> {
         self.tls_settings()?.set_authorities(pem)?;
         Ok(self)
     }
 
     /// Presents this certificate chain and private key (PEM) to the server.
     #[cfg(feature = "tls")]
-    pub(crate) fn with_client_certificate(mut self, chain: &[u8], key: &[u8]) -> Result<Self, BadEndpoint> {
+    pub(crate) fn with_client_certificate(mut self, chain: &[u8], key: &[u8]) -> Result<Self, EndpointError> {
         self.tls_settings()?.set_identity(chain, key)?;
         Ok(self)
     }
 
     #[cfg(feature = "tls")]
-    fn tls_settings(&mut self) -> Result<&mut super::tls::Settings, BadEndpoint> {
+    fn tls_settings(&mut self) -> Result<&mut super::tls::Settings, EndpointError> {
         if !self.uses_tls() {
             let message = "certificates were given, but the URL does not use TLS; start it with rediss://";
-            return Err(BadEndpoint::Tls(message.to_owned()));
+            return Err(EndpointError::Tls(message.to_owned()));
         }
         Ok(self.tls.get_or_insert_default())
     }
 
     /// Returns the configuration for fred.
     #[cfg_attr(not(feature = "tls"), expect(clippy::unnecessary_wraps, reason = "fails only with TLS"))]
-    pub(crate) fn config(&self) -> Result<Config, BadEndpoint> {
+    pub(crate) fn config(&self) -> Result<Config, EndpointError> {
         #[cfg(feature = "tls")]
         if let Some(tls) = &self.tls {
             return Ok(Config { tls: Some(tls.config()?), ..self.config.clone() });

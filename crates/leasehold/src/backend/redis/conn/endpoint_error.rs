@@ -2,8 +2,7 @@
 
 /// Why an endpoint cannot be used. Never repeats the URL, which may contain a password.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-// RENAME: EndpointError
-pub(crate) enum BadEndpoint {
+pub(crate) enum EndpointError {
     #[error(
         "the URL is not understood ({0}); use redis://[user:password@]host[:port][/database], \
          rediss:// for TLS, or redis+unix:///path/to/socket"

@@ -10,7 +10,7 @@ use fred::types::config::{Config, ServerConfig};
 use percent_encoding::percent_decode_str;
 use url::{Host, ParseError, Position, Url};
 
-use super::endpoint_error::BadEndpoint::{self, Malformed, Parameter, Unsupported};
+use super::endpoint_error::EndpointError::{self, Malformed, Parameter, Unsupported};
 
 const DEFAULT_PORT: u16 = 6379;
 
@@ -21,7 +21,7 @@ pub(super) struct Parsed {
     pub(super) tls: bool,
 }
 
-pub(super) fn parse(input: &str) -> Result<Parsed, BadEndpoint> {
+pub(super) fn parse(input: &str) -> Result<Parsed, EndpointError> {
     if input.starts_with('/') {
         // A path is literal, so these parameters would become part of the file name.
         if input.split_once('?').is_some_and(|(_, query)| query.contains('=')) {
@@ -32,7 +32,7 @@ pub(super) fn parse(input: &str) -> Result<Parsed, BadEndpoint> {
     let has_scheme = input.contains("://");
     let input = if has_scheme { Cow::from(input) } else { format!("redis://{input}").into() };
     let url = Url::parse(&input).map_err(|error| match error {
-        ParseError::InvalidPort if input.contains('@') => BadEndpoint::Unescaped,
+        ParseError::InvalidPort if input.contains('@') => EndpointError::Unescaped,
         ParseError::InvalidPort => Malformed("invalid port"),
         ParseError::EmptyHost => Malformed("no host; use localhost for a socket with credentials"),
         ParseError::RelativeUrlWithoutBase => Malformed("unknown scheme"),
@@ -46,7 +46,7 @@ pub(super) fn parse(input: &str) -> Result<Parsed, BadEndpoint> {
     from_url(&url).map_err(|error| match error {
         Parameter { ref name, .. } if matches!(&**name, "username" | "user" | "password" | "pass") => error,
         // An unescaped `/`, `?` or `#` ends a password early, and its rest is read as a path or a parameter name.
-        Malformed(_) | Parameter { .. } if has_stray_at_sign(&url) => BadEndpoint::Unescaped,
+        Malformed(_) | Parameter { .. } if has_stray_at_sign(&url) => EndpointError::Unescaped,
         error => error,
     })
 }
@@ -57,7 +57,7 @@ fn has_stray_at_sign(url: &Url) -> bool {
     url[start..].contains('@')
 }
 
-fn from_url(url: &Url) -> Result<Parsed, BadEndpoint> {
+fn from_url(url: &Url) -> Result<Parsed, EndpointError> {
     let scheme = if url.scheme() == "unix" { "redis+unix" } else { url.scheme() };
     let (family, kind) = scheme.split_once(['+', '-']).unwrap_or((scheme, ""));
     let tls_scheme = match family {
@@ -106,7 +106,7 @@ struct Options {
 
 impl Options {
     /// Applies one `name=value` pair.
-    fn apply(&mut self, parameter: &str) -> Result<(), BadEndpoint> {
+    fn apply(&mut self, parameter: &str) -> Result<(), EndpointError> {
         let Some((name, value)) = parameter.split_once('=') else {
             return Err(match parameter {
                 "db" | "ssl" | "tls" => Parameter { name: parameter.to_owned(), problem: "needs a value" },
@@ -160,7 +160,7 @@ fn boolean(value: &str) -> Result<bool, &'static str> {
     }
 }
 
-fn tcp(url: &Url) -> Result<ServerConfig, BadEndpoint> {
+fn tcp(url: &Url) -> Result<ServerConfig, EndpointError> {
     let host = match url.host() {
         None => return Err(Malformed("no host")),
         // The `url` crate allows nearly anything here, such as `host,password=secret`.
@@ -170,7 +170,7 @@ fn tcp(url: &Url) -> Result<ServerConfig, BadEndpoint> {
     Ok(ServerConfig::new_centralized(host, url.port().unwrap_or(DEFAULT_PORT)))
 }
 
-fn path_database(url: &Url) -> Result<Option<u8>, BadEndpoint> {
+fn path_database(url: &Url) -> Result<Option<u8>, EndpointError> {
     match url.path().strip_prefix('/').unwrap_or_default() {
         "" => Ok(None),
         number => number.parse().map(Some).map_err(|_| Malformed("the path must be a database, /0 to /255")),
@@ -178,10 +178,10 @@ fn path_database(url: &Url) -> Result<Option<u8>, BadEndpoint> {
 }
 
 /// The host of a socket URL is ignored: the URL syntax requires one after credentials.
-fn socket_path(url: &Url) -> Result<String, BadEndpoint> {
+fn socket_path(url: &Url) -> Result<String, EndpointError> {
     let path = url.path();
     if path.contains("@localhost/") || (path.contains('@') && url.port().is_some()) {
-        Err(BadEndpoint::Unescaped)
+        Err(EndpointError::Unescaped)
     } else if path.starts_with('/') {
         decode(path)
     } else {
@@ -191,16 +191,16 @@ fn socket_path(url: &Url) -> Result<String, BadEndpoint> {
 
 #[cfg(feature = "unix-sockets")]
 #[expect(clippy::unnecessary_wraps, reason = "fails without the feature")]
-fn socket(path: &str) -> Result<ServerConfig, BadEndpoint> {
+fn socket(path: &str) -> Result<ServerConfig, EndpointError> {
     Ok(ServerConfig::Unix { path: path.into() })
 }
 
 #[cfg(not(feature = "unix-sockets"))]
-fn socket(_path: &str) -> Result<ServerConfig, BadEndpoint> {
-    Err(BadEndpoint::NeedsFeature { what: "Unix sockets", feature: "unix-sockets" })
+fn socket(_path: &str) -> Result<ServerConfig, EndpointError> {
+    Err(EndpointError::NeedsFeature { what: "Unix sockets", feature: "unix-sockets" })
 }
 
-fn decode(encoded: &str) -> Result<String, BadEndpoint> {
+fn decode(encoded: &str) -> Result<String, EndpointError> {
     let decoded = percent_decode_str(encoded).decode_utf8();
     decoded.map(Cow::into_owned).map_err(|_| Malformed("a percent-escape is not UTF-8: write `%` as %25"))
 }

@@ -11,7 +11,7 @@ use fred::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use fred::rustls::{self, ClientConfig, RootCertStore};
 use fred::types::config::{TlsConfig, TlsConnector};
 
-use super::endpoint_error::BadEndpoint;
+use super::endpoint_error::EndpointError;
 
 /// The trusted certificate authorities and the client certificate.
 #[derive(Clone, Default)]
@@ -29,7 +29,7 @@ struct Identity {
 
 impl Settings {
     /// Trusts exactly the authorities in `pem`.
-    pub(super) fn set_authorities(&mut self, pem: &[u8]) -> Result<(), BadEndpoint> {
+    pub(super) fn set_authorities(&mut self, pem: &[u8]) -> Result<(), EndpointError> {
         const WHAT: &str = "the CA certificates";
         let mut roots = RootCertStore::empty();
         for certificate in certificates(pem).map_err(|cause| unusable(WHAT, cause))? {
@@ -40,7 +40,7 @@ impl Settings {
     }
 
     /// Presents the certificate chain in `chain` to the server.
-    pub(super) fn set_identity(&mut self, chain: &[u8], key: &[u8]) -> Result<(), BadEndpoint> {
+    pub(super) fn set_identity(&mut self, chain: &[u8], key: &[u8]) -> Result<(), EndpointError> {
         let identity = Identity {
             chain: certificates(chain).map_err(|cause| unusable("the client certificate", cause))?,
             key: private_key(key).map_err(|cause| unusable("the private key", cause))?,
@@ -51,21 +51,21 @@ impl Settings {
         Ok(())
     }
 
-    pub(super) fn config(&self) -> Result<TlsConfig, BadEndpoint> {
+    pub(super) fn config(&self) -> Result<TlsConfig, EndpointError> {
         let roots = self.roots.clone().map_or_else(system_roots, Ok)?;
         Ok(TlsConnector::from(client_config(roots, self.identity.as_deref())?).into())
     }
 }
 
 /// Loads the system's certificate authorities, skipping unreadable ones.
-fn system_roots() -> Result<Arc<RootCertStore>, BadEndpoint> {
+fn system_roots() -> Result<Arc<RootCertStore>, EndpointError> {
     let found = fred::rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
     let (added, ignored) = roots.add_parsable_certificates(found.certs);
     tracing::debug!(added, ignored, errors = found.errors.len(), "loaded the system's CA certificates");
     if roots.is_empty() {
         let message = "this system has no CA certificates; supply the certificate of the server's CA";
-        return Err(BadEndpoint::Tls(message.to_owned()));
+        return Err(EndpointError::Tls(message.to_owned()));
     }
     Ok(Arc::new(roots))
 }
@@ -73,14 +73,14 @@ fn system_roots() -> Result<Arc<RootCertStore>, BadEndpoint> {
 fn client_config(
     roots: Arc<RootCertStore>,
     identity: Option<&Identity>,
-) -> Result<ClientConfig, BadEndpoint> {
+) -> Result<ClientConfig, EndpointError> {
     // rustls 0.23.48 deprecated ring because it has no post-quantum algorithms. Switching to aws-lc would make the
     // build much heavier. To use another provider, pass a configured fred client.
     #[allow(deprecated, reason = "ring is chosen deliberately")]
     let provider = ring::default_provider();
     let builder = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
-        .map_err(|error| BadEndpoint::Tls(format!("cannot set up TLS: {error}")))?
+        .map_err(|error| EndpointError::Tls(format!("cannot set up TLS: {error}")))?
         .with_root_certificates(roots);
     let Some(Identity { chain, key }) = identity else { return Ok(builder.with_no_client_auth()) };
     builder.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(|error| match error {
@@ -140,6 +140,6 @@ fn contains(haystack: &[u8], needle: &[u8]) -> bool {
     haystack.windows(needle.len()).any(|window| window == needle)
 }
 
-fn unusable(what: &str, cause: &str) -> BadEndpoint {
-    BadEndpoint::Tls(format!("cannot use {what}: {cause}"))
+fn unusable(what: &str, cause: &str) -> EndpointError {
+    EndpointError::Tls(format!("cannot use {what}: {cause}"))
 }

@@ -27,13 +27,12 @@ use crate::base::key::{Keys, Kind};
 use crate::base::owner::OwnerId;
 
 /// The backend for one server. Dropping it ends its tasks and closes its connections.
-// RENAME: RedisNode
-pub(crate) struct RedisServer {
+pub(crate) struct RedisNode {
     pub(super) state: Arc<NodeState>,
     pub(super) tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
-impl RedisServer {
+impl RedisNode {
     /// Calls a script over the link of the current task.
     async fn call(
         &self,
@@ -50,13 +49,13 @@ impl RedisServer {
     }
 }
 
-impl Drop for RedisServer {
+impl Drop for RedisNode {
     fn drop(&mut self) {
         self.state.closed.cancel();
     }
 }
 
-impl Backend for RedisServer {
+impl Backend for RedisNode {
     fn acquire<'a>(&'a self, request: Acquire<'a>, timeout: Duration) -> Call<'a, Reply<AcquireReply>> {
         let (state, Acquire { keys, owner, lease, mode, .. }) = (&*self.state, request);
         Box::pin(async move {
@@ -72,8 +71,11 @@ impl Backend for RedisServer {
                 && !state.config.fence_ttl.is_zero()
                 && batch::accepts(state, link, keys)
             {
-                let op =
-                    BatchOp { keys: keys.clone(), owner, acquire: Some((lease, request.who.to_owned())) };
+                let op = BatchOp {
+                    keys: keys.clone(),
+                    owner,
+                    acquire: Some((lease, request.holder_info.to_owned())),
+                };
                 if let Some(at) = Box::pin(batch::submit(state, link, op, timeout)).await? {
                     return Ok(reply::acquired_at(at, lease));
                 }
@@ -111,7 +113,7 @@ impl Backend for RedisServer {
             let value = state.call(Link::Background, script, timeout, || request::renew(batch)).await?;
             let results = reply::renew(value, batch, |error| {
                 state.check_demotion(error);
-                state.errors.reply(error).unwrap_or_else(|| BackendError::garbled(error))
+                state.errors.reply(error).unwrap_or_else(|| BackendError::unexpected_reply(error))
             })?;
             tracking::track(state, batch, &results);
             Ok(results)
@@ -214,7 +216,7 @@ impl Backend for RedisServer {
     }
 }
 
-impl ExtendedOps for RedisServer {
+impl ExtendedOps for RedisNode {
     fn acquire_all<'a>(
         &'a self,
         request: AcquireAll<'a>,
@@ -254,7 +256,7 @@ impl ExtendedOps for RedisServer {
     }
 }
 
-impl Voter for RedisServer {
+impl Voter for RedisNode {
     fn vote<'a>(&'a self, request: &'a Vote, timeout: Duration) -> Call<'a, Reply<VoteReply>> {
         Box::pin(async move {
             reply::vote(

@@ -12,8 +12,7 @@ use crate::backend::redis::codec::request::BatchOp;
 use crate::base::key::Keys;
 
 /// An operation is batched only if at least this many others are in flight.
-// RENAME: BATCH_THRESHOLD
-pub(crate) const FEW: usize = 8;
+pub(crate) const BATCH_THRESHOLD: usize = 8;
 
 /// The server's time if the batch applied the operation, or `None` if it must be sent individually.
 pub(super) type BatchResult = Result<Option<ServerTime>, BackendError>;
@@ -39,7 +38,10 @@ pub(super) struct BatchQueue {
 impl BatchQueue {
     /// Counts an operation as in flight until the returned value is dropped.
     pub(super) fn start_op(&self) -> InFlight<'_> {
-        InFlight { queue: self, under_load: self.in_flight.fetch_add(1, Ordering::Relaxed) >= FEW }
+        InFlight {
+            queue: self,
+            under_load: self.in_flight.fetch_add(1, Ordering::Relaxed) >= BATCH_THRESHOLD,
+        }
     }
 }
 

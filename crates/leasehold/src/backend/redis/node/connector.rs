@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::backend::RedisServer;
+use super::backend::RedisNode;
 use super::push_state::{PushState, TrackingTarget};
 use super::state::NodeState;
 use super::{batch, subscriber, supervise, tracking};
@@ -25,8 +25,7 @@ use crate::base::backoff::Rng;
 /// The settings that all connections of one client share.
 #[derive(Clone)]
 pub(crate) struct Connector {
-    // RENAME: config
-    pub(crate) tuning: NodeConfig,
+    pub(crate) config: NodeConfig,
     pub(crate) client: Uuid,
     pub(crate) prefix: String,
     pub(crate) pushes: PushHandler,
@@ -40,19 +39,19 @@ impl Connector {
     #[cfg(test)]
     pub(crate) fn for_test(config: NodeConfig, client: Uuid, prefix: &str, pushes: PushHandler) -> Self {
         let background = Background::on_current_runtime();
-        Self { tuning: config, client, prefix: prefix.to_owned(), pushes, background, foreground: None }
+        Self { config, client, prefix: prefix.to_owned(), pushes, background, foreground: None }
     }
 
     /// Connects for commands, and fails if the first attempt does. The push connection is opened on demand.
-    pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<RedisServer>, BackendError> {
+    pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Arc<RedisNode>, BackendError> {
         let node = self.connect_lazy(endpoint)?;
         node.state.connected().await?;
         Ok(node)
     }
 
     /// Returns at once, and keeps trying to connect in the background.
-    pub(crate) fn connect_lazy(&self, endpoint: &Endpoint) -> Result<Arc<RedisServer>, BackendError> {
-        let Self { tuning: config, client, prefix, pushes, background, foreground } = self.clone();
+    pub(crate) fn connect_lazy(&self, endpoint: &Endpoint) -> Result<Arc<RedisNode>, BackendError> {
+        let Self { config, client, prefix, pushes, background, foreground } = self.clone();
         let (keys_to_track, tracking_queue) = mpsc::channel(tracking::QUEUE_CAPACITY);
         let state = Arc::new(NodeState {
             links: Links::new(foreground.as_ref().map(Handle::id)),
@@ -85,7 +84,7 @@ impl Connector {
             tasks.push(runtime.spawn(supervise::run(Arc::clone(&state), Link::Foreground)));
             tasks.push(runtime.spawn(batch::run(Arc::clone(&state), Link::Foreground)));
         }
-        Ok(Arc::new(RedisServer { state, tasks: Mutex::new(tasks) }))
+        Ok(Arc::new(RedisNode { state, tasks: Mutex::new(tasks) }))
     }
 
     /// Spawns a task whose requests use the same command connection as those of the current task.

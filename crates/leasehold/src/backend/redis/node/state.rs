@@ -137,7 +137,7 @@ impl NodeState {
 
     /// Returns `true` if change tracking is enabled, and the server has not refused it.
     pub(super) fn tracks_changes(&self) -> bool {
-        self.config.watch && self.push.status() != PushStatus::Refused && !self.tracking.is_refused()
+        self.config.track_changes && self.push.status() != PushStatus::Refused && !self.tracking.is_refused()
     }
 
     /// Reconnects if an error reply shows that the server is a replica, because its address may have moved.
@@ -163,7 +163,7 @@ impl NodeState {
         }
         let session = match self.links.pick(link) {
             Some(session) => session,
-            None => Box::pin(self.session(link, limit.within)).await?,
+            None => Box::pin(self.session(link, limit.overdue_after)).await?,
         };
         let mut with_source = self.links.round_trip() >= SLOW_LINK && session.is_first_use(&script.sha);
         let started = clock::now();
@@ -200,7 +200,7 @@ impl NodeState {
         arguments: Vec<Bytes>,
         limit: Timeout,
     ) -> Result<Value, Error> {
-        let (sent, overdue_after) = (clock::now(), self.adapt(limit.within));
+        let (sent, overdue_after) = (clock::now(), self.adapt(limit.overdue_after));
         let mut reply = std::pin::pin!(async {
             tokio::select! {
                 biased;

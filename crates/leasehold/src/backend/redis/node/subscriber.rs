@@ -81,7 +81,7 @@ impl Subscriber<'_> {
             }
             // Waiters may have missed a message, or are still registered on the server as polling.
             if std::mem::replace(&mut reopened, true) || previous.polls() {
-                self.handler.tell(Push::Missed);
+                self.handler.notify(Push::Missed);
             }
             let end = self.serve(&mut subscription).await;
             state.push.status.send_replace(PushStatus::Closed);
@@ -220,7 +220,7 @@ impl Subscriber<'_> {
     fn start_polling(&self, status: PushStatus) {
         if !self.state.push.status.send_replace(status).polls() {
             // Existing waiters expect a message, and would sleep through their grant.
-            self.handler.tell(Push::Missed);
+            self.handler.notify(Push::Missed);
         }
     }
 
@@ -230,7 +230,7 @@ impl Subscriber<'_> {
         loop {
             tokio::select! {
                 () = &mut work => return,
-                () = self.state.push.reconnected.notified() => self.handler.tell(Push::Missed),
+                () = self.state.push.reconnected.notified() => self.handler.notify(Push::Missed),
             }
         }
     }
@@ -257,7 +257,7 @@ impl Subscriber<'_> {
                     Ok(message) => self.dispatch(&message, *run_id),
                     Err(RecvError::Lagged(lost)) => {
                         debug!(server = self.state.address(), lost, "the push buffer overflowed");
-                        self.handler.tell(Push::Missed);
+                        self.handler.notify(Push::Missed);
                     }
                     Err(RecvError::Closed) => return End::Broken("the message stream ended"),
                 },
@@ -268,7 +268,7 @@ impl Subscriber<'_> {
                         Err(RecvError::Lagged(_)) => Vec::new(),
                         Err(RecvError::Closed) => return End::Broken("the invalidation stream ended"),
                     };
-                    self.handler.tell(Push::Changed(keys.into_iter().filter_map(Key::into_string).collect()));
+                    self.handler.notify(Push::Changed(keys.into_iter().filter_map(Key::into_string).collect()));
                 }
                 end = &mut monitor => return end,
                 _ = &mut *task => return End::Broken("the connection ended"),
@@ -277,7 +277,7 @@ impl Subscriber<'_> {
                     if self.subscribe(client).await.is_err() {
                         return End::Broken("the subscription was not confirmed");
                     }
-                    self.handler.tell(Push::Missed);
+                    self.handler.notify(Push::Missed);
                 }
             }
         }
@@ -303,7 +303,7 @@ impl Subscriber<'_> {
             payload.and_then(|payload| message::decode(payload, self.state.encoder.client, sender))
         {
             tracing::trace!(?push, "push");
-            self.handler.tell(push);
+            self.handler.notify(push);
         } else {
             // Any client with access to the channel can publish to it.
             debug!(server = self.state.address(), "ignoring a malformed push message");

@@ -26,8 +26,9 @@ pub(super) fn track(state: &NodeState, batch: &[Renew], results: &[Result<Owners
     if !state.tracks_changes() {
         return;
     }
-    let renewed = batch.iter().zip(results).filter(|(_, result)| matches!(result, Ok(Ownership::Yes { .. })));
-    let keys: Vec<_> = renewed.filter(|(hold, _)| hold.watch).map(|(hold, _)| hold.keys.name()).collect();
+    let renewed =
+        batch.iter().zip(results).filter(|(_, result)| matches!(result, Ok(Ownership::Held { .. })));
+    let keys: Vec<_> = renewed.filter(|(hold, _)| hold.track).map(|(hold, _)| hold.keys.name()).collect();
     if !keys.is_empty() {
         state.push.note_needed(batch.iter().map(|hold| hold.lease).max().unwrap_or_default());
         let _ = state.keys_to_track.try_send(to_bytes(&keys));

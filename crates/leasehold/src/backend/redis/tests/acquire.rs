@@ -8,14 +8,14 @@ async fn writes_metadata_and_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "free");
-    let mut client = Client::of(&server).await;
-    let owner = client.owner();
-    let reply = client.take(&keys, owner, Mode::Try).await.unwrap();
+    let mut client = Client::new(&server).await;
+    let owner = client.new_owner();
+    let reply = client.acquire(&keys, owner, Mode::Try).await.unwrap();
     let (token, remaining, unclaimed) = expect_held(&reply);
     assert_eq!((remaining, unclaimed), (LEASE, false));
     assert_eq!(token, reply.at.0, "the first token is the server time");
 
-    let hash = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
+    let hash = admin_call(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     let value_of = |name: &str| hash.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone());
     assert_eq!(hash.len(), 4);
     assert_eq!(value_of(&owner.to_string()).as_deref(), Some("1"), "the field that Redisson uses");
@@ -28,8 +28,8 @@ async fn writes_metadata_and_expiry() {
             "{field}: {value}"
         );
     }
-    assert_eq!(ask(&mut admin, &["OBJECT", "ENCODING", keys.name()]).await.text(), "listpack");
-    assert_eq!(ask(&mut admin, &["GET", &keys.fence().concat()]).await.text(), token.to_string());
+    assert_eq!(admin_call(&mut admin, &["OBJECT", "ENCODING", keys.name()]).await.text(), "listpack");
+    assert_eq!(admin_call(&mut admin, &["GET", &keys.fence().concat()]).await.text(), token.to_string());
     assert_all_expire(&server).await;
 }
 
@@ -38,39 +38,45 @@ async fn repeated_acquire_does_not_extend_the_lease() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "again");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, token) = client.hold(&keys).await;
-    ask(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
+    admin_call(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
     for mode in [Mode::Try, Mode::Wait(None), Mode::Wait(Some(Ticket(7)))] {
-        let (same, remaining, unclaimed) = expect_held(&client.take(&keys, owner, mode).await.unwrap());
+        let (same, remaining, unclaimed) = expect_held(&client.acquire(&keys, owner, mode).await.unwrap());
         assert_eq!((same, unclaimed), (token, false));
         assert!(remaining <= Duration::from_secs(5));
     }
-    assert_eq!(ask(&mut admin, &["EXISTS", &keys.queue().concat()]).await.int(), 0);
+    assert_eq!(admin_call(&mut admin, &["EXISTS", &keys.queue().concat()]).await.int(), 0);
 }
 
 #[tokio::test]
 async fn busy_reply_describes_the_holder() {
     let server = TestServer::start().await;
     let keys = keys(&server, "busy");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
     let (first, token) = a.hold(&keys).await;
-    let other = b.owner();
-    let reply = b.take(&keys, other, Mode::Try).await.unwrap();
+    let other = b.new_owner();
+    let reply = b.acquire(&keys, other, Mode::Try).await.unwrap();
     let AcquireReply::Busy(Contention { remaining: Remaining::For(_), holder: Some(holder) }) = reply.body
     else {
         panic!("{:?}", reply.body)
     };
-    let Holder::Ours { owner, token: shown, since: Some(_), lease: Some(LEASE), who, resting: false } =
-        holder
+    let Holder::Leasehold {
+        owner,
+        token: shown,
+        since: Some(_),
+        lease: Some(LEASE),
+        holder_info: who,
+        min_hold_pending: false,
+    } = holder
     else {
         panic!("{holder:?}")
     };
     assert_eq!((owner, shown, who.as_str()), (first.to_string(), token, "wtest"));
     assert!(reply.grants.is_empty());
     // If the caller is another owner of the holder's client, the reply also carries the hold as a grant.
-    let second = a.owner();
-    let grant = single_grant(a.take(&keys, second, Mode::Try).await.unwrap()).unwrap();
+    let second = a.new_owner();
+    let grant = single_grant(a.acquire(&keys, second, Mode::Try).await.unwrap()).unwrap();
     assert_eq!((grant.owner, grant.token), (first, token));
 }
 
@@ -79,30 +85,39 @@ async fn waiters_keep_their_queue_position() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "line");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
     let _ = a.hold(&keys).await;
-    b.listen().await;
-    let (one, first) = b.wait(&keys).await;
-    let (_, second) = b.wait(&keys).await;
+    b.ensure_subscribed().await;
+    let (one, first) = b.enqueue(&keys).await;
+    let (_, second) = b.enqueue(&keys).await;
     assert!(first < second);
     for mode in [Mode::Wait(None), Mode::Wait(Some(first))] {
-        let reply = b.take(&keys, one, mode).await.unwrap();
-        let AcquireReply::Queued { ticket, place, missing, subscribers, seen } = reply.body else { panic!() };
+        let reply = b.acquire(&keys, one, mode).await.unwrap();
+        let AcquireReply::Queued {
+            ticket,
+            position: place,
+            requeued: missing,
+            subscribers,
+            contention: seen,
+        } = reply.body
+        else {
+            panic!()
+        };
         assert_eq!((ticket, place, missing, subscribers), (first, 0, false, Subscribers::Count(1)));
         assert!(matches!(seen.remaining, Remaining::For(left) if left > Duration::from_secs(20)));
     }
     // A deleted queue is rebuilt in its original order from the waiters' tickets.
-    ask(&mut admin, &["DEL", &keys.queue().concat(), &keys.waiters().concat()]).await;
-    let (late, _) = b.wait(&keys).await;
-    let reply = b.take(&keys, one, Mode::Wait(Some(first))).await.unwrap();
+    admin_call(&mut admin, &["DEL", &keys.queue().concat(), &keys.waiters().concat()]).await;
+    let (late, _) = b.enqueue(&keys).await;
+    let reply = b.acquire(&keys, one, Mode::Wait(Some(first))).await.unwrap();
     assert!(
-        matches!(reply.body, AcquireReply::Queued { place: 0, missing: true, ticket, .. } if ticket == first)
+        matches!(reply.body, AcquireReply::Queued { position: 0, requeued: true, ticket, .. } if ticket == first)
     );
-    let reply = b.take(&keys, late, Mode::Wait(None)).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Queued { place: 1, .. }));
+    let reply = b.acquire(&keys, late, Mode::Wait(None)).await.unwrap();
+    assert!(matches!(reply.body, AcquireReply::Queued { position: 1, .. }));
     assert_all_expire(&server).await;
     // A waiter entry must stay under 64 bytes. Longer values make the waiters hash about 50% larger.
-    for (field, value) in ask(&mut admin, &["HGETALL", &keys.waiters().concat()]).await.pairs() {
+    for (field, value) in admin_call(&mut admin, &["HGETALL", &keys.waiters().concat()]).await.pairs() {
         assert!(!field.starts_with("w:") || value.len() < 64, "{field} = {value}");
     }
 }
@@ -111,16 +126,16 @@ async fn waiters_keep_their_queue_position() {
 async fn tombstone_rejects_its_owner() {
     let server = TestServer::start().await;
     let keys = keys(&server, "void");
-    let mut client = Client::of(&server).await;
-    let owner = client.owner();
+    let mut client = Client::new(&server).await;
+    let owner = client.new_owner();
     let minute = Some(Duration::from_secs(60));
-    let reply = client.pass(&keys, Target::Own(owner), minute).await.unwrap();
+    let reply = client.release_target(&keys, Target::Own(owner), minute).await.unwrap();
     assert!(matches!(
         reply.body,
-        ReleaseReply::NotHeld { queued: false, before: false, found: Found::Absent }
+        ReleaseReply::NotHeld { queued: false, already_released: false, found: Found::Absent }
     ));
     for mode in [Mode::Try, Mode::Wait(None)] {
-        assert!(matches!(client.take(&keys, owner, mode).await.unwrap().body, AcquireReply::Void));
+        assert!(matches!(client.acquire(&keys, owner, mode).await.unwrap().body, AcquireReply::OwnerEnded));
     }
     client.hold(&keys).await;
     assert_all_expire(&server).await;
@@ -131,15 +146,19 @@ async fn try_acquire_overtakes_unreachable_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "dead");
-    let (mut a, mut unsubscribed) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut a, mut unsubscribed) = (Client::new(&server).await, Client::new(&server).await);
     let _ = a.hold(&keys).await;
-    let (waiting, _) = unsubscribed.wait(&keys).await;
-    ask(&mut admin, &["DEL", keys.name()]).await;
+    let (waiting, _) = unsubscribed.enqueue(&keys).await;
+    admin_call(&mut admin, &["DEL", keys.name()]).await;
     let _ = a.hold(&keys).await;
-    assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 1, "the waiter stays queued");
-    ask(&mut admin, &["DEL", keys.name()]).await;
+    assert_eq!(
+        admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
+        1,
+        "the waiter stays queued"
+    );
+    admin_call(&mut admin, &["DEL", keys.name()]).await;
     // A waiter without a subscription still gets the lock in the reply to its own recheck.
-    let reply = unsubscribed.take(&keys, waiting, Mode::Wait(None)).await.unwrap();
+    let reply = unsubscribed.acquire(&keys, waiting, Mode::Wait(None)).await.unwrap();
     assert_eq!(expect_held(&reply).1, CLAIM);
     assert!(expect_held(&reply).2, "the grant needs a claim");
     assert_all_expire(&server).await;
@@ -149,7 +168,7 @@ async fn try_acquire_overtakes_unreachable_waiters() {
 async fn foreign_value_blocks_the_lock_and_is_described() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     for (name, args, kind) in [
         ("s", &["SET", "t", "a value"][..], "string"),
         ("h", &["HSET", "t", "3f:1", "1"], "hash"),
@@ -157,22 +176,24 @@ async fn foreign_value_blocks_the_lock_and_is_described() {
     ] {
         let keys = keys(&server, name);
         let args: Vec<&str> = args.iter().map(|arg| if *arg == "t" { keys.name() } else { arg }).collect();
-        ask(&mut admin, &args).await;
-        let owner = client.owner();
-        let reply = client.take(&keys, owner, Mode::Wait(None)).await.unwrap();
-        let AcquireReply::Queued { seen, .. } = reply.body else { panic!("{:?}", reply.body) };
+        admin_call(&mut admin, &args).await;
+        let owner = client.new_owner();
+        let reply = client.acquire(&keys, owner, Mode::Wait(None)).await.unwrap();
+        let AcquireReply::Queued { contention: seen, .. } = reply.body else { panic!("{:?}", reply.body) };
         assert_eq!(seen.remaining, Remaining::NoExpiry);
         assert!(matches!(seen.holder, Some(Holder::Foreign { kind: shown, .. }) if shown == kind));
-        let snapshot = client.server.inspect(&keys, WITHIN).await.unwrap();
+        let snapshot = client.server.inspect(&keys, TIMEOUT).await.unwrap();
         assert_eq!((snapshot.remaining, snapshot.waiters), (Remaining::NoExpiry, 1));
-        let Some(Holder::Foreign { shown, print, .. }) = snapshot.holder else { panic!() };
+        let Some(Holder::Foreign { preview: shown, fingerprint: print, .. }) = snapshot.holder else {
+            panic!()
+        };
         assert_eq!(print.len(), if kind == "list" { 0 } else { 40 });
         assert_eq!(
             shown,
             ["a value", "3f:1=1", ""][["s", "h", "l"].iter().position(|n| *n == name).unwrap()]
         );
         // The waiter can cancel.
-        let reply = client.pass(&keys, Target::Own(owner), None).await.unwrap();
+        let reply = client.release_target(&keys, Target::Own(owner), None).await.unwrap();
         assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: true, found: Found::Foreign, .. }));
     }
 }
@@ -182,24 +203,24 @@ async fn sixteen_digit_tokens_keep_their_precision() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "digits");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     // The counter is ahead of the clock, so tokens come from INCR. Lua's `%.14g` would drop the last digits.
     let mut last = 8_999_999_999_999_990_u64;
-    ask(&mut admin, &["SET", &keys.fence().concat(), &last.to_string()]).await;
+    admin_call(&mut admin, &["SET", &keys.fence().concat(), &last.to_string()]).await;
     for _ in 0..9 {
         let (owner, token) = client.hold(&keys).await;
         assert_eq!(token, last + 1);
-        assert_eq!(expect_held(&client.take(&keys, owner, Mode::Try).await.unwrap()).0, token);
+        assert_eq!(expect_held(&client.acquire(&keys, owner, Mode::Try).await.unwrap()).0, token);
         assert!(
-            matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Yes { token: actual, .. }) if actual == token)
+            matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Held { token: actual, .. }) if actual == token)
         );
         assert!(
-            matches!(client.claim(&keys, owner, false).await, Ownership::Yes { token: actual, .. } if actual == token)
+            matches!(client.claim(&keys, owner, false).await, Ownership::Held { token: actual, .. } if actual == token)
         );
-        let snapshot = client.server.inspect(&keys, WITHIN).await.unwrap().holder;
-        assert!(matches!(snapshot, Some(Holder::Ours { token: actual, .. }) if actual == token));
+        let snapshot = client.server.inspect(&keys, TIMEOUT).await.unwrap().holder;
+        assert!(matches!(snapshot, Some(Holder::Leasehold { token: actual, .. }) if actual == token));
         // A hand-over that is reported in the release reply.
-        let (waiter, ticket) = client.wait(&keys).await;
+        let (waiter, ticket) = client.enqueue(&keys).await;
         assert!(ticket.0 > 1_700_000_000_000_000);
         let grant = single_grant(client.release(&keys, owner).await).unwrap();
         assert_eq!((grant.owner, grant.token), (waiter, token + 1));
@@ -221,7 +242,7 @@ async fn sequential_counter_starts_at_one_and_never_expires() {
         assert_eq!(issued, token);
         client.release(&keys, owner).await;
     }
-    assert_eq!(ask(&mut admin, &["PTTL", &keys.fence().concat()]).await.int(), -1);
+    assert_eq!(admin_call(&mut admin, &["PTTL", &keys.fence().concat()]).await.int(), -1);
 }
 
 #[tokio::test]
@@ -229,13 +250,13 @@ async fn tickets_increase_when_the_clock_goes_back() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "ahead");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     client.hold(&keys).await;
-    let (first, _) = client.wait(&keys).await;
+    let (first, _) = client.enqueue(&keys).await;
     // Simulate a clock that was set back.
     let ahead = 8_999_999_999_999_990_u64;
-    ask(&mut admin, &["ZADD", &keys.queue().concat(), &ahead.to_string(), &first.to_string()]).await;
-    assert_eq!(client.wait(&keys).await.1, Ticket(ahead + 1));
+    admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &ahead.to_string(), &first.to_string()]).await;
+    assert_eq!(client.enqueue(&keys).await.1, Ticket(ahead + 1));
 }
 
 #[tokio::test]
@@ -243,15 +264,15 @@ async fn clears_an_expired_unclaimed_grant() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "stale");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, _) = client.hold(&keys).await;
-    client.wait(&keys).await;
+    client.enqueue(&keys).await;
     client.release(&keys, owner).await;
-    ask(&mut admin, &["DEL", keys.name()]).await;
-    let grant = ask(&mut admin, &["HGET", &keys.waiters().concat(), "g"]).await.maybe_text();
+    admin_call(&mut admin, &["DEL", keys.name()]).await;
+    let grant = admin_call(&mut admin, &["HGET", &keys.waiters().concat(), "g"]).await.maybe_text();
     assert!(grant.is_some());
     client.hold(&keys).await;
-    assert!(ask(&mut admin, &["HGET", &keys.waiters().concat(), "g"]).await.is_nil());
+    assert!(admin_call(&mut admin, &["HGET", &keys.waiters().concat(), "g"]).await.is_nil());
 }
 
 /// Waiters that cannot be notified must not keep others out of the queue.
@@ -262,48 +283,52 @@ async fn unreachable_waiters_do_not_count_towards_max_waiters() {
     for (kind, share) in [(Kind::Lock, Share::LOCK), (Kind::RwLock, Share::WRITER)] {
         let keys = keys(&server, kind.letter()).of_kind(kind);
         let (mut a, mut unsubscribed, mut dead) =
-            (Client::of(&server).await, Client::of(&server).await, Client::of(&server).await);
-        let request =
-            |owner, max_waiters| Acquire { share, max_waiters, ..asks(&keys, owner, Mode::Wait(None)) };
-        let holder = a.owner();
-        let reply = a.server.acquire(request(holder, 2), WITHIN).await.unwrap();
+            (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+        let request = |owner, max_waiters| Acquire {
+            share,
+            max_waiters,
+            ..acquire_request(&keys, owner, Mode::Wait(None))
+        };
+        let holder = a.new_owner();
+        let reply = a.server.acquire(request(holder, 2), TIMEOUT).await.unwrap();
         assert!(matches!(reply.body, AcquireReply::Held { .. }));
         for client in [&mut unsubscribed, &mut dead] {
-            let owner = client.owner();
-            let reply = client.server.acquire(request(owner, 2), WITHIN).await.unwrap();
+            let owner = client.new_owner();
+            let reply = client.server.acquire(request(owner, 2), TIMEOUT).await.unwrap();
             assert!(matches!(reply.body, AcquireReply::Queued { .. }), "{:?}", reply.body);
         }
         // This client missed its liveness deadline by more than a minute.
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", dead.id), "1 c nowhere"]).await;
-        a.listen().await;
-        let (one, two) = (a.owner(), a.owner());
-        let reply = a.server.acquire(request(one, 2), WITHIN).await.unwrap();
-        assert!(matches!(reply.body, AcquireReply::Queued { place: 1, .. }), "{:?}", reply.body);
+        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", dead.id), "1 c nowhere"])
+            .await;
+        a.ensure_subscribed().await;
+        let (one, two) = (a.new_owner(), a.new_owner());
+        let reply = a.server.acquire(request(one, 2), TIMEOUT).await.unwrap();
+        assert!(matches!(reply.body, AcquireReply::Queued { position: 1, .. }), "{:?}", reply.body);
         assert_eq!(
-            ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
+            admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
             2,
             "the dead waiter is removed"
         );
         // Once its client subscribes, the waiter counts again.
-        unsubscribed.listen().await;
-        let reply = a.server.acquire(request(two, 2), WITHIN).await.unwrap();
-        assert!(matches!(reply.body, AcquireReply::Full(_)), "{:?}", reply.body);
+        unsubscribed.ensure_subscribed().await;
+        let reply = a.server.acquire(request(two, 2), TIMEOUT).await.unwrap();
+        assert!(matches!(reply.body, AcquireReply::QueueFull(_)), "{:?}", reply.body);
     }
 }
 
 /// The client reopens its push connection only if the count is known to be zero.
 #[tokio::test]
 async fn queued_reply_distinguishes_zero_from_unknown_subscribers() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let keys = keys(&server, "deaf");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     client.hold(&keys).await;
     for (rule, expected) in
         [("+pubsub|numsub", Subscribers::Count(0)), ("-pubsub|numsub", Subscribers::Unknown)]
     {
-        ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), rule]).await;
-        let owner = client.owner();
-        let reply = client.take(&keys, owner, Mode::Wait(None)).await.unwrap().body;
+        admin_call(&mut server.admin().await, &["ACL", "SETUSER", server.user(), rule]).await;
+        let owner = client.new_owner();
+        let reply = client.acquire(&keys, owner, Mode::Wait(None)).await.unwrap().body;
         assert!(
             matches!(reply, AcquireReply::Queued { subscribers, .. } if subscribers == expected),
             "{reply:?}"

@@ -5,14 +5,14 @@ use crate::backend::api::{AcquireAll, AcquireAllReply, BackendErrorKind, Content
 use crate::base::key::Kind;
 
 async fn acquire_all(client: &Client, locks: &[(&Keys, OwnerId)]) -> Result<AcquireAllReply, BackendError> {
-    let all = AcquireAll { locks: locks.to_vec(), lease: LEASE, who: "wall" };
-    Ok(client.server.acquire_all(all, WITHIN).await?.body)
+    let all = AcquireAll { locks: locks.to_vec(), lease: LEASE, holder_info: "wall" };
+    Ok(client.server.acquire_all(all, TIMEOUT).await?.body)
 }
 
 async fn all_free(admin: &mut Admin, all: &[&Keys]) -> bool {
     let mut args = vec!["EXISTS"];
     args.extend(all.iter().map(|keys| keys.name()));
-    ask(admin, &args).await.int() == 0
+    admin_call(admin, &args).await.int() == 0
 }
 
 #[tokio::test]
@@ -20,13 +20,13 @@ async fn acquires_all_or_none_and_is_idempotent() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let (a, b, c) = (keys(&server, "a"), keys(&server, "b"), keys(&server, "c"));
-    let mut client = Client::of(&server).await;
-    let (one, two, three) = (client.owner(), client.owner(), client.owner());
+    let mut client = Client::new(&server).await;
+    let (one, two, three) = (client.new_owner(), client.new_owner(), client.new_owner());
     let AcquireAllReply::Held(first) = acquire_all(&client, &[(&a, one), (&b, two)]).await.unwrap() else {
         panic!()
     };
     assert!(first.len() == 2 && first.iter().all(|(_, left)| *left == LEASE));
-    ask(&mut admin, &["PEXPIRE", a.name(), "20000"]).await;
+    admin_call(&mut admin, &["PEXPIRE", a.name(), "20000"]).await;
     let AcquireAllReply::Held(again) = acquire_all(&client, &[(&a, one), (&b, two)]).await.unwrap() else {
         panic!()
     };
@@ -34,12 +34,13 @@ async fn acquires_all_or_none_and_is_idempotent() {
     assert!(again[0].1 <= Duration::from_secs(20), "the lease must not be extended");
     // Each lock can be renewed on its own.
     assert!(
-        matches!(client.renew(&a, one, LEASE).await, Ok(Ownership::Yes { token, .. }) if token == first[0].0)
+        matches!(client.renew(&a, one, LEASE).await, Ok(Ownership::Held { token, .. }) if token == first[0].0)
     );
     assert_all_expire(&server).await;
 
     let reply = acquire_all(&client, &[(&c, three), (&b, three)]).await.unwrap();
-    let AcquireAllReply::Busy(1, Contention { holder: Some(Holder::Ours { owner, token, .. }), .. }) = reply
+    let AcquireAllReply::Busy(1, Contention { holder: Some(Holder::Leasehold { owner, token, .. }), .. }) =
+        reply
     else {
         panic!("{reply:?}")
     };
@@ -47,17 +48,17 @@ async fn acquires_all_or_none_and_is_idempotent() {
     assert!(all_free(&mut admin, &[&c]).await);
     // An existing waiter for one of the locks has priority.
     client.release(&b, two).await;
-    let (waiter, _) = client.wait(&a).await;
-    ask(&mut admin, &["DEL", a.name()]).await;
+    let (waiter, _) = client.enqueue(&a).await;
+    admin_call(&mut admin, &["DEL", a.name()]).await;
     assert!(matches!(
         acquire_all(&client, &[(&b, three), (&a, three)]).await.unwrap(),
         AcquireAllReply::Busy(1, _)
     ));
     client.release(&a, waiter).await;
-    client.pass(&a, Target::Own(three), Some(LEASE)).await.unwrap();
+    client.release_target(&a, Target::Own(three), Some(LEASE)).await.unwrap();
     assert!(matches!(
         acquire_all(&client, &[(&b, three), (&a, three)]).await.unwrap(),
-        AcquireAllReply::Void
+        AcquireAllReply::OwnerEnded
     ));
     assert!(all_free(&mut admin, &[&a, &b, &c]).await);
 }
@@ -67,38 +68,38 @@ async fn error_on_one_lock_leaves_none_held() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let all = [keys(&server, "a"), keys(&server, "b"), keys(&server, "c")];
-    let mut client = Client::of(&server).await;
-    let owner = client.owner();
+    let mut client = Client::new(&server).await;
+    let owner = client.new_owner();
     let locks: Vec<_> = all.iter().map(|keys| (keys, owner)).collect();
     let names: Vec<_> = all.iter().collect();
-    ask(&mut admin, &["SET", &all[1].fence().concat(), "x"]).await;
+    admin_call(&mut admin, &["SET", &all[1].fence().concat(), "x"]).await;
     let error = acquire_all(&client, &locks).await.unwrap_err();
-    assert_eq!(error.kind, BackendErrorKind::Counter);
-    assert!(error.text.contains(&all[1].fence().concat()), "{error}");
+    assert_eq!(error.kind, BackendErrorKind::BadCounter);
+    assert!(error.message.contains(&all[1].fence().concat()), "{error}");
     assert!(all_free(&mut admin, &names).await);
-    ask(&mut admin, &["DEL", &all[1].fence().concat()]).await;
+    admin_call(&mut admin, &["DEL", &all[1].fence().concat()]).await;
 
-    ask(&mut admin, &["SET", &all[2].waiters().concat(), "x"]).await;
+    admin_call(&mut admin, &["SET", &all[2].waiters().concat(), "x"]).await;
     let error = acquire_all(&client, &locks).await.unwrap_err();
     assert_eq!(error.kind, BackendErrorKind::WrongType);
-    assert!(error.text.contains(&all[2].waiters().concat()), "{error}");
-    ask(&mut admin, &["DEL", &all[2].waiters().concat()]).await;
+    assert!(error.message.contains(&all[2].waiters().concat()), "{error}");
+    admin_call(&mut admin, &["DEL", &all[2].waiters().concat()]).await;
 
     let other = all[1].clone().of_kind(Kind::RwLock);
-    let reader = client.owner();
-    let read = Acquire { share: Share::READER, ..asks(&other, reader, Mode::Try) };
-    expect_held(&client.server.acquire(read, WITHIN).await.unwrap());
+    let reader = client.new_owner();
+    let read = Acquire { share: Share::READER, ..acquire_request(&other, reader, Mode::Try) };
+    expect_held(&client.server.acquire(read, TIMEOUT).await.unwrap());
     let refused = acquire_all(&client, &locks).await.unwrap();
     let AcquireAllReply::Refused(1, error) = refused else { panic!("{refused:?}") };
     assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::OtherKind, false));
     client.release(&other, reader).await;
 
-    ask(&mut admin, &["SET", all[1].name(), "x"]).await;
+    admin_call(&mut admin, &["SET", all[1].name(), "x"]).await;
     let reply = acquire_all(&client, &locks).await.unwrap();
     assert!(
         matches!(&reply, AcquireAllReply::Busy(1, Contention { holder: Some(Holder::Foreign { kind, .. }), .. }) if kind == "string")
     );
-    ask(&mut admin, &["DEL", all[1].name()]).await;
+    admin_call(&mut admin, &["DEL", all[1].name()]).await;
     assert!(all_free(&mut admin, &names).await);
     assert!(matches!(acquire_all(&client, &locks).await.unwrap(), AcquireAllReply::Held(_)));
 }

@@ -10,7 +10,7 @@ use leasehold_testkit::{Direction, Relay, stats};
 use super::rejections::{exhaust_memory, restore_memory};
 use super::*;
 use crate::backend::api::{BackendErrorKind, Call};
-use crate::backend::redis::node::batch_queue::FEW;
+use crate::backend::redis::node::batch_queue::BATCH_THRESHOLD;
 
 /// Polls each future once, in order.
 async fn poll_once<T>(calls: &mut [Pin<&mut T>])
@@ -29,7 +29,7 @@ where
 /// Acquires enough locks that, while their releases are in flight, further operations are batched.
 async fn fillers(server: &TestServer, client: &mut Client) -> Vec<(Keys, OwnerId)> {
     let mut held = Vec::new();
-    for n in 0..FEW {
+    for n in 0..BATCH_THRESHOLD {
         let keys = keys(server, &format!("filler-{n}"));
         let (owner, _) = client.hold(&keys).await;
         held.push((keys, owner));
@@ -39,7 +39,7 @@ async fn fillers(server: &TestServer, client: &mut Client) -> Vec<(Keys, OwnerId
 
 fn release<'a>(client: &'a Client, (keys, owner): &'a (Keys, OwnerId)) -> Call<'a, Reply<ReleaseReply>> {
     let request = Release { keys, target: Target::Own(*owner), tombstone: None, min_hold: Duration::ZERO };
-    client.server.release(request, WITHIN)
+    client.server.release(request, TIMEOUT)
 }
 
 /// Tries to acquire all `wanted` locks in one batch, by releasing `fillers` at the same time.
@@ -48,10 +48,10 @@ async fn acquire_batched(
     fillers: &[(Keys, OwnerId)],
     wanted: &[Keys],
 ) -> Vec<(OwnerId, Result<Reply<AcquireReply>, BackendError>)> {
-    let owners: Vec<OwnerId> = wanted.iter().map(|_| client.owner()).collect();
+    let owners: Vec<OwnerId> = wanted.iter().map(|_| client.new_owner()).collect();
     let client = &*client;
     let first = join_all(fillers.iter().map(|filler| release(client, filler)));
-    let acquires = wanted.iter().zip(&owners).map(|(keys, owner)| client.take(keys, *owner, Mode::Try));
+    let acquires = wanted.iter().zip(&owners).map(|(keys, owner)| client.acquire(keys, *owner, Mode::Try));
     let (released, acquired) = futures_util::future::join(first, join_all(acquires)).await;
     assert!(
         released.iter().all(|reply| matches!(reply, Ok(Reply { body: ReleaseReply::Released { .. }, .. })))
@@ -69,26 +69,26 @@ async fn load_scripts(server: &TestServer, client: &mut Client) {
 
 #[tokio::test]
 async fn failed_operation_does_not_affect_the_others() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     load_scripts(&server, &mut client).await;
     let fillers = fillers(&server, &mut client).await;
     let names = ["free", "counter", "held", "free too", "free", "foreign"];
     let wanted = names.map(|name| keys(&server, name));
-    ask(&mut admin, &["RPUSH", &wanted[1].fence().concat(), "x"]).await;
+    admin_call(&mut admin, &["RPUSH", &wanted[1].fence().concat(), "x"]).await;
     let (holder, _) = client.hold(&wanted[2]).await;
-    ask(&mut admin, &["SET", wanted[5].name(), "x"]).await;
+    admin_call(&mut admin, &["SET", wanted[5].name(), "x"]).await;
 
     let before = stats(&mut admin).await.of("evalsha");
     let acquired = acquire_batched(&mut client, &fillers, &wanted).await;
     let calls = stats(&mut admin).await.of("evalsha") - before;
-    assert_eq!(calls, FEW as u64 + 1 + 4, "one batch, and four retries on the slow path");
+    assert_eq!(calls, BATCH_THRESHOLD as u64 + 1 + 4, "one batch, and four retries on the slow path");
     let is_held = |at: usize| {
         matches!(acquired[at].1, Ok(Reply { body: AcquireReply::Held { unclaimed: false, .. }, .. }))
     };
     assert!(is_held(0) && is_held(3), "{acquired:?}");
-    assert_eq!(acquired[1].1.as_ref().unwrap_err().kind, BackendErrorKind::Counter);
+    assert_eq!(acquired[1].1.as_ref().unwrap_err().kind, BackendErrorKind::BadCounter);
     for at in [2, 4, 5] {
         assert!(
             matches!(acquired[at].1, Ok(Reply { body: AcquireReply::Busy(_), .. })),
@@ -98,7 +98,7 @@ async fn failed_operation_does_not_affect_the_others() {
     }
 
     // Release three holds, and one owner that holds nothing.
-    let ended_owner = (wanted[1].clone(), client.owner());
+    let ended_owner = (wanted[1].clone(), client.new_owner());
     let all = [
         (wanted[0].clone(), acquired[0].0),
         ended_owner,
@@ -108,13 +108,13 @@ async fn failed_operation_does_not_affect_the_others() {
     let again = super::batch::fillers(&server, &mut client).await;
     let client = &client;
     let replies = join_all(again.iter().chain(&all).map(|one| release(client, one))).await;
-    let released: Vec<bool> = replies[FEW..]
+    let released: Vec<bool> = replies[BATCH_THRESHOLD..]
         .iter()
         .map(|reply| matches!(reply.as_ref().unwrap().body, ReleaseReply::Released { .. }))
         .collect();
     assert_eq!(released, [true, false, true, true]);
     assert_eq!(
-        ask(&mut admin, &["EXISTS", wanted[0].name(), wanted[2].name(), wanted[3].name()]).await.int(),
+        admin_call(&mut admin, &["EXISTS", wanted[0].name(), wanted[2].name(), wanted[3].name()]).await.int(),
         0
     );
 }
@@ -122,31 +122,32 @@ async fn failed_operation_does_not_affect_the_others() {
 /// After a script's first write, such as `DEL`, the server no longer enforces `maxmemory` for that script.
 #[tokio::test]
 async fn fault_f11_batched_release_does_not_let_an_acquire_bypass_maxmemory() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     load_scripts(&server, &mut client).await;
     let fillers = fillers(&server, &mut client).await;
     let held = keys(&server, "held");
     let held = (held.clone(), client.hold(&held).await.0);
-    let (free, owner) = (keys(&server, "free"), client.owner());
+    let (free, owner) = (keys(&server, "free"), client.new_owner());
 
     exhaust_memory(&mut admin).await;
     let client = &client;
     let before = stats(&mut admin).await.of("evalsha");
     let first = join_all(fillers.iter().chain([&held]).map(|one| release(client, one)));
-    let (released, acquired) = futures_util::future::join(first, client.take(&free, owner, Mode::Try)).await;
+    let (released, acquired) =
+        futures_util::future::join(first, client.acquire(&free, owner, Mode::Try)).await;
     assert_eq!(
         stats(&mut admin).await.of("evalsha") - before,
-        FEW as u64 + 2,
+        BATCH_THRESHOLD as u64 + 2,
         "one batch, and one retry of the acquire"
     );
     assert!(released.iter().all(Result::is_ok));
     let error = acquired.unwrap_err();
-    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Full, false), "{error}");
+    assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::OutOfMemory, false), "{error}");
     restore_memory(&mut admin).await;
     assert_eq!(
-        ask(&mut admin, &["EXISTS", free.name(), &free.fence().concat(), held.0.name()]).await.int(),
+        admin_call(&mut admin, &["EXISTS", free.name(), &free.fence().concat(), held.0.name()]).await.int(),
         0
     );
 }
@@ -155,28 +156,28 @@ async fn fault_f11_batched_release_does_not_let_an_acquire_bypass_maxmemory() {
 /// about to be resent.
 #[tokio::test]
 async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     load_scripts(&server, &mut client).await;
     for turns in 0..6 {
         for flush in [false, true] {
             let fillers = fillers(&server, &mut client).await;
             let name = |role: &str| keys(&server, &format!("{role}-{turns}-{flush}"));
             let (cancelled, kept, spare) = (name("left"), name("stays"), name("spare"));
-            let (ended_owner, kept_owner) = (client.owner(), client.owner());
+            let (ended_owner, kept_owner) = (client.new_owner(), client.new_owner());
             if flush {
                 // Leave the release script in the cache, but not the batch script.
                 let (owner, _) = client.hold(&spare).await;
-                ask(&mut admin, &["SCRIPT", "FLUSH"]).await;
+                admin_call(&mut admin, &["SCRIPT", "FLUSH"]).await;
                 client.release(&spare, owner).await;
             }
             let client = &client;
             let mut releases: Vec<_> = fillers.iter().map(|filler| release(client, filler)).collect();
             poll_once(&mut releases.iter_mut().map(Pin::as_mut).collect::<Vec<_>>()).await;
             let mut cancelled_acquire =
-                client.server.acquire(asks(&cancelled, ended_owner, Mode::Try), WITHIN);
-            let mut acquires = client.server.acquire(asks(&kept, kept_owner, Mode::Try), WITHIN);
+                client.server.acquire(acquire_request(&cancelled, ended_owner, Mode::Try), TIMEOUT);
+            let mut acquires = client.server.acquire(acquire_request(&kept, kept_owner, Mode::Try), TIMEOUT);
             poll_once(&mut [cancelled_acquire.as_mut(), acquires.as_mut()]).await;
             for _ in 0..turns {
                 tokio::task::yield_now().await;
@@ -186,15 +187,15 @@ async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
             // would hide a reordering by rejecting the late acquire.
             let (target, min_hold) = (Target::Own(ended_owner), Duration::from_millis(1));
             let request = Release { keys: &cancelled, target, tombstone: None, min_hold };
-            client.server.release(request, WITHIN).await.unwrap();
+            client.server.release(request, TIMEOUT).await.unwrap();
             assert!(
                 matches!(acquires.await.unwrap().body, AcquireReply::Held { .. }),
                 "the other acquire in the batch succeeds"
             );
             join_all(releases).await;
             let what = format!("the lock is free (yields: {turns}, flushed: {flush})");
-            eventually(&what, WITHIN, async || {
-                ask(&mut admin, &["EXISTS", cancelled.name()]).await.int() == 0
+            eventually(&what, TIMEOUT, async || {
+                admin_call(&mut admin, &["EXISTS", cancelled.name()]).await.int() == 0
             })
             .await;
             client.release(&kept, kept_owner).await;
@@ -204,32 +205,32 @@ async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
 
 #[tokio::test]
 async fn close_fails_pending_operations() {
-    let server = TestServer::own().await;
-    let mut client = Client::of(&server).await;
+    let server = TestServer::dedicated().await;
+    let mut client = Client::new(&server).await;
     let fillers = fillers(&server, &mut client).await;
-    let (free, owner) = (keys(&server, "free"), client.owner());
+    let (free, owner) = (keys(&server, "free"), client.new_owner());
     let client = &client;
     let mut releases: Vec<_> = fillers.iter().map(|filler| release(client, filler)).collect();
     poll_once(&mut releases.iter_mut().map(Pin::as_mut).collect::<Vec<_>>()).await;
-    let mut acquire = client.server.acquire(asks(&free, owner, Mode::Try), WITHIN);
+    let mut acquire = client.server.acquire(acquire_request(&free, owner, Mode::Try), TIMEOUT);
     poll_once(&mut [acquire.as_mut()]).await;
-    let (reply, ()) = futures_util::future::join(acquire, client.server.close(WITHIN)).await;
+    let (reply, ()) = futures_util::future::join(acquire, client.server.close(TIMEOUT)).await;
     assert_eq!(reply.unwrap_err().kind, BackendErrorKind::Closed);
 }
 
 /// Batching a contended lock would cost two calls per operation. Batching must resume when the contention ends.
 #[tokio::test]
 async fn contended_lock_is_not_batched() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     load_scripts(&server, &mut client).await;
     let wanted = [keys(&server, "wanted")];
     let mut calls_per_acquire = async |client: &mut Client| {
         let fillers = fillers(&server, client).await;
         let before = stats(&mut admin).await.of("evalsha");
         acquire_batched(client, &fillers, &wanted).await;
-        stats(&mut admin).await.of("evalsha") - before - FEW as u64
+        stats(&mut admin).await.of("evalsha") - before - BATCH_THRESHOLD as u64
     };
     let release_batched = async |client: &mut Client, owner| {
         let mut all = fillers(&server, client).await;
@@ -243,17 +244,17 @@ async fn contended_lock_is_not_batched() {
     let (second, _) = client.hold(&wanted[0]).await;
     assert_eq!(calls_per_acquire(&mut client).await, 2, "batched again after a release without waiters");
 
-    let mut other = Client::of(&server).await;
-    other.listen().await;
-    other.wait(&wanted[0]).await;
+    let mut other = Client::new(&server).await;
+    other.ensure_subscribed().await;
+    other.enqueue(&wanted[0]).await;
     release_batched(&mut client, second).await;
     assert_eq!(calls_per_acquire(&mut client).await, 1, "not batched after a hand-over");
 }
 
 #[tokio::test]
 async fn denied_key_fails_only_its_own_operation() {
-    let server = TestServer::own().await;
-    let mut client = Client::of(&server).await;
+    let server = TestServer::dedicated().await;
+    let mut client = Client::new(&server).await;
     let fillers = fillers(&server, &mut client).await;
     let wanted = [keys(&server, "ours"), Keys::new("theirs:", "a").unwrap()];
     let acquired = acquire_batched(&mut client, &fillers, &wanted).await;
@@ -263,42 +264,47 @@ async fn denied_key_fails_only_its_own_operation() {
 
 #[tokio::test]
 async fn rejected_batch_is_not_retried_per_operation() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let (mut admin, mut blocker) = (server.admin().await, server.admin().await);
-    let mut client = Client::of(&server).await;
-    let wanted: Vec<_> = (0..FEW + 4).map(|n| (keys(&server, &n.to_string()), client.owner())).collect();
-    ask(&mut admin, &["CONFIG", "SET", "busy-reply-threshold", "1"]).await;
+    let mut client = Client::new(&server).await;
+    let wanted: Vec<_> =
+        (0..BATCH_THRESHOLD + 4).map(|n| (keys(&server, &n.to_string()), client.new_owner())).collect();
+    admin_call(&mut admin, &["CONFIG", "SET", "busy-reply-threshold", "1"]).await;
     tokio::join!(blocker.call(&["EVAL", "while true do end", "0"]), async {
-        eventually("the server is busy", WITHIN, async || admin.call(&["GET", "a"]).await.error().is_some())
+        eventually("the server is busy", TIMEOUT, async || admin.call(&["GET", "a"]).await.error().is_some())
             .await;
         let acquired =
-            join_all(wanted.iter().map(|(keys, owner)| client.take(keys, *owner, Mode::Try))).await;
-        ask(&mut admin, &["SCRIPT", "KILL"]).await;
+            join_all(wanted.iter().map(|(keys, owner)| client.acquire(keys, *owner, Mode::Try))).await;
+        admin_call(&mut admin, &["SCRIPT", "KILL"]).await;
         assert!(acquired.into_iter().all(|reply| reply.is_err_and(|error| !error.may_have_run)));
     });
-    let counts = ask(&mut admin, &["INFO", "commandstats"]).await.text();
+    let counts = admin_call(&mut admin, &["INFO", "commandstats"]).await.text();
     let line = counts.lines().find(|line| line.starts_with("cmdstat_evalsha:")).unwrap();
-    assert!(line.contains(&format!("rejected_calls={},", FEW + 1)), "{line}");
+    assert!(line.contains(&format!("rejected_calls={},", BATCH_THRESHOLD + 1)), "{line}");
 }
 
 #[tokio::test]
 async fn acquire_may_have_run_after_runtime_shutdown() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    load_scripts(&server, &mut Client::of(&server).await).await;
+    load_scripts(&server, &mut Client::new(&server).await).await;
     let relay = Relay::to(&server);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (url, prefix) = (relay.url(), server.prefix().to_owned());
     let connected = runtime.spawn(async move { Client::connect(url, &prefix, NodeConfig::default()).await });
     let mut client = connected.await.unwrap().unwrap();
-    let wanted: Vec<_> = (0..=FEW).map(|n| (keys(&server, &n.to_string()), client.owner())).collect();
-    relay.hold(Direction::ToClient);
-    let acquires =
-        wanted.iter().map(|(keys, owner)| client.server.acquire(asks(keys, *owner, Mode::Try), LEASE));
+    let wanted: Vec<_> =
+        (0..=BATCH_THRESHOLD).map(|n| (keys(&server, &n.to_string()), client.new_owner())).collect();
+    relay.pause(Direction::ToClient);
+    let acquires = wanted
+        .iter()
+        .map(|(keys, owner)| client.server.acquire(acquire_request(keys, *owner, Mode::Try), LEASE));
     let (acquired, ()) = tokio::join!(join_all(acquires), async {
-        let last = wanted[FEW].0.name();
-        eventually("the batch has run", LEASE, async || ask(&mut admin, &["EXISTS", last]).await.int() == 1)
-            .await;
+        let last = wanted[BATCH_THRESHOLD].0.name();
+        eventually("the batch has run", LEASE, async || {
+            admin_call(&mut admin, &["EXISTS", last]).await.int() == 1
+        })
+        .await;
         // Stop the client's tasks before any of them delivers a reply.
         runtime.shutdown_background();
     });

@@ -30,7 +30,7 @@ fn start<F: Future + ?Sized>(call: &mut Pin<Box<F>>) {
 
 pub(super) async fn wait_for_missed(client: &mut Client) {
     loop {
-        if matches!(client.pushed().await, Push::Missed) {
+        if matches!(client.next_push().await, Push::Missed) {
             return;
         }
     }
@@ -43,26 +43,26 @@ pub(super) async fn wait_until_renewable(client: &Client, keys: &Keys, owner: Ow
 
 /// Counts this library's connections on the server.
 pub(super) async fn connections(admin: &mut Admin) -> usize {
-    ask(admin, &["CLIENT", "LIST"]).await.text().matches(" name=leasehold-").count()
+    admin_call(admin, &["CLIENT", "LIST"]).await.text().matches(" name=leasehold-").count()
 }
 
 #[tokio::test]
 async fn calls_run_in_the_order_of_their_first_poll() {
     let server = TestServer::start().await;
     let keys = keys(&server, "order");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
     let _ = a.hold(&keys).await;
-    let owners: Vec<OwnerId> = (0..300).map(|_| b.owner()).collect();
+    let owners: Vec<OwnerId> = (0..300).map(|_| b.new_owner()).collect();
     let mut calls: Vec<_> = owners
         .iter()
         .map(|owner| {
-            let request = asks(&keys, *owner, Mode::Wait(None));
-            b.server.acquire(request, WITHIN)
+            let request = acquire_request(&keys, *owner, Mode::Wait(None));
+            b.server.acquire(request, TIMEOUT)
         })
         .collect();
     calls.iter_mut().for_each(start);
     for (index, call) in calls.into_iter().enumerate() {
-        let AcquireReply::Queued { place, .. } = call.await.unwrap().body else { panic!() };
+        let AcquireReply::Queued { position: place, .. } = call.await.unwrap().body else { panic!() };
         assert_eq!(place, index as u64);
     }
 }
@@ -71,41 +71,44 @@ async fn calls_run_in_the_order_of_their_first_poll() {
 /// lacks one of the two scripts.
 #[tokio::test]
 async fn release_runs_after_a_dropped_acquire() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "undo");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     for flush in [false, true, true] {
-        let owner = client.owner();
+        let owner = client.new_owner();
         if flush {
-            ask(&mut admin, &["SCRIPT", "FLUSH"]).await;
+            admin_call(&mut admin, &["SCRIPT", "FLUSH"]).await;
         }
-        let request = asks(&keys, owner, Mode::Try);
-        let mut call = client.server.acquire(request, WITHIN);
+        let request = acquire_request(&keys, owner, Mode::Try);
+        let mut call = client.server.acquire(request, TIMEOUT);
         start(&mut call);
         drop(call);
-        client.pass(&keys, Target::Own(owner), Some(LEASE)).await.unwrap();
-        assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
-        assert!(matches!(client.take(&keys, owner, Mode::Try).await.unwrap().body, AcquireReply::Void));
+        client.release_target(&keys, Target::Own(owner), Some(LEASE)).await.unwrap();
+        assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
+        assert!(matches!(
+            client.acquire(&keys, owner, Mode::Try).await.unwrap().body,
+            AcquireReply::OwnerEnded
+        ));
     }
 }
 
 #[tokio::test]
 async fn close_and_drop_end_all_connections() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "close");
     for close in [true, false] {
-        let mut client = Client::of(&server).await;
-        client.listen().await;
+        let mut client = Client::new(&server).await;
+        client.ensure_subscribed().await;
         let (owner, _) = client.hold(&keys).await;
         client.release(&keys, owner).await;
         assert_eq!(connections(&mut admin).await, 2);
         if close {
-            client.server.close(WITHIN).await;
+            client.server.close(TIMEOUT).await;
             let started = Instant::now();
             assert_eq!(
-                client.take(&keys, owner, Mode::Try).await.unwrap_err().kind,
+                client.acquire(&keys, owner, Mode::Try).await.unwrap_err().kind,
                 BackendErrorKind::Closed
             );
             assert_eq!(client.subscribe().unwrap().await.unwrap_err().kind, BackendErrorKind::Closed);
@@ -113,7 +116,7 @@ async fn close_and_drop_end_all_connections() {
             // The tasks drop the push handler, which ends the stream.
             let ended = async { while client.pushes.recv().await.is_some() {} };
             tokio::time::timeout(SOON, ended).await.expect("the push handler was not dropped");
-            client.server.close(WITHIN).await;
+            client.server.close(TIMEOUT).await;
         }
         drop(client);
         eventually("both connections are gone", SOON, async || connections(&mut admin).await == 0).await;
@@ -122,17 +125,17 @@ async fn close_and_drop_end_all_connections() {
 
 #[tokio::test]
 async fn frozen_server_does_not_block_close() {
-    let server = TestServer::own().await;
-    let mut client = Client::of(&server).await;
+    let server = TestServer::dedicated().await;
+    let mut client = Client::new(&server).await;
     let keys = keys(&server, "frozen");
-    client.listen().await;
+    client.ensure_subscribed().await;
     let (owner, _) = client.hold(&keys).await;
     server.pause().await;
     let started = Instant::now();
-    let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, watch: true }];
-    let mut call = client.server.renew(&batch, WITHIN.into());
+    let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, track: true }];
+    let mut call = client.server.renew(&batch, TIMEOUT.into());
     start(&mut call);
-    client.server.close(WITHIN).await;
+    client.server.close(TIMEOUT).await;
     let error = call.await.unwrap_err();
     assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Closed, true));
     assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
@@ -141,13 +144,13 @@ async fn frozen_server_does_not_block_close() {
 
 #[tokio::test]
 async fn fault_f19_killed_command_connection_reconnects_and_reports_missed_pushes() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "killed");
-    let mut client = Client::of(&server).await;
-    client.listen().await;
+    let mut client = Client::new(&server).await;
+    client.ensure_subscribed().await;
     let (owner, _) = client.hold(&keys).await;
-    ask(&mut admin, &["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
+    admin_call(&mut admin, &["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
     wait_for_missed(&mut client).await;
     wait_until_renewable(&client, &keys, owner).await;
     eventually("both connections have their name again", SOON, async || connections(&mut admin).await == 2)
@@ -156,28 +159,28 @@ async fn fault_f19_killed_command_connection_reconnects_and_reports_missed_pushe
 
 #[tokio::test]
 async fn fault_f20_killed_push_connection_resubscribes() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "pubsub");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     for _ in 0..3 {
-        ask(&mut admin, &["CLIENT", "KILL", "TYPE", "pubsub"]).await;
+        admin_call(&mut admin, &["CLIENT", "KILL", "TYPE", "pubsub"]).await;
         wait_for_missed(&mut b).await;
         let (owner, _) = a.hold(&keys).await;
-        let (waiter, _) = b.wait(&keys).await;
+        let (waiter, _) = b.enqueue(&keys).await;
         a.release(&keys, owner).await;
-        assert_eq!(b.granted().await.owner, waiter);
+        assert_eq!(b.next_grant().await.owner, waiter);
         b.release(&keys, waiter).await;
     }
 }
 
 #[tokio::test]
 async fn fault_f1_reconnects_to_a_restarted_server() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let keys = keys(&server, "restart");
     let mut client = Client::connect(server.url(), server.prefix(), fast_config()).await.unwrap();
-    client.listen().await;
+    client.ensure_subscribed().await;
     let (owner, token) = client.hold(&keys).await;
     server.kill().await;
     let error = client.renew(&keys, owner, LEASE).await.unwrap_err();
@@ -185,9 +188,9 @@ async fn fault_f1_reconnects_to_a_restarted_server() {
     server.restart().await;
     wait_for_missed(&mut client).await;
     wait_until_renewable(&client, &keys, owner).await;
-    assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::No(Found::Absent))));
+    assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::NotHeld(Found::Absent))));
     assert!(client.hold(&keys).await.1 > token, "tokens must increase although the counter was lost");
-    client.listen().await;
+    client.ensure_subscribed().await;
 }
 
 #[tokio::test]
@@ -197,8 +200,8 @@ async fn unresponsive_command_connection_is_replaced() {
     let keys = keys(&server, "silent");
     let mut client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
-    relay.conn(0).hold(Direction::Both);
-    let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, watch: true }];
+    relay.conn(0).pause(Direction::Both);
+    let batch = [Renew { keys: keys.clone(), owner, lease: LEASE, track: true }];
     let error = client.server.renew(&batch, SHORT.into()).await.unwrap_err();
     assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::TimedOut, true));
     wait_until_renewable(&client, &keys, owner).await;
@@ -213,9 +216,9 @@ async fn command_connection_with_full_buffers_is_replaced() {
     let keys = keys(&server, "stuck");
     let mut client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
-    relay.conn(0).hold(Direction::Both);
+    relay.conn(0).pause(Direction::Both);
     let long = super::keys(&server, &"n".repeat(400));
-    let renewal = |keys: &Keys| Renew { keys: keys.clone(), owner, lease: LEASE, watch: true };
+    let renewal = |keys: &Keys| Renew { keys: keys.clone(), owner, lease: LEASE, track: true };
     let batch: Vec<Renew> = (0..1_000).map(|_| renewal(&long)).collect();
     futures_util::future::join_all((0..60).map(|_| client.server.renew(&batch, SHORT.into()))).await;
     wait_until_renewable(&client, &keys, owner).await;
@@ -226,15 +229,15 @@ async fn unresponsive_push_connection_is_replaced() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "unresponsive");
-    let mut a = Client::of(&server).await;
+    let mut a = Client::new(&server).await;
     let mut b = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
-    b.listen().await;
-    relay.conn(1).hold(Direction::Both);
+    b.ensure_subscribed().await;
+    relay.conn(1).pause(Direction::Both);
     wait_for_missed(&mut b).await;
     let (owner, _) = a.hold(&keys).await;
-    let (waiter, _) = b.wait(&keys).await;
+    let (waiter, _) = b.enqueue(&keys).await;
     a.release(&keys, owner).await;
-    assert_eq!(b.granted().await.owner, waiter);
+    assert_eq!(b.next_grant().await.owner, waiter);
 }
 
 #[tokio::test]
@@ -242,18 +245,18 @@ async fn repeated_requests_reopen_the_push_connection_once() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "repair");
-    let mut a = Client::of(&server).await;
+    let mut a = Client::new(&server).await;
     let mut b = Client::connect(relay.url(), server.prefix(), NodeConfig::default()).await.unwrap();
     let _ = a.hold(&keys).await;
-    let (waiter, _) = b.wait(&keys).await;
-    let reply = b.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
+    let (waiter, _) = b.enqueue(&keys).await;
+    let reply = b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { subscribers: Subscribers::Count(0), .. }));
-    b.listen().await;
+    b.ensure_subscribed().await;
     for _ in 0..100 {
         b.server.reopen_push();
     }
     wait_for_missed(&mut b).await;
-    let reply = b.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
+    let reply = b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { subscribers: Subscribers::Count(1), .. }));
     assert_eq!(relay.accepted(), 3, "expected one command connection and two push connections");
 }
@@ -269,7 +272,7 @@ async fn callers_share_one_attempt_to_subscribe() {
     for call in calls {
         call.await.unwrap();
     }
-    client.listen().await;
+    client.ensure_subscribed().await;
     assert_eq!(relay.accepted(), 2);
 }
 
@@ -279,7 +282,7 @@ async fn a_client_polls_until_the_push_connection_is_accepted() {
     let relay = Relay::to(&server);
     let client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     relay.refuse();
-    client.listen().await;
+    client.ensure_subscribed().await;
     assert!(client.polls());
     relay.accept();
     eventually("the client subscribes", SOON, async || !client.polls()).await;
@@ -289,15 +292,15 @@ async fn a_client_polls_until_the_push_connection_is_accepted() {
 async fn push_burst_is_delivered_or_reported_as_missed() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
-    client.listen().await;
+    let mut client = Client::new(&server).await;
+    client.ensure_subscribed().await;
     let channel = client.channel(&server);
     let message = format!("g {}:1 7 7 5000 1 a", client.id);
     let script = "for i = 1, 20000 do redis.call('PUBLISH', ARGV[1], ARGV[2]) end";
     admin.call(&["EVAL", script, "0", &channel, &message]).await;
     let mut grants = 0;
     while grants < 20_000 {
-        match client.pushed().await {
+        match client.next_push().await {
             Push::Grants(_) => grants += 1,
             Push::Missed => break,
             other => panic!("{other:?}"),
@@ -309,7 +312,7 @@ async fn push_burst_is_delivered_or_reported_as_missed() {
     }
     admin.call(&["PUBLISH", &channel, &format!("e {}:9 7 7 0 1 a", client.id)]).await;
     loop {
-        if let Push::Evicted { owner, .. } = client.pushed().await {
+        if let Push::Evicted { owner, .. } = client.next_push().await {
             assert_eq!(owner.count, 9);
             break;
         }
@@ -332,8 +335,8 @@ async fn connect_errors_have_a_kind_and_omit_the_password() {
 async fn unix_socket_carries_commands_and_pushes() {
     let server = TestServer::builder().unix().start().await;
     let keys = keys(&server, "socket");
-    let mut client = Client::of(&server).await;
-    client.listen().await;
+    let mut client = Client::new(&server).await;
+    client.ensure_subscribed().await;
     let (owner, _) = client.hold(&keys).await;
     client.release(&keys, owner).await;
     assert!(client.server.address().starts_with('/'), "{}", client.server.address());
@@ -344,7 +347,7 @@ async fn closed_port_is_reported_with_its_address() {
     let Err(refused) = Client::connect("redis://127.0.0.1:1".to_owned(), "", fast_config()).await else {
         panic!("connected")
     };
-    assert!(refused.text.starts_with("cannot connect to 127.0.0.1:1: "), "{refused}");
+    assert!(refused.message.starts_with("cannot connect to 127.0.0.1:1: "), "{refused}");
 }
 
 #[tokio::test]
@@ -352,7 +355,7 @@ async fn failed_inspection_reports_no_effect() {
     let server = TestServer::start().await;
     let relay = Relay::to(&server);
     let client = Client::connect(relay.url(), server.prefix(), NodeConfig::default()).await.unwrap();
-    relay.hold(Direction::Both);
+    relay.pause(Direction::Both);
     let error = client.server.inspect(&keys(&server, "a"), SHORT).await.unwrap_err();
     assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::TimedOut, false));
 }

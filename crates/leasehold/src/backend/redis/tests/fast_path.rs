@@ -12,18 +12,18 @@ async fn read_state(admin: &mut Admin, keys: &Keys) -> State {
     let mut state = Vec::new();
     for key in [keys.name().to_owned(), keys.fence().concat(), keys.queue().concat(), keys.waiters().concat()]
     {
-        let mut contents = match ask(admin, &["TYPE", &key]).await.text().as_str() {
+        let mut contents = match admin_call(admin, &["TYPE", &key]).await.text().as_str() {
             "none" => Vec::new(),
-            "string" => vec![ask(admin, &["GET", &key]).await.text()],
-            "zset" => vec![ask(admin, &["ZRANGE", &key, "0", "-1"]).await.texts().join(" ")],
+            "string" => vec![admin_call(admin, &["GET", &key]).await.text()],
+            "zset" => vec![admin_call(admin, &["ZRANGE", &key, "0", "-1"]).await.texts().join(" ")],
             _ => {
-                let fields = ask(admin, &["HGETALL", &key]).await.pairs();
+                let fields = admin_call(admin, &["HGETALL", &key]).await.pairs();
                 fields.iter().map(|(field, value)| format!("{field} = {value}")).collect()
             }
         };
         contents.sort();
         let masked = contents.iter().map(|item| mask_timestamps(item)).collect();
-        state.push((masked, ask(admin, &["PTTL", &key]).await.int()));
+        state.push((masked, admin_call(admin, &["PTTL", &key]).await.int()));
     }
     state
 }
@@ -51,21 +51,22 @@ async fn hmget_calls(admin: &mut Admin) -> u64 {
 
 #[tokio::test]
 async fn acquire_paths_leave_equivalent_state() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
-    let owner = client.owner();
+    let mut client = Client::new(&server).await;
+    let owner = client.new_owner();
     let mut run = async |slow: bool| {
         let keys = keys(&server, &format!("slow-{slow}"));
         if slow {
             // An expired grant forces the slow path, which deletes it.
-            ask(&mut admin, &["HSET", &keys.waiters().concat(), "g", "other:1 1"]).await;
+            admin_call(&mut admin, &["HSET", &keys.waiters().concat(), "g", "other:1 1"]).await;
         }
         let before = hmget_calls(&mut admin).await;
-        let (token, remaining, unclaimed) = expect_held(&client.take(&keys, owner, Mode::Try).await.unwrap());
+        let (token, remaining, unclaimed) =
+            expect_held(&client.acquire(&keys, owner, Mode::Try).await.unwrap());
         assert_eq!((remaining, unclaimed), (LEASE, false));
         assert_eq!(hmget_calls(&mut admin).await > before, slow, "the call took the wrong path");
-        assert_eq!(ask(&mut admin, &["GET", &keys.fence().concat()]).await.text(), token.to_string());
+        assert_eq!(admin_call(&mut admin, &["GET", &keys.fence().concat()]).await.text(), token.to_string());
         read_state(&mut admin, &keys).await
     };
     assert_equivalent(&run(false).await, &run(true).await, "free lock");
@@ -73,12 +74,12 @@ async fn acquire_paths_leave_equivalent_state() {
 
 #[tokio::test]
 async fn release_paths_leave_equivalent_state() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let (mut local, mut remote) = (Client::of(&server).await, Client::of(&server).await);
-    local.listen().await;
-    remote.listen().await;
-    let (holder, local_waiter, remote_waiter) = (local.owner(), local.owner(), remote.owner());
+    let (mut local, mut remote) = (Client::new(&server).await, Client::new(&server).await);
+    local.ensure_subscribed().await;
+    remote.ensure_subscribed().await;
+    let (holder, local_waiter, remote_waiter) = (local.new_owner(), local.new_owner(), remote.new_owner());
     for (scenario, waiter, cancels) in [
         ("no waiter", None, false),
         ("cancelled waiter", Some((&remote, remote_waiter)), true),
@@ -87,9 +88,9 @@ async fn release_paths_leave_equivalent_state() {
     ] {
         let mut run = async |min_hold: Duration| {
             let keys = keys(&server, &format!("{scenario} {min_hold:?}"));
-            expect_held(&local.take(&keys, holder, Mode::Try).await.unwrap());
+            expect_held(&local.acquire(&keys, holder, Mode::Try).await.unwrap());
             if let Some((client, waiter)) = waiter {
-                client.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
+                client.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
                 if cancels {
                     client.release(&keys, waiter).await;
                 }
@@ -97,8 +98,11 @@ async fn release_paths_leave_equivalent_state() {
             tokio::time::sleep(min_hold * 5).await;
             let before = hmget_calls(&mut admin).await;
             let request = Release { keys: &keys, target: Target::Own(holder), tombstone: None, min_hold };
-            let reply = local.server.release(request, WITHIN).await.unwrap();
-            assert!(matches!(reply.body, ReleaseReply::Released { broken: None, rest: Duration::ZERO }));
+            let reply = local.server.release(request, TIMEOUT).await.unwrap();
+            assert!(matches!(
+                reply.body,
+                ReleaseReply::Released { broken_key: None, min_hold_remaining: Duration::ZERO }
+            ));
             let calls = hmget_calls(&mut admin).await - before;
             (read_state(&mut admin, &keys).await, single_grant(reply).map(|grant| grant.owner), calls)
         };

@@ -8,39 +8,39 @@ async fn skips_unsubscribed_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "over");
-    let mut holder = Client::of(&server).await;
+    let mut holder = Client::new(&server).await;
     let (owner, token) = holder.hold(&keys).await;
     let mut unsubscribed = Vec::new();
     for _ in 0..3 {
-        let mut client = Client::of(&server).await;
-        client.wait(&keys).await;
+        let mut client = Client::new(&server).await;
+        client.enqueue(&keys).await;
         unsubscribed.push(client);
     }
-    let (mut b, mut c) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
-    c.listen().await;
-    let (first, _) = b.wait(&keys).await;
-    let (second, _) = c.wait(&keys).await;
+    let (mut b, mut c) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
+    c.ensure_subscribed().await;
+    let (first, _) = b.enqueue(&keys).await;
+    let (second, _) = c.enqueue(&keys).await;
 
     let reply = holder.release(&keys, owner).await;
-    assert!(reply.grants.is_empty() && matches!(reply.body, ReleaseReply::Released { broken: None, .. }));
-    let grant = b.granted().await;
+    assert!(reply.grants.is_empty() && matches!(reply.body, ReleaseReply::Released { broken_key: None, .. }));
+    let grant = b.next_grant().await;
     assert_eq!((grant.owner, grant.lock.as_str(), grant.remaining), (first, keys.name(), CLAIM));
     assert!(grant.token > token);
-    assert_eq!(grant.stamp.unwrap().process, b.status().run_id.unwrap());
+    assert_eq!(grant.stamp.unwrap().run_id, b.status().run_id.unwrap());
     assert_all_expire(&server).await;
-    let left = ask(&mut admin, &["PTTL", keys.name()]).await.int();
+    let left = admin_call(&mut admin, &["PTTL", keys.name()]).await.int();
     assert!((1..=5000).contains(&left), "a grant lasts only for the claim time: {left}");
     // A repeated acquire reports the grant as unclaimed until it is claimed.
-    assert_eq!(expect_held(&b.take(&keys, first, Mode::Wait(None)).await.unwrap()).0, grant.token);
-    assert!(expect_held(&b.take(&keys, first, Mode::Wait(None)).await.unwrap()).2);
-    assert!(matches!(b.claim(&keys, first, false).await, Ownership::Yes { remaining: LEASE, .. }));
-    assert!(!expect_held(&b.take(&keys, first, Mode::Wait(None)).await.unwrap()).2);
+    assert_eq!(expect_held(&b.acquire(&keys, first, Mode::Wait(None)).await.unwrap()).0, grant.token);
+    assert!(expect_held(&b.acquire(&keys, first, Mode::Wait(None)).await.unwrap()).2);
+    assert!(matches!(b.claim(&keys, first, false).await, Ownership::Held { remaining: LEASE, .. }));
+    assert!(!expect_held(&b.acquire(&keys, first, Mode::Wait(None)).await.unwrap()).2);
 
     b.release(&keys, first).await;
-    assert_eq!(c.granted().await.owner, second);
+    assert_eq!(c.next_grant().await.owner, second);
     assert_eq!(
-        ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
+        admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
         3,
         "unsubscribed waiters stay queued"
     );
@@ -50,14 +50,17 @@ async fn skips_unsubscribed_waiters() {
 async fn grant_to_the_calling_client_is_in_every_reply() {
     let server = TestServer::start().await;
     let keys = keys(&server, "own");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, _) = client.hold(&keys).await;
-    let (waiter, _) = client.wait(&keys).await;
+    let (waiter, _) = client.enqueue(&keys).await;
     let grant = single_grant(client.release(&keys, owner).await).unwrap();
     assert_eq!((grant.owner, grant.remaining), (waiter, CLAIM));
     // The release is repeated, as if its reply had been lost.
     let again = client.release(&keys, owner).await;
-    assert!(matches!(again.body, ReleaseReply::NotHeld { queued: false, before: true, found: Found::Other }));
+    assert!(matches!(
+        again.body,
+        ReleaseReply::NotHeld { queued: false, already_released: true, found: Found::Other }
+    ));
     assert_eq!(single_grant(again).unwrap().owner, waiter);
 }
 
@@ -67,27 +70,31 @@ async fn expired_grant_moves_the_lock_to_another_client() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "blame");
     let (mut a, mut slow, mut quick) =
-        (Client::of(&server).await, Client::of(&server).await, Client::of(&server).await);
-    slow.listen().await;
-    quick.listen().await;
+        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    slow.ensure_subscribed().await;
+    quick.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
-    let (slow_waiter, ticket) = slow.wait(&keys).await;
-    let (_, _) = slow.wait(&keys).await;
-    let (next, _) = quick.wait(&keys).await;
+    let (slow_waiter, ticket) = slow.enqueue(&keys).await;
+    let (_, _) = slow.enqueue(&keys).await;
+    let (next, _) = quick.enqueue(&keys).await;
     a.release(&keys, owner).await;
-    assert_eq!(slow.granted().await.owner, slow_waiter);
+    assert_eq!(slow.next_grant().await.owner, slow_waiter);
     // Simulate the expiry of the unclaimed grant.
-    ask(&mut admin, &["DEL", keys.name()]).await;
-    let other = a.owner();
-    let reply = a.take(&keys, other, Mode::Try).await.unwrap();
+    admin_call(&mut admin, &["DEL", keys.name()]).await;
+    let other = a.new_owner();
+    let reply = a.acquire(&keys, other, Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)), "{:?}", reply.body);
-    assert_eq!(quick.granted().await.owner, next, "the late client's second waiter is skipped");
-    assert_eq!(ask(&mut admin, &["HEXISTS", &keys.waiters().concat(), "g"]).await.int(), 1, "the new grant");
+    assert_eq!(quick.next_grant().await.owner, next, "the late client's second waiter is skipped");
+    assert_eq!(
+        admin_call(&mut admin, &["HEXISTS", &keys.waiters().concat(), "g"]).await.int(),
+        1,
+        "the new grant"
+    );
     // The slow waiter rejoins at its old position, and its client is no longer late.
-    let reply = slow.take(&keys, slow_waiter, Mode::Wait(Some(ticket))).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Queued { place: 0, missing: true, .. }));
+    let reply = slow.acquire(&keys, slow_waiter, Mode::Wait(Some(ticket))).await.unwrap();
+    assert!(matches!(reply.body, AcquireReply::Queued { position: 0, requeued: true, .. }));
     quick.release(&keys, next).await;
-    assert_eq!(slow.granted().await.owner, slow_waiter);
+    assert_eq!(slow.next_grant().await.owner, slow_waiter);
     assert_all_expire(&server).await;
 }
 
@@ -96,17 +103,20 @@ async fn late_client_is_served_if_no_other_waits() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "late");
-    let (mut a, mut late) = (Client::of(&server).await, Client::of(&server).await);
-    late.listen().await;
+    let (mut a, mut late) = (Client::new(&server).await, Client::new(&server).await);
+    late.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
-    let (waiter, _) = late.wait(&keys).await;
+    let (waiter, _) = late.enqueue(&keys).await;
     let liveness =
-        ask(&mut admin, &["HGET", &keys.waiters().concat(), &format!("c:{}", late.id)]).await.text();
+        admin_call(&mut admin, &["HGET", &keys.waiters().concat(), &format!("c:{}", late.id)]).await.text();
     let (_, rest) = liveness.split_once(' ').unwrap();
-    ask(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", late.id), &format!("1 {rest}")])
-        .await;
+    admin_call(
+        &mut admin,
+        &["HSET", &keys.waiters().concat(), &format!("c:{}", late.id), &format!("1 {rest}")],
+    )
+    .await;
     a.release(&keys, owner).await;
-    assert_eq!(late.granted().await.owner, waiter);
+    assert_eq!(late.next_grant().await.owner, waiter);
 }
 
 #[tokio::test]
@@ -114,14 +124,15 @@ async fn unsubscribed_waiter_is_removed_a_minute_after_its_deadline() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "gone");
-    let (mut a, mut gone) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut a, mut gone) = (Client::new(&server).await, Client::new(&server).await);
     let (owner, _) = a.hold(&keys).await;
-    let (waiter, _) = gone.wait(&keys).await;
-    ask(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", gone.id), "1 c nowhere"]).await;
+    let (waiter, _) = gone.enqueue(&keys).await;
+    admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", gone.id), "1 c nowhere"])
+        .await;
     a.release(&keys, owner).await;
-    assert_eq!(ask(&mut admin, &["EXISTS", keys.name(), &keys.queue().concat()]).await.int(), 0);
+    assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name(), &keys.queue().concat()]).await.int(), 0);
     assert_eq!(
-        ask(&mut admin, &["HEXISTS", &keys.waiters().concat(), &format!("w:{waiter}")]).await.int(),
+        admin_call(&mut admin, &["HEXISTS", &keys.waiters().concat(), &format!("w:{waiter}")]).await.int(),
         0
     );
 }
@@ -131,31 +142,35 @@ async fn broken_counter_frees_the_lock_and_notifies_the_waiter() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "counter");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
-    let (waiter, ticket) = b.wait(&keys).await;
+    let (waiter, ticket) = b.enqueue(&keys).await;
     for broken in [
         &["LPUSH", "f", "x"][..],
         &["SET", "f", "9223372036854775807"],
         &["SET", "f", "9007199254740990"],
         &["SET", "f", "x"],
     ] {
-        ask(&mut admin, &["DEL", &keys.fence().concat()]).await;
+        admin_call(&mut admin, &["DEL", &keys.fence().concat()]).await;
         let args: Vec<String> = broken
             .iter()
             .map(|arg| if *arg == "f" { keys.fence().concat() } else { (*arg).to_owned() })
             .collect();
         admin.call(&args).await;
-        ask(
+        admin_call(
             &mut admin,
             &["HSET", keys.name(), &owner.to_string(), "1", "owner", &format!("o{owner}"), "f", "t1 s1 l1"],
         )
         .await;
         assert!(matches!(a.release(&keys, owner).await.body, ReleaseReply::Released { .. }), "{broken:?}");
-        assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0, "no holder without a token");
+        assert_eq!(
+            admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(),
+            0,
+            "no holder without a token"
+        );
         loop {
-            match b.pushed().await {
+            match b.next_push().await {
                 Push::CounterBroken { owner, .. } => {
                     assert_eq!(owner, waiter);
                     break;
@@ -164,15 +179,15 @@ async fn broken_counter_frees_the_lock_and_notifies_the_waiter() {
                 other => panic!("{other:?}"),
             }
         }
-        let error = b.take(&keys, waiter, Mode::Wait(None)).await.unwrap_err();
-        assert_eq!(error.kind, BackendErrorKind::Counter, "{error}");
-        assert!(error.text.contains(&keys.fence().concat()), "{error}");
-        let fresh = a.owner();
-        assert_eq!(a.take(&keys, fresh, Mode::Try).await.unwrap_err().kind, BackendErrorKind::Counter);
+        let error = b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap_err();
+        assert_eq!(error.kind, BackendErrorKind::BadCounter, "{error}");
+        assert!(error.message.contains(&keys.fence().concat()), "{error}");
+        let fresh = a.new_owner();
+        assert_eq!(a.acquire(&keys, fresh, Mode::Try).await.unwrap_err().kind, BackendErrorKind::BadCounter);
     }
-    ask(&mut admin, &["DEL", &keys.fence().concat()]).await;
+    admin_call(&mut admin, &["DEL", &keys.fence().concat()]).await;
     assert_all_expire(&server).await;
-    assert!(expect_held(&b.take(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap()).2);
+    assert!(expect_held(&b.acquire(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap()).2);
 }
 
 #[tokio::test]
@@ -180,33 +195,33 @@ async fn scan_over_dead_clients_is_bounded() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "hundred");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
     for i in 0..700 {
         let dead = Uuid::new_v4();
-        ask(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
+        admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
         let entry = format!("30000 5000 x 1 {dead}");
         let liveness = format!("9000000000000000 c nowhere:{dead}");
         let (w, c) = (format!("w:{dead}:1"), format!("c:{dead}"));
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
+        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
-    let (waiter, _) = b.wait(&keys).await;
+    let (waiter, _) = b.enqueue(&keys).await;
     // The waiter is beyond the scan limit of 512. The release grants nothing and a try-acquire gets `Undecided`, but
     // the waiter's own recheck gets the lock.
     a.release(&keys, owner).await;
-    assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
-    let fresh = a.owner();
-    let reply = a.take(&keys, fresh, Mode::Try).await.unwrap();
+    assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
+    let fresh = a.new_owner();
+    let reply = a.acquire(&keys, fresh, Mode::Try).await.unwrap();
     let AcquireReply::Busy(seen) = reply.body else { panic!("{:?}", reply.body) };
     assert_eq!(seen.remaining, crate::backend::api::Remaining::Undecided);
-    assert!(expect_held(&b.take(&keys, waiter, Mode::Wait(None)).await.unwrap()).2);
+    assert!(expect_held(&b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap()).2);
     b.release(&keys, waiter).await;
     // Within the limit, dead clients have no effect.
-    ask(&mut admin, &["ZREMRANGEBYRANK", &keys.queue().concat(), "0", "399"]).await;
-    let owner = b.owner();
-    assert!(!expect_held(&b.take(&keys, owner, Mode::Try).await.unwrap()).2);
-    let (waiter, _) = b.wait(&keys).await;
+    admin_call(&mut admin, &["ZREMRANGEBYRANK", &keys.queue().concat(), "0", "399"]).await;
+    let owner = b.new_owner();
+    assert!(!expect_held(&b.acquire(&keys, owner, Mode::Try).await.unwrap()).2);
+    let (waiter, _) = b.enqueue(&keys).await;
     let grant = single_grant(b.release(&keys, owner).await).unwrap();
     assert_eq!(grant.owner, waiter);
 }

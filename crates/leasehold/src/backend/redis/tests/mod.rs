@@ -38,20 +38,18 @@ use crate::base::owner::OwnerId;
 /// Long enough that no lease expires during a test.
 const LEASE: Duration = Duration::from_secs(30);
 const CLAIM: Duration = Duration::from_secs(5);
-// RENAME: TIMEOUT
-const WITHIN: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connected backend, the pushes that it receives, and a source of owner IDs.
 struct Client {
-    server: Arc<super::RedisServer>,
+    server: Arc<super::RedisNode>,
     pushes: UnboundedReceiver<Push>,
     id: Uuid,
     last_owner: u64,
 }
 
 impl Client {
-    // RENAME: new
-    async fn of(server: &TestServer) -> Self {
+    async fn new(server: &TestServer) -> Self {
         Self::connect(server.url(), server.prefix(), NodeConfig::default()).await.unwrap()
     }
 
@@ -64,31 +62,29 @@ impl Client {
         let id = Uuid::new_v4();
         let endpoint = Endpoint::from_url(&url).unwrap();
         let (pushes, (sender, received)) = (PushHandler::default(), unbounded_channel());
-        pushes.go_to(move |push| drop(sender.send(push)));
+        pushes.set(move |push| drop(sender.send(push)));
         let server = Connector::for_test(config, id, prefix, pushes).connect(&endpoint).await?;
         Ok(Self { server, pushes: received, id, last_owner: 0 })
     }
 
-    // RENAME: new_owner
-    fn owner(&mut self) -> OwnerId {
+    fn new_owner(&mut self) -> OwnerId {
         self.last_owner += 1;
         OwnerId { client: self.id, count: self.last_owner }
     }
 
-    // RENAME: acquire
-    async fn take(
+    async fn acquire(
         &self,
         keys: &Keys,
         owner: OwnerId,
         mode: Mode,
     ) -> Result<Reply<AcquireReply>, BackendError> {
-        self.server.acquire(asks(keys, owner, mode), WITHIN).await
+        self.server.acquire(acquire_request(keys, owner, mode), TIMEOUT).await
     }
 
     /// Acquires a free lock for a new owner. Returns the owner and its token.
     async fn hold(&mut self, keys: &Keys) -> (OwnerId, u64) {
-        let owner = self.owner();
-        let reply = self.take(keys, owner, Mode::Try).await.unwrap();
+        let owner = self.new_owner();
+        let reply = self.acquire(keys, owner, Mode::Try).await.unwrap();
         match reply.body {
             AcquireReply::Held { token, unclaimed: false, .. } => (owner, token),
             other => panic!("not free: {other:?}"),
@@ -96,33 +92,31 @@ impl Client {
     }
 
     /// Queues a new owner for a lock that is held.
-    // RENAME: enqueue
-    async fn wait(&mut self, keys: &Keys) -> (OwnerId, Ticket) {
-        let owner = self.owner();
-        let reply = self.take(keys, owner, Mode::Wait(None)).await.unwrap();
+    async fn enqueue(&mut self, keys: &Keys) -> (OwnerId, Ticket) {
+        let owner = self.new_owner();
+        let reply = self.acquire(keys, owner, Mode::Wait(None)).await.unwrap();
         match reply.body {
             AcquireReply::Queued { ticket, .. } => (owner, ticket),
             other => panic!("not queued: {other:?}"),
         }
     }
 
-    // RENAME: release_target
-    async fn pass(
+    async fn release_target(
         &self,
         keys: &Keys,
         target: Target<'_>,
         tombstone: Option<Duration>,
     ) -> Result<Reply<ReleaseReply>, BackendError> {
-        self.server.release(Release { keys, target, tombstone, min_hold: Duration::ZERO }, WITHIN).await
+        self.server.release(Release { keys, target, tombstone, min_hold: Duration::ZERO }, TIMEOUT).await
     }
 
     async fn release(&self, keys: &Keys, owner: OwnerId) -> Reply<ReleaseReply> {
-        self.pass(keys, Target::Own(owner), None).await.unwrap()
+        self.release_target(keys, Target::Own(owner), None).await.unwrap()
     }
 
     async fn claim(&self, keys: &Keys, owner: OwnerId, fixed: bool) -> Ownership {
-        let claim = Claim { keys, owner, lease: LEASE, fixed, who: "wclaimed" };
-        self.server.claim(claim, WITHIN.into()).await.unwrap().body
+        let claim = Claim { keys, owner, lease: LEASE, fixed, holder_info: "wclaimed" };
+        self.server.claim(claim, TIMEOUT.into()).await.unwrap().body
     }
 
     /// Adopts the hold that `giver` handed off.
@@ -133,28 +127,38 @@ impl Client {
         given: u64,
         owner: OwnerId,
     ) -> Result<Ownership, BackendError> {
-        let adopt = Adopt { keys, giver, given, owner, lease: LEASE, tombstone: LEASE, who: "wadopted" };
-        Ok(self.server.adopt(adopt, WITHIN).await?.body)
+        let adopt = Adopt {
+            keys,
+            previous_owner: giver,
+            previous_token: given,
+            owner,
+            lease: LEASE,
+            tombstone: LEASE,
+            holder_info: "wadopted",
+        };
+        Ok(self.server.adopt(adopt, TIMEOUT).await?.body)
     }
 
     async fn renew(&self, keys: &Keys, owner: OwnerId, lease: Duration) -> Result<Ownership, BackendError> {
-        let batch = [Renew { keys: keys.clone(), owner, lease, watch: true }];
-        self.server.renew(&batch, WITHIN.into()).await?.remove(0)
+        let batch = [Renew { keys: keys.clone(), owner, lease, track: true }];
+        self.server.renew(&batch, TIMEOUT.into()).await?.remove(0)
     }
 
     async fn raise(&self, keys: &Keys, owner: OwnerId, past: u64) -> Result<Ownership, BackendError> {
-        self.server.raise_token(RaiseToken { keys, owner, past }, WITHIN).await.map(|reply| reply.body)
+        self.server
+            .raise_token(RaiseToken { keys, owner, above: past }, TIMEOUT)
+            .await
+            .map(|reply| reply.body)
     }
 
-    // RENAME: ensure_subscribed
-    async fn listen(&self) {
+    async fn ensure_subscribed(&self) {
         if let Some(subscribed) = self.subscribe() {
             subscribed.await.unwrap();
         }
     }
 
     fn subscribe(&self) -> Option<Call<'_, ()>> {
-        self.server.subscribe(any_key(), WITHIN)
+        self.server.subscribe(any_key(), TIMEOUT)
     }
 
     fn status(&self) -> ShardStatus {
@@ -165,18 +169,16 @@ impl Client {
         self.status().delivery != Delivery::Push
     }
 
-    // RENAME: next_push
-    async fn pushed(&mut self) -> Push {
-        tokio::time::timeout(WITHIN, self.pushes.recv())
+    async fn next_push(&mut self) -> Push {
+        tokio::time::timeout(TIMEOUT, self.pushes.recv())
             .await
             .expect("no push arrived")
             .expect("the push channel closed")
     }
 
-    // RENAME: next_grant
-    async fn granted(&mut self) -> Grant {
+    async fn next_grant(&mut self) -> Grant {
         loop {
-            match self.pushed().await {
+            match self.next_push().await {
                 Push::Grants(mut grants) => return grants.remove(0),
                 Push::Missed => {}
                 other => panic!("expected a grant: {other:?}"),
@@ -185,18 +187,17 @@ impl Client {
     }
 }
 
-// RENAME: acquire_request
-fn asks(keys: &Keys, owner: OwnerId, mode: Mode) -> Acquire<'_> {
+fn acquire_request(keys: &Keys, owner: OwnerId, mode: Mode) -> Acquire<'_> {
     Acquire {
         keys,
         share: Share::LOCK,
         owner,
         lease: LEASE,
-        claim: CLAIM,
+        claim_lease: CLAIM,
         mode,
-        check_max: LEASE,
+        max_recheck_delay: LEASE,
         max_waiters: 0,
-        who: "wtest",
+        holder_info: "wtest",
     }
 }
 
@@ -205,8 +206,7 @@ fn keys(server: &TestServer, name: &str) -> Keys {
 }
 
 /// Runs a command as the administrator and asserts that it succeeds.
-// RENAME: admin_call
-async fn ask(admin: &mut Admin, args: &[&str]) -> leasehold_testkit::Reply {
+async fn admin_call(admin: &mut Admin, args: &[&str]) -> leasehold_testkit::Reply {
     let reply = admin.call(args).await;
     assert!(reply.error().is_none(), "{args:?}: {reply:?}");
     reply
@@ -216,7 +216,7 @@ async fn ask(admin: &mut Admin, args: &[&str]) -> leasehold_testkit::Reply {
 async fn assert_all_expire(server: &TestServer) {
     let mut admin = server.admin().await;
     for key in leasehold_testkit::keys(&mut admin).await {
-        let left = ask(&mut admin, &["PTTL", &key]).await.int();
+        let left = admin_call(&mut admin, &["PTTL", &key]).await.int();
         assert!(left > 0 || left == -2, "{key} has PTTL {left}");
     }
 }

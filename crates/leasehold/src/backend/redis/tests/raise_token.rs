@@ -5,8 +5,8 @@ use crate::backend::api::BackendErrorKind;
 
 fn token(ownership: &Ownership) -> u64 {
     match ownership {
-        Ownership::Yes { token, .. } => *token,
-        Ownership::No(found) => panic!("not the holder: {found:?}"),
+        Ownership::Held { token, .. } => *token,
+        Ownership::NotHeld(found) => panic!("not the holder: {found:?}"),
     }
 }
 
@@ -15,18 +15,21 @@ async fn raises_past_the_mark_and_changes_nothing_else() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "raised");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, first) = client.hold(&keys).await;
-    let metadata = ask(&mut admin, &["HGET", keys.name(), "f"]).await.text();
-    ask(&mut admin, &["PEXPIRE", keys.name(), "9000"]).await;
+    let metadata = admin_call(&mut admin, &["HGET", keys.name(), "f"]).await.text();
+    admin_call(&mut admin, &["PEXPIRE", keys.name(), "9000"]).await;
 
     // A mark one hour ahead, as if the server's clock had been set back.
     let mark = first + 3_600_000_000;
     let raised = token(&client.raise(&keys, owner, mark).await.unwrap());
     assert_eq!(raised, mark + 1);
     let since = metadata.split_once(' ').unwrap().1;
-    assert_eq!(ask(&mut admin, &["HGET", keys.name(), "f"]).await.text(), format!("t{raised} {since}"));
-    let left = ask(&mut admin, &["PTTL", keys.name()]).await.int();
+    assert_eq!(
+        admin_call(&mut admin, &["HGET", keys.name(), "f"]).await.text(),
+        format!("t{raised} {since}")
+    );
+    let left = admin_call(&mut admin, &["PTTL", keys.name()]).await.int();
     assert!((1..=9000).contains(&left), "the lease must not be extended: {left}");
     assert_all_expire(&server).await;
 
@@ -45,47 +48,51 @@ async fn former_holder_gets_no_token() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "zombie");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (stale, first) = client.hold(&keys).await;
     client.release(&keys, stale).await;
     let far = first + 3_600_000_000;
-    assert!(matches!(client.raise(&keys, stale, far).await, Ok(Ownership::No(Found::Absent))));
+    assert!(matches!(client.raise(&keys, stale, far).await, Ok(Ownership::NotHeld(Found::Absent))));
     let (_, second) = client.hold(&keys).await;
-    assert!(matches!(client.raise(&keys, stale, far).await, Ok(Ownership::No(Found::Other))));
-    assert_eq!(ask(&mut admin, &["GET", &keys.fence().concat()]).await.text(), second.to_string());
-    ask(&mut admin, &["SET", keys.name(), "x"]).await;
-    assert!(matches!(client.raise(&keys, stale, far).await, Ok(Ownership::No(Found::Foreign))));
-    assert_eq!(ask(&mut admin, &["PTTL", keys.name()]).await.int(), -1, "a foreign key is not touched");
+    assert!(matches!(client.raise(&keys, stale, far).await, Ok(Ownership::NotHeld(Found::Other))));
+    assert_eq!(admin_call(&mut admin, &["GET", &keys.fence().concat()]).await.text(), second.to_string());
+    admin_call(&mut admin, &["SET", keys.name(), "x"]).await;
+    assert!(matches!(client.raise(&keys, stale, far).await, Ok(Ownership::NotHeld(Found::Foreign))));
+    assert_eq!(
+        admin_call(&mut admin, &["PTTL", keys.name()]).await.int(),
+        -1,
+        "a foreign key is not touched"
+    );
 }
 
 #[tokio::test]
 async fn rejected_raise_writes_nothing() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "absurd");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, first) = client.hold(&keys).await;
     let decade = 10 * 366 * 24 * 3_600_000_000;
     for mark in [first + decade + 60_000_000, (1 << 53) - 1, u64::MAX] {
         let error = client.raise(&keys, owner, mark).await.unwrap_err();
-        assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Absurd, false), "{mark}");
-        assert!(error.text.starts_with(&format!("mark {mark}: ")), "{}", error.text);
+        assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::TokenOutOfRange, false), "{mark}");
+        assert!(error.message.starts_with(&format!("mark {mark}: ")), "{}", error.message);
     }
-    ask(&mut admin, &["CONFIG", "SET", "maxmemory", "1"]).await;
-    assert_eq!(client.raise(&keys, owner, first + 7).await.unwrap_err().kind, BackendErrorKind::Full);
-    ask(&mut admin, &["CONFIG", "SET", "maxmemory", "0"]).await;
-    assert_eq!(ask(&mut admin, &["GET", &keys.fence().concat()]).await.text(), first.to_string());
+    admin_call(&mut admin, &["CONFIG", "SET", "maxmemory", "1"]).await;
+    assert_eq!(client.raise(&keys, owner, first + 7).await.unwrap_err().kind, BackendErrorKind::OutOfMemory);
+    admin_call(&mut admin, &["CONFIG", "SET", "maxmemory", "0"]).await;
+    assert_eq!(admin_call(&mut admin, &["GET", &keys.fence().concat()]).await.text(), first.to_string());
     assert_eq!(token(&client.renew(&keys, owner, LEASE).await.unwrap()), first);
 
     for broken in ["x", "-5", "99999999999999999"] {
-        ask(&mut admin, &["SET", &keys.fence().concat(), broken]).await;
+        admin_call(&mut admin, &["SET", &keys.fence().concat(), broken]).await;
         let error = client.raise(&keys, owner, first + 7).await.unwrap_err();
-        assert_eq!(error.kind, BackendErrorKind::Counter, "{broken}");
-        assert!(error.text.contains(&keys.fence().concat()), "{}", error.text);
+        assert_eq!(error.kind, BackendErrorKind::BadCounter, "{broken}");
+        assert!(error.message.contains(&keys.fence().concat()), "{}", error.message);
     }
-    ask(&mut admin, &["DEL", &keys.fence().concat()]).await;
-    ask(&mut admin, &["LPUSH", &keys.fence().concat(), "x"]).await;
-    assert_eq!(client.raise(&keys, owner, first + 7).await.unwrap_err().kind, BackendErrorKind::Counter);
+    admin_call(&mut admin, &["DEL", &keys.fence().concat()]).await;
+    admin_call(&mut admin, &["LPUSH", &keys.fence().concat(), "x"]).await;
+    assert_eq!(client.raise(&keys, owner, first + 7).await.unwrap_err().kind, BackendErrorKind::BadCounter);
 }
 
 #[tokio::test]
@@ -96,14 +103,14 @@ async fn restores_a_deleted_counter_past_the_mark() {
     let mut plain = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     let sequential = keys(&server, "plain");
     let (owner, first) = plain.hold(&sequential).await;
-    ask(&mut admin, &["DEL", &sequential.fence().concat()]).await;
+    admin_call(&mut admin, &["DEL", &sequential.fence().concat()]).await;
     assert_eq!(token(&plain.raise(&sequential, owner, first + 41).await.unwrap()), 43);
-    assert_eq!(ask(&mut admin, &["PTTL", &sequential.fence().concat()]).await.int(), -1);
+    assert_eq!(admin_call(&mut admin, &["PTTL", &sequential.fence().concat()]).await.int(), -1);
 
-    let mut clock_based = Client::of(&server).await;
+    let mut clock_based = Client::new(&server).await;
     let keys = keys(&server, "floored");
     let (owner, first) = clock_based.hold(&keys).await;
-    ask(&mut admin, &["DEL", &keys.fence().concat()]).await;
+    admin_call(&mut admin, &["DEL", &keys.fence().concat()]).await;
     // The clock has already passed the mark, so the token comes from the clock.
     assert!(token(&clock_based.raise(&keys, owner, first).await.unwrap()) > first + 1);
 }

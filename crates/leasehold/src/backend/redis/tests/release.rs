@@ -8,12 +8,18 @@ async fn leaves_only_the_counter_without_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "plain");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, _) = client.hold(&keys).await;
-    assert!(matches!(client.release(&keys, owner).await.body, ReleaseReply::Released { broken: None, .. }));
+    assert!(matches!(
+        client.release(&keys, owner).await.body,
+        ReleaseReply::Released { broken_key: None, .. }
+    ));
     assert_eq!(leasehold_testkit::keys(&mut admin).await, [keys.fence().concat()]);
     let again = client.release(&keys, owner).await.body;
-    assert!(matches!(again, ReleaseReply::NotHeld { queued: false, before: false, found: Found::Absent }));
+    assert!(matches!(
+        again,
+        ReleaseReply::NotHeld { queued: false, already_released: false, found: Found::Absent }
+    ));
 }
 
 #[tokio::test]
@@ -22,25 +28,28 @@ async fn empty_queue_clears_the_grant_and_records_the_last_holder() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "calm");
     let waiters = keys.waiters().concat();
-    let mut client = Client::of(&server).await;
-    client.listen().await;
+    let mut client = Client::new(&server).await;
+    client.ensure_subscribed().await;
     for expires in [false, true] {
         let (first, _) = client.hold(&keys).await;
-        let (mut last, _) = client.wait(&keys).await;
+        let (mut last, _) = client.enqueue(&keys).await;
         client.release(&keys, first).await;
         let granted = ["HEXISTS", &waiters, "g"];
-        assert_eq!(ask(&mut admin, &granted).await.int(), 1);
+        assert_eq!(admin_call(&mut admin, &granted).await.int(), 1);
         if expires {
-            ask(&mut admin, &["DEL", keys.name()]).await;
+            admin_call(&mut admin, &["DEL", keys.name()]).await;
             last = client.hold(&keys).await.0;
-            assert_eq!(ask(&mut admin, &granted).await.int(), 0, "the acquire clears the grant");
+            assert_eq!(admin_call(&mut admin, &granted).await.int(), 0, "the acquire clears the grant");
         }
         assert!(matches!(
             client.release(&keys, last).await.body,
-            ReleaseReply::Released { broken: None, .. }
+            ReleaseReply::Released { broken_key: None, .. }
         ));
-        assert_eq!(ask(&mut admin, &granted).await.int(), 0, "the release clears the grant");
-        assert!(matches!(client.release(&keys, last).await.body, ReleaseReply::NotHeld { before: true, .. }));
+        assert_eq!(admin_call(&mut admin, &granted).await.int(), 0, "the release clears the grant");
+        assert!(matches!(
+            client.release(&keys, last).await.body,
+            ReleaseReply::NotHeld { already_released: true, .. }
+        ));
     }
     assert_all_expire(&server).await;
 }
@@ -49,14 +58,14 @@ async fn empty_queue_clears_the_grant_and_records_the_last_holder() {
 async fn tombstone_rejects_a_delayed_acquire() {
     let server = TestServer::start().await;
     let keys = keys(&server, "late");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, _) = client.hold(&keys).await;
     let tombstone = Some(Duration::from_secs(60));
     assert!(matches!(
-        client.pass(&keys, Target::Own(owner), tombstone).await.unwrap().body,
+        client.release_target(&keys, Target::Own(owner), tombstone).await.unwrap().body,
         ReleaseReply::Released { .. }
     ));
-    assert!(matches!(client.take(&keys, owner, Mode::Try).await.unwrap().body, AcquireReply::Void));
+    assert!(matches!(client.acquire(&keys, owner, Mode::Try).await.unwrap().body, AcquireReply::OwnerEnded));
     assert_all_expire(&server).await;
 }
 
@@ -65,19 +74,22 @@ async fn cancel_hands_over_a_free_lock() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "leave");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let _ = a.hold(&keys).await;
-    let (first, _) = a.wait(&keys).await;
-    let (second, _) = b.wait(&keys).await;
-    let reply = a.pass(&keys, Target::Own(first), None).await.unwrap();
-    assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: true, before: false, found: Found::Other }));
+    let (first, _) = a.enqueue(&keys).await;
+    let (second, _) = b.enqueue(&keys).await;
+    let reply = a.release_target(&keys, Target::Own(first), None).await.unwrap();
+    assert!(matches!(
+        reply.body,
+        ReleaseReply::NotHeld { queued: true, already_released: false, found: Found::Other }
+    ));
     // Simulate Redisson's unlock, which deletes the key without notifying these waiters.
-    ask(&mut admin, &["DEL", keys.name()]).await;
-    let unused = a.owner();
-    let reply = a.pass(&keys, Target::Own(unused), None).await.unwrap();
+    admin_call(&mut admin, &["DEL", keys.name()]).await;
+    let unused = a.new_owner();
+    let reply = a.release_target(&keys, Target::Own(unused), None).await.unwrap();
     assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: false, found: Found::Absent, .. }));
-    assert_eq!(b.granted().await.owner, second);
+    assert_eq!(b.next_grant().await.owner, second);
 }
 
 #[tokio::test]
@@ -85,24 +97,26 @@ async fn force_releases_only_the_inspected_hold() {
     let server = TestServer::start().await;
     let keys = keys(&server, "force");
     let (mut a, mut b, operator) =
-        (Client::of(&server).await, Client::of(&server).await, Client::of(&server).await);
-    a.listen().await;
-    b.listen().await;
+        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    a.ensure_subscribed().await;
+    b.ensure_subscribed().await;
     let (owner, token) = a.hold(&keys).await;
-    let (next, _) = b.wait(&keys).await;
+    let (next, _) = b.enqueue(&keys).await;
     let owner_id = owner.to_string();
-    for wrong in [Target::Seen { owner: &owner_id, token: token + 1 }, Target::Seen { owner: "x:1", token }] {
-        let reply = operator.pass(&keys, wrong, None).await.unwrap();
+    for wrong in
+        [Target::Inspected { owner: &owner_id, token: token + 1 }, Target::Inspected { owner: "x:1", token }]
+    {
+        let reply = operator.release_target(&keys, wrong, None).await.unwrap();
         assert!(matches!(reply.body, ReleaseReply::NotHeld { found: Found::Other, .. }));
     }
-    let seen = Target::Seen { owner: &owner_id, token };
+    let seen = Target::Inspected { owner: &owner_id, token };
     assert!(matches!(
-        operator.pass(&keys, seen, None).await.unwrap().body,
-        ReleaseReply::Released { broken: None, .. }
+        operator.release_target(&keys, seen, None).await.unwrap().body,
+        ReleaseReply::Released { broken_key: None, .. }
     ));
-    assert_eq!(b.granted().await.owner, next);
+    assert_eq!(b.next_grant().await.owner, next);
     loop {
-        match a.pushed().await {
+        match a.next_push().await {
             Push::Evicted { lock, owner: evicted, token: ended } => {
                 assert_eq!((lock.as_str(), evicted, ended), (keys.name(), owner, token));
                 break;
@@ -112,18 +126,21 @@ async fn force_releases_only_the_inspected_hold() {
         }
     }
     // Retrying the forced release does not affect the next holder.
-    assert!(matches!(operator.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
-    assert!(matches!(b.renew(&keys, next, LEASE).await, Ok(Ownership::Yes { .. })));
+    assert!(matches!(
+        operator.release_target(&keys, seen, None).await.unwrap().body,
+        ReleaseReply::NotHeld { .. }
+    ));
+    assert!(matches!(b.renew(&keys, next, LEASE).await, Ok(Ownership::Held { .. })));
     // The evicted owner's release must not be reported as a repeat of a successful release.
-    let late = a.pass(&keys, Target::Own(owner), None).await.unwrap().body;
-    assert!(matches!(late, ReleaseReply::NotHeld { before: false, .. }), "{late:?}");
+    let late = a.release_target(&keys, Target::Own(owner), None).await.unwrap().body;
+    assert!(matches!(late, ReleaseReply::NotHeld { already_released: false, .. }), "{late:?}");
 }
 
 #[tokio::test]
 async fn force_deletes_a_foreign_value_only_if_unchanged() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let client = Client::of(&server).await;
+    let client = Client::new(&server).await;
     for (name, write, change) in [
         ("s", &["SET", "k", "1"][..], &["SET", "k", "2"][..]),
         ("h", &["HSET", "k", "b", "2", "a", "1"], &["HSET", "k", "a", "2"]),
@@ -136,64 +153,72 @@ async fn force_deletes_a_foreign_value_only_if_unchanged() {
                 .collect()
         };
         admin.call(&with_key(write)).await;
-        let Some(Holder::Foreign { kind, print, .. }) =
-            client.server.inspect(&keys, WITHIN).await.unwrap().holder
+        let Some(Holder::Foreign { kind, fingerprint: print, .. }) =
+            client.server.inspect(&keys, TIMEOUT).await.unwrap().holder
         else {
             panic!()
         };
-        let target = Target::Foreign { kind: &kind, print: &print };
+        let target = Target::Foreign { kind: &kind, fingerprint: &print };
         admin.call(&with_key(change)).await;
-        let reply = client.pass(&keys, target, None).await.unwrap();
+        let reply = client.release_target(&keys, target, None).await.unwrap();
         assert!(
             matches!(reply.body, ReleaseReply::NotHeld { found: Found::Foreign, .. }),
             "{name}: {:?}",
             reply.body
         );
-        ask(&mut admin, &["DEL", keys.name()]).await;
+        admin_call(&mut admin, &["DEL", keys.name()]).await;
         admin.call(&with_key(write)).await;
         assert!(
-            matches!(client.pass(&keys, target, None).await.unwrap().body, ReleaseReply::Released { .. }),
+            matches!(
+                client.release_target(&keys, target, None).await.unwrap().body,
+                ReleaseReply::Released { .. }
+            ),
             "{name}"
         );
-        assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
+        assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
     }
 }
 
 #[tokio::test]
 async fn foreign_target_does_not_match_a_hold() {
     let server = TestServer::start().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let keys = keys(&server, "ours");
     let (owner, _) = client.hold(&keys).await;
-    let target = Target::Foreign { kind: "hash", print: "" };
-    assert!(matches!(client.pass(&keys, target, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
-    assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Yes { .. })));
+    let target = Target::Foreign { kind: "hash", fingerprint: "" };
+    assert!(matches!(
+        client.release_target(&keys, target, None).await.unwrap().body,
+        ReleaseReply::NotHeld { .. }
+    ));
+    assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Held { .. })));
 }
 
 #[tokio::test]
 async fn succeeds_with_side_keys_of_the_wrong_type() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     for tombstone in [None, Some(Duration::from_secs(9))] {
         for side in [|keys: &Keys| keys.queue().concat(), |keys: &Keys| keys.waiters().concat()] {
             let keys = keys(&server, "sides");
-            ask(&mut admin, &["DEL", &keys.queue().concat(), &keys.waiters().concat()]).await;
+            admin_call(&mut admin, &["DEL", &keys.queue().concat(), &keys.waiters().concat()]).await;
             let (owner, _) = client.hold(&keys).await;
-            ask(&mut admin, &["SET", &side(&keys), "x"]).await;
-            let reply = client.pass(&keys, Target::Own(owner), tombstone).await.unwrap();
-            let ReleaseReply::Released { broken, .. } = reply.body else { panic!("{:?}", reply.body) };
+            admin_call(&mut admin, &["SET", &side(&keys), "x"]).await;
+            let reply = client.release_target(&keys, Target::Own(owner), tombstone).await.unwrap();
+            let ReleaseReply::Released { broken_key: broken, .. } = reply.body else {
+                panic!("{:?}", reply.body)
+            };
             assert_eq!(broken, Some(side(&keys)));
-            let error = client.pass(&keys, Target::Own(owner), tombstone).await.unwrap_err();
+            let error = client.release_target(&keys, Target::Own(owner), tombstone).await.unwrap_err();
             assert_eq!(error.kind, BackendErrorKind::WrongType);
-            let fresh = client.owner();
-            let error = client.take(&keys, fresh, Mode::Wait(None)).await.unwrap_err();
+            let fresh = client.new_owner();
+            let error = client.acquire(&keys, fresh, Mode::Wait(None)).await.unwrap_err();
             assert!(
-                error.kind == BackendErrorKind::WrongType && error.text.contains(&side(&keys)),
+                error.kind == BackendErrorKind::WrongType && error.message.contains(&side(&keys)),
                 "{error}"
             );
             assert!(!error.may_have_run);
-            assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
+            assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
         }
     }
 }
@@ -203,17 +228,17 @@ async fn expired_tombstones_and_liveness_entries_are_removed() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "sweep");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
     let _ = a.hold(&keys).await;
-    let (waiter, _) = b.wait(&keys).await;
+    let (waiter, _) = b.enqueue(&keys).await;
     for i in 0..200 {
         let (v, c) = (format!("v:{}:{i}", a.id), format!("c:{}", Uuid::new_v4()));
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), &v, "1", &c, "1 c x"]).await;
+        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &v, "1", &c, "1 c x"]).await;
     }
     let keep = format!("v:{}:keep", a.id);
-    ask(&mut admin, &["HSET", &keys.waiters().concat(), &keep, "9000000000000000"]).await;
-    b.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
-    let mut left = ask(&mut admin, &["HKEYS", &keys.waiters().concat()]).await.texts();
+    admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &keep, "9000000000000000"]).await;
+    b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
+    let mut left = admin_call(&mut admin, &["HKEYS", &keys.waiters().concat()]).await.texts();
     left.sort();
     let mut expected = [format!("c:{}", b.id), keep, format!("w:{waiter}"), "z".to_owned()];
     expected.sort();
@@ -226,15 +251,18 @@ async fn removes_waiter_entries_and_the_grant() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "traces");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, _) = client.hold(&keys).await;
-    let (granted, _) = client.wait(&keys).await;
-    let (left, _) = client.wait(&keys).await;
+    let (granted, _) = client.enqueue(&keys).await;
+    let (left, _) = client.enqueue(&keys).await;
     client.release(&keys, left).await;
     client.release(&keys, owner).await;
     // Release the grant without claiming it, while the queue is empty.
-    assert!(matches!(client.release(&keys, granted).await.body, ReleaseReply::Released { broken: None, .. }));
-    let mut fields = ask(&mut admin, &["HKEYS", &keys.waiters().concat()]).await.texts();
+    assert!(matches!(
+        client.release(&keys, granted).await.body,
+        ReleaseReply::Released { broken_key: None, .. }
+    ));
+    let mut fields = admin_call(&mut admin, &["HKEYS", &keys.waiters().concat()]).await.texts();
     fields.sort();
     assert_eq!(fields, [format!("c:{}", client.id), "prev".to_owned()]);
 }
@@ -244,25 +272,25 @@ async fn expired_grant_marks_its_client_late_unless_it_is_the_caller() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "blamed");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
-    b.wait(&keys).await;
-    let (next, _) = b.wait(&keys).await;
-    b.wait(&keys).await;
+    b.enqueue(&keys).await;
+    let (next, _) = b.enqueue(&keys).await;
+    b.enqueue(&keys).await;
     a.release(&keys, owner).await;
     let (waiters, liveness) = (keys.waiters().concat(), format!("c:{}", b.id));
     let deadline = async |admin: &mut Admin| -> u64 {
-        let liveness = ask(admin, &["HGET", &waiters, &liveness]).await.text();
+        let liveness = admin_call(admin, &["HGET", &waiters, &liveness]).await.text();
         liveness.split_once(' ').unwrap().0.parse().unwrap()
     };
     let before = deadline(&mut admin).await;
     // A call by the grant's own client leaves its liveness deadline alone. A call by another client sets it to now.
     for (caller, unchanged) in [(&mut b, true), (&mut a, false)] {
-        ask(&mut admin, &["DEL", keys.name()]).await;
+        admin_call(&mut admin, &["DEL", keys.name()]).await;
         let grant = format!("{next} 1");
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), "g", &grant]).await;
-        let unused_owner = caller.owner();
+        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), "g", &grant]).await;
+        let unused_owner = caller.new_owner();
         let at = caller.release(&keys, unused_owner).await.at;
         let now = deadline(&mut admin).await;
         assert_eq!(now, if unchanged { before } else { at.0 });
@@ -274,23 +302,26 @@ async fn matching_fingerprint_does_not_delete_a_hold() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "print");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     client.hold(&keys).await;
-    let mut fields = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
+    let mut fields = admin_call(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     fields.sort();
     let print = fingerprint(&fields);
-    let target = Target::Foreign { kind: "hash", print: &print };
+    let target = Target::Foreign { kind: "hash", fingerprint: &print };
     assert!(matches!(
-        client.pass(&keys, target, None).await.unwrap().body,
+        client.release_target(&keys, target, None).await.unwrap().body,
         ReleaseReply::NotHeld { found: Found::Other, .. }
     ));
     // Without a valid `owner` field the record is foreign. This also shows that `fingerprint` matches the script.
-    ask(&mut admin, &["HSET", keys.name(), "owner", "onobody"]).await;
-    fields = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
+    admin_call(&mut admin, &["HSET", keys.name(), "owner", "onobody"]).await;
+    fields = admin_call(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     fields.sort();
     let print = fingerprint(&fields);
-    let target = Target::Foreign { kind: "hash", print: &print };
-    assert!(matches!(client.pass(&keys, target, None).await.unwrap().body, ReleaseReply::Released { .. }));
+    let target = Target::Foreign { kind: "hash", fingerprint: &print };
+    assert!(matches!(
+        client.release_target(&keys, target, None).await.unwrap().body,
+        ReleaseReply::Released { .. }
+    ));
 }
 
 /// Computes a hash's fingerprint as the script does. `fields` must be sorted by name.
@@ -307,21 +338,21 @@ async fn min_hold_keeps_a_released_lock_unavailable() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "rest");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (owner, token) = a.hold(&keys).await;
     let min_hold = Duration::from_secs(20);
     let early = Release { keys: &keys, target: Target::Own(owner), tombstone: None, min_hold };
-    let (waiter, ticket) = b.wait(&keys).await;
+    let (waiter, ticket) = b.enqueue(&keys).await;
 
-    let body = a.server.release(early, WITHIN).await.unwrap().body;
+    let body = a.server.release(early, TIMEOUT).await.unwrap().body;
     assert!(
-        matches!(body, ReleaseReply::Released { rest, .. } if rest <= min_hold && rest > min_hold / 2),
+        matches!(body, ReleaseReply::Released { min_hold_remaining: rest, .. } if rest <= min_hold && rest > min_hold / 2),
         "{body:?}"
     );
     loop {
-        match b.pushed().await {
-            Push::Resting { lock, remaining } => {
+        match b.next_push().await {
+            Push::MinHoldPending { lock, remaining } => {
                 assert!(lock == keys.name() && remaining <= min_hold && remaining > min_hold / 2);
                 break;
             }
@@ -331,39 +362,39 @@ async fn min_hold_keeps_a_released_lock_unavailable() {
     }
     assert_all_expire(&server).await;
     // A repeated release reports that the first one succeeded.
-    let again = a.server.release(early, WITHIN).await.unwrap().body;
-    assert!(matches!(again, ReleaseReply::NotHeld { before: true, .. }), "{again:?}");
+    let again = a.server.release(early, TIMEOUT).await.unwrap().body;
+    assert!(matches!(again, ReleaseReply::NotHeld { already_released: true, .. }), "{again:?}");
     // The lock has no holder and cannot be acquired, and a forced release finds no hold.
-    assert!(matches!(a.renew(&keys, owner, LEASE).await, Ok(Ownership::No(_))));
+    assert!(matches!(a.renew(&keys, owner, LEASE).await, Ok(Ownership::NotHeld(_))));
     let owner_id = owner.to_string();
-    let seen = Target::Seen { owner: &owner_id, token };
-    assert!(matches!(a.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
-    let other = a.owner();
+    let seen = Target::Inspected { owner: &owner_id, token };
+    assert!(matches!(a.release_target(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
+    let other = a.new_owner();
     for mode in [Mode::Try, Mode::Wait(None)] {
-        let reply = a.take(&keys, other, mode).await.unwrap();
+        let reply = a.acquire(&keys, other, mode).await.unwrap();
         assert!(reply.grants.is_empty(), "the previous holder must not be reported as a grant");
-        let (AcquireReply::Busy(seen) | AcquireReply::Queued { seen, .. }) = reply.body else {
+        let (AcquireReply::Busy(seen) | AcquireReply::Queued { contention: seen, .. }) = reply.body else {
             panic!("{:?}", reply.body)
         };
         assert!(
-            matches!(seen.holder, Some(Holder::Ours { resting: true, token: last, .. }) if last == token)
+            matches!(seen.holder, Some(Holder::Leasehold { min_hold_pending: true, token: last, .. }) if last == token)
         );
     }
     // After `min_hold` has passed, the next recheck hands the lock over.
-    ask(&mut admin, &["DEL", keys.name()]).await;
-    assert!(expect_held(&b.take(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap()).2);
+    admin_call(&mut admin, &["DEL", keys.name()]).await;
+    assert!(expect_held(&b.acquire(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap()).2);
 
     // A hold older than `min_hold` is released without delay. If the clock was set back by an hour, the delay is capped
     // at `min_hold`.
     b.claim(&keys, waiter, false).await;
-    let now = ask(&mut admin, &["TIME"]).await.texts()[0].parse::<u64>().unwrap() * 1_000_000;
+    let now = admin_call(&mut admin, &["TIME"]).await.texts()[0].parse::<u64>().unwrap() * 1_000_000;
     for (since, delayed) in [(now - 21_000_000, false), (now + 3_600_000_000, true)] {
         let owner = if delayed { a.hold(&keys).await.0 } else { waiter };
-        ask(&mut admin, &["HSET", keys.name(), "f", &format!("t1 s{since} l30000")]).await;
+        admin_call(&mut admin, &["HSET", keys.name(), "f", &format!("t1 s{since} l30000")]).await;
         let request = Release { keys: &keys, target: Target::Own(owner), tombstone: None, min_hold };
-        let body = b.server.release(request, WITHIN).await.unwrap().body;
-        let ReleaseReply::Released { rest, .. } = body else { panic!("{body:?}") };
+        let body = b.server.release(request, TIMEOUT).await.unwrap().body;
+        let ReleaseReply::Released { min_hold_remaining: rest, .. } = body else { panic!("{body:?}") };
         assert_eq!(rest, if delayed { min_hold } else { Duration::ZERO });
-        ask(&mut admin, &["DEL", keys.name(), &keys.queue().concat()]).await;
+        admin_call(&mut admin, &["DEL", keys.name(), &keys.queue().concat()]).await;
     }
 }

@@ -6,30 +6,34 @@ use super::*;
 async fn bad_key_does_not_fail_the_rest_of_the_batch() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
-    let mut other = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
+    let mut other = Client::new(&server).await;
     let (held, string, taken, absent, hash) =
         (keys(&server, "a"), keys(&server, "b"), keys(&server, "c"), keys(&server, "d"), keys(&server, "e"));
     let (owner, token) = client.hold(&held).await;
-    ask(&mut admin, &["SET", string.name(), "x"]).await;
-    ask(&mut admin, &["HSET", hash.name(), "x", "1", "owner", "onobody"]).await;
+    admin_call(&mut admin, &["SET", string.name(), "x"]).await;
+    admin_call(&mut admin, &["HSET", hash.name(), "x", "1", "owner", "onobody"]).await;
     other.hold(&taken).await;
     let lease = Duration::from_secs(60);
     let batch: Vec<Renew> = [&string, &held, &taken, &absent, &hash, &held]
         .into_iter()
-        .map(|keys| Renew { keys: keys.clone(), owner, lease, watch: true })
+        .map(|keys| Renew { keys: keys.clone(), owner, lease, track: true })
         .collect();
     let replies: Vec<Ownership> =
-        client.server.renew(&batch, WITHIN.into()).await.unwrap().into_iter().map(Result::unwrap).collect();
-    let renewed = Ownership::Yes { token, remaining: lease };
-    assert_eq!(replies[0], Ownership::No(Found::Foreign));
+        client.server.renew(&batch, TIMEOUT.into()).await.unwrap().into_iter().map(Result::unwrap).collect();
+    let renewed = Ownership::Held { token, remaining: lease };
+    assert_eq!(replies[0], Ownership::NotHeld(Found::Foreign));
     assert_eq!(replies[1], renewed);
-    assert_eq!(replies[2], Ownership::No(Found::Other));
-    assert_eq!(replies[3], Ownership::No(Found::Absent));
-    assert_eq!(replies[4], Ownership::No(Found::Foreign));
-    assert!(matches!(replies[5], Ownership::Yes { remaining, .. } if remaining <= lease));
-    assert!(client.server.renew(&[], WITHIN.into()).await.unwrap().is_empty());
-    assert_eq!(ask(&mut admin, &["PTTL", string.name()]).await.int(), -1, "a foreign key is not touched");
+    assert_eq!(replies[2], Ownership::NotHeld(Found::Other));
+    assert_eq!(replies[3], Ownership::NotHeld(Found::Absent));
+    assert_eq!(replies[4], Ownership::NotHeld(Found::Foreign));
+    assert!(matches!(replies[5], Ownership::Held { remaining, .. } if remaining <= lease));
+    assert!(client.server.renew(&[], TIMEOUT.into()).await.unwrap().is_empty());
+    assert_eq!(
+        admin_call(&mut admin, &["PTTL", string.name()]).await.int(),
+        -1,
+        "a foreign key is not touched"
+    );
 }
 
 #[tokio::test]
@@ -37,14 +41,14 @@ async fn never_shortens_the_lease_and_restores_a_missing_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "end");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, _) = client.hold(&keys).await;
     let reply = client.renew(&keys, owner, Duration::from_secs(1)).await;
-    assert!(matches!(reply, Ok(Ownership::Yes { remaining, .. }) if remaining > Duration::from_secs(20)));
-    ask(&mut admin, &["PERSIST", keys.name()]).await;
-    assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Yes { remaining: LEASE, .. })));
-    ask(&mut admin, &["PERSIST", keys.name()]).await;
-    assert!(matches!(client.claim(&keys, owner, false).await, Ownership::Yes { remaining: LEASE, .. }));
+    assert!(matches!(reply, Ok(Ownership::Held { remaining, .. }) if remaining > Duration::from_secs(20)));
+    admin_call(&mut admin, &["PERSIST", keys.name()]).await;
+    assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::Held { remaining: LEASE, .. })));
+    admin_call(&mut admin, &["PERSIST", keys.name()]).await;
+    assert!(matches!(client.claim(&keys, owner, false).await, Ownership::Held { remaining: LEASE, .. }));
     assert_all_expire(&server).await;
 }
 
@@ -53,33 +57,33 @@ async fn fixed_lease_counts_from_the_grant() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "fixed");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, token) = client.hold(&keys).await;
     let since = token - 10_000_000;
-    ask(&mut admin, &["HSET", keys.name(), "f", &format!("t{token} s{since} l30000")]).await;
-    ask(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
-    let Ownership::Yes { remaining, .. } = client.claim(&keys, owner, true).await else { panic!() };
+    admin_call(&mut admin, &["HSET", keys.name(), "f", &format!("t{token} s{since} l30000")]).await;
+    admin_call(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
+    let Ownership::Held { remaining, .. } = client.claim(&keys, owner, true).await else { panic!() };
     assert!(remaining <= Duration::from_secs(20) && remaining > Duration::from_secs(15), "{remaining:?}");
-    let who = ask(&mut admin, &["HGET", keys.name(), "who"]).await.text();
+    let who = admin_call(&mut admin, &["HGET", keys.name(), "who"]).await.text();
     assert_eq!(who, "wclaimed");
     // If the fixed lease has already ended, the claim neither shortens the remaining time nor deletes the key.
-    ask(&mut admin, &["HSET", keys.name(), "f", &format!("t{token} s1 l30000")]).await;
+    admin_call(&mut admin, &["HSET", keys.name(), "f", &format!("t{token} s1 l30000")]).await;
     assert!(
-        matches!(client.claim(&keys, owner, true).await, Ownership::Yes { remaining, .. } if remaining > Duration::from_secs(9))
+        matches!(client.claim(&keys, owner, true).await, Ownership::Held { remaining, .. } if remaining > Duration::from_secs(9))
     );
     // If the expiry was removed as well, the key gets the shortest possible one.
-    ask(&mut admin, &["PERSIST", keys.name()]).await;
+    admin_call(&mut admin, &["PERSIST", keys.name()]).await;
     let shortest = Duration::from_millis(1);
     assert!(
-        matches!(client.claim(&keys, owner, true).await, Ownership::Yes { remaining, .. } if remaining == shortest)
+        matches!(client.claim(&keys, owner, true).await, Ownership::Held { remaining, .. } if remaining == shortest)
     );
     client.release(&keys, owner).await;
     let (owner, _) = client.hold(&keys).await;
     // Only the holder can claim, and a claim never acquires the lock.
-    let stranger = client.owner();
-    assert_eq!(client.claim(&keys, stranger, false).await, Ownership::No(Found::Other));
+    let stranger = client.new_owner();
+    assert_eq!(client.claim(&keys, stranger, false).await, Ownership::NotHeld(Found::Other));
     client.release(&keys, owner).await;
-    assert_eq!(client.claim(&keys, owner, false).await, Ownership::No(Found::Absent));
-    ask(&mut admin, &["SET", keys.name(), "x"]).await;
-    assert_eq!(client.claim(&keys, owner, false).await, Ownership::No(Found::Foreign));
+    assert_eq!(client.claim(&keys, owner, false).await, Ownership::NotHeld(Found::Absent));
+    admin_call(&mut admin, &["SET", keys.name(), "x"]).await;
+    assert_eq!(client.claim(&keys, owner, false).await, Ownership::NotHeld(Found::Foreign));
 }

@@ -12,51 +12,51 @@ use crate::backend::redis::conn::connection::{Connection, Purpose, kill};
 
 #[tokio::test]
 async fn idle_push_connection_closes_and_reopens_on_demand() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "idle");
     let config = NodeConfig { push_idle_timeout: Duration::from_millis(300), ..fast_config() };
-    let mut holder = Client::of(&server).await;
+    let mut holder = Client::new(&server).await;
     let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
     for _ in 0..2 {
-        client.listen().await;
+        client.ensure_subscribed().await;
         eventually("the subscription has ended", SOON, async || {
-            ask(&mut admin, &["PUBSUB", "CHANNELS"]).await.array().is_empty()
+            admin_call(&mut admin, &["PUBSUB", "CHANNELS"]).await.array().is_empty()
         })
         .await;
         eventually("the connection is gone", SOON, async || connections(&mut admin).await == 2).await;
         assert!(client.subscribe().is_some(), "the next waiter must reopen it");
     }
-    client.listen().await;
+    client.ensure_subscribed().await;
     let (owner, _) = holder.hold(&keys).await;
-    let (waiter, _) = client.wait(&keys).await;
+    let (waiter, _) = client.enqueue(&keys).await;
     holder.release(&keys, owner).await;
-    assert_eq!(client.granted().await.owner, waiter);
+    assert_eq!(client.next_grant().await.owner, waiter);
 }
 
 #[tokio::test]
 async fn push_connection_stays_open_for_a_waiter() {
     const IDLE: Duration = Duration::from_secs(1);
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "busy");
-    let mut holder = Client::of(&server).await;
+    let mut holder = Client::new(&server).await;
     let config = NodeConfig { push_idle_timeout: IDLE, ..fast_config() };
     let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
-    client.listen().await;
+    client.ensure_subscribed().await;
     holder.hold(&keys).await;
-    let (waiter, _) = client.wait(&keys).await;
+    let (waiter, _) = client.enqueue(&keys).await;
     let (mut began, mut last_request) = (Instant::now(), Instant::now());
     while began.elapsed() < IDLE * 2 {
         let late = last_request.elapsed() > IDLE / 2;
         last_request = Instant::now();
-        client.take(&keys, waiter, Mode::Wait(None)).await.unwrap();
+        client.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
         if late {
             // The machine is busy, and the client may have looked idle.
-            client.listen().await;
+            client.ensure_subscribed().await;
             began = Instant::now();
         }
-        assert_eq!(ask(&mut admin, &["PUBSUB", "CHANNELS"]).await.array().len(), 1);
+        assert_eq!(admin_call(&mut admin, &["PUBSUB", "CHANNELS"]).await.array().len(), 1);
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -65,9 +65,9 @@ async fn push_connection_stays_open_for_a_waiter() {
 /// closing the old connection on the server can stop the request.
 #[tokio::test]
 async fn request_delayed_on_a_replaced_connection_never_runs() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
+    admin_call(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     let relay = Relay::to(&server);
     let (stuck, other) = (keys(&server, "stuck"), keys(&server, "other"));
     let config = NodeConfig { push: false, ..NodeConfig::default() };
@@ -77,25 +77,29 @@ async fn request_delayed_on_a_replaced_connection_never_runs() {
     // Twice, to check that the first `CLIENT KILL` does not disable later ones.
     for _ in 0..2 {
         let old = relay.conns().pop().unwrap();
-        old.hold(Direction::ToServer);
-        let late = client.owner();
-        let call = client.server.acquire(asks(&stuck, late, Mode::Try), half).await;
+        old.pause(Direction::ToServer);
+        let late = client.new_owner();
+        let call = client.server.acquire(acquire_request(&stuck, late, Mode::Try), half).await;
         assert_eq!(call.unwrap_err().kind, BackendErrorKind::TimedOut);
         wait_until_renewable(&client, &other, owner).await;
-        let addr = old.server_side().unwrap().to_string();
+        let addr = old.upstream_addr().unwrap().to_string();
         eventually("the old connection is closed on the server", SOON, async || {
-            !ask(&mut admin, &["CLIENT", "LIST"]).await.text().contains(&format!(" addr={addr} "))
+            !admin_call(&mut admin, &["CLIENT", "LIST"]).await.text().contains(&format!(" addr={addr} "))
         })
         .await;
-        old.let_go();
+        old.resume();
         eventually("the relay has forwarded the delayed request", SOON, async || !old.is_open()).await;
-        assert_eq!(ask(&mut admin, &["EXISTS", stuck.name()]).await.int(), 0, "the delayed request ran");
+        assert_eq!(
+            admin_call(&mut admin, &["EXISTS", stuck.name()]).await.int(),
+            0,
+            "the delayed request ran"
+        );
     }
 }
 
 #[tokio::test]
 async fn kill_closes_only_the_previous_connection() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let config = Endpoint::from_url(&server.url()).unwrap().config().unwrap();
     let errors =
@@ -107,31 +111,32 @@ async fn kill_closes_only_the_previous_connection() {
     };
     let ((_previous, old), (connection, current)) = (open().await, open().await);
     assert!(!kill(&connection.client, &old, &current, SOON).await, "the user lacks the permission");
-    ask(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
+    admin_call(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     for old in [&old, &old, &current] {
         assert!(kill(&connection.client, old, &current, SOON).await, "an unknown connection is not an error");
-        let own = ask(&mut admin, &["CLIENT", "LIST", "ID", &current.client_id.to_string()]).await.text();
+        let own =
+            admin_call(&mut admin, &["CLIENT", "LIST", "ID", &current.client_id.to_string()]).await.text();
         assert_ne!(own, "", "the current connection was closed");
     }
     // Checked as the administrator, because a request on the closed connection would hang.
-    let left = ask(&mut admin, &["CLIENT", "LIST", "ID", &old.client_id.to_string()]).await.text();
+    let left = admin_call(&mut admin, &["CLIENT", "LIST", "ID", &old.client_id.to_string()]).await.text();
     assert_eq!(left, "", "the previous connection is still open");
 }
 
 /// A demoted server keeps its connections open, but its address may now lead to the new primary.
 #[tokio::test]
 async fn fault_f7_reconnects_when_the_server_becomes_a_replica() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "demoted");
     let mut client = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
-    ask(&mut admin, &["REPLICAOF", "127.0.0.1", "1"]).await;
+    admin_call(&mut admin, &["REPLICAOF", "127.0.0.1", "1"]).await;
     let error = client.renew(&keys, owner, LEASE).await.unwrap_err();
     assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Refusing, false), "{error}");
     eventually("the client reconnects", SOON, async || relay.accepted() == 2).await;
-    ask(&mut admin, &["REPLICAOF", "NO", "ONE"]).await;
+    admin_call(&mut admin, &["REPLICAOF", "NO", "ONE"]).await;
     wait_until_renewable(&client, &keys, owner).await;
 }
 
@@ -139,45 +144,45 @@ async fn fault_f7_reconnects_when_the_server_becomes_a_replica() {
 #[tokio::test]
 async fn polls_while_subscribing_is_denied() {
     const LONG: Duration = Duration::from_secs(30);
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "may");
     let user = server.user().to_owned();
-    ask(&mut admin, &["ACL", "SETUSER", &user, "-subscribe"]).await;
+    admin_call(&mut admin, &["ACL", "SETUSER", &user, "-subscribe"]).await;
     let config = NodeConfig { resubscribe_delay: Duration::from_millis(100), ..NodeConfig::default() };
-    let mut holder = Client::of(&server).await;
+    let mut holder = Client::new(&server).await;
     let mut client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
-    client.listen().await;
+    client.ensure_subscribed().await;
     assert!(client.polls() && client.subscribe().is_none());
     let (owner, _) = holder.hold(&keys).await;
-    let (waiter, ticket) = client.wait(&keys).await;
+    let (waiter, ticket) = client.enqueue(&keys).await;
 
-    ask(&mut admin, &["ACL", "SETUSER", &user, "+subscribe"]).await;
+    admin_call(&mut admin, &["ACL", "SETUSER", &user, "+subscribe"]).await;
     wait_for_missed(&mut client).await;
     eventually("the client subscribes", LONG, async || !client.polls()).await;
     wait_for_missed(&mut client).await;
-    client.take(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap();
+    client.acquire(&keys, waiter, Mode::Wait(Some(ticket))).await.unwrap();
     holder.release(&keys, owner).await;
-    assert_eq!(client.granted().await.owner, waiter, "grants are pushed again");
+    assert_eq!(client.next_grant().await.owner, waiter, "grants are pushed again");
 
     // The server ends the connections of a user who loses a channel.
-    ask(&mut admin, &["ACL", "SETUSER", &user, "resetchannels"]).await;
+    admin_call(&mut admin, &["ACL", "SETUSER", &user, "resetchannels"]).await;
     eventually("the client polls again", LONG, async || client.polls()).await;
     wait_for_missed(&mut client).await;
 }
 
 #[tokio::test]
 async fn keeps_polling_when_a_resubscribe_attempt_cannot_connect() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    ask(&mut admin, &["ACL", "SETUSER", server.user(), "-subscribe"]).await;
+    admin_call(&mut admin, &["ACL", "SETUSER", server.user(), "-subscribe"]).await;
     let config = NodeConfig { resubscribe_delay: Duration::from_millis(50), ..NodeConfig::default() };
     let client = Client::connect(server.url(), server.prefix(), config).await.unwrap();
-    client.listen().await;
-    ask(&mut admin, &["CONFIG", "SET", "maxclients", "2"]).await;
+    client.ensure_subscribed().await;
+    admin_call(&mut admin, &["CONFIG", "SET", "maxclients", "2"]).await;
     // A second attempt shows that the client has handled the first failure.
     eventually("two connections were rejected", SOON, async || {
-        let stats = ask(&mut admin, &["INFO", "stats"]).await.text();
+        let stats = admin_call(&mut admin, &["INFO", "stats"]).await.text();
         let rejected = stats.lines().find_map(|line| line.strip_prefix("rejected_connections:"));
         rejected.unwrap().parse::<u32>().unwrap() >= 2
     })
@@ -187,38 +192,38 @@ async fn keeps_polling_when_a_resubscribe_attempt_cannot_connect() {
 
 #[tokio::test]
 async fn a_client_polls_while_the_push_connection_cannot_log_in() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let client = Client::of(&server).await;
+    let client = Client::new(&server).await;
     // Open connections stay logged in.
-    ask(&mut admin, &["ACL", "SETUSER", server.user(), "off"]).await;
-    client.listen().await;
+    admin_call(&mut admin, &["ACL", "SETUSER", server.user(), "off"]).await;
+    client.ensure_subscribed().await;
     assert!(client.polls());
-    ask(&mut admin, &["ACL", "SETUSER", server.user(), "on"]).await;
+    admin_call(&mut admin, &["ACL", "SETUSER", server.user(), "on"]).await;
     eventually("the client subscribes", SOON, async || !client.polls()).await;
 }
 
 #[tokio::test]
 async fn error_replies_do_not_stall_the_connection() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "refused");
-    let config = NodeConfig { connect_timeout: WITHIN, ..fast_config() };
+    let config = NodeConfig { connect_timeout: TIMEOUT, ..fast_config() };
     let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
-    ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-evalsha"]).await;
-    let (owner, began) = (client.owner(), Instant::now());
+    admin_call(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-evalsha"]).await;
+    let (owner, began) = (client.new_owner(), Instant::now());
     while began.elapsed() < fast_config().command_timeout * 2 {
-        assert_eq!(client.take(&keys, owner, Mode::Try).await.unwrap_err().kind, BackendErrorKind::Denied);
+        assert_eq!(client.acquire(&keys, owner, Mode::Try).await.unwrap_err().kind, BackendErrorKind::Denied);
     }
     assert_eq!(relay.accepted(), 1);
 }
 
 #[tokio::test]
 async fn tracking_stops_when_it_is_denied() {
-    let server = TestServer::own().await;
-    ask(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-client|tracking"]).await;
+    let server = TestServer::dedicated().await;
+    admin_call(&mut server.admin().await, &["ACL", "SETUSER", server.user(), "-client|tracking"]).await;
     let keys = keys(&server, "unwatched");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, _) = client.hold(&keys).await;
     assert!(client.status().tracks_changes);
     eventually("the client stops tracking", SOON, async || {
@@ -230,10 +235,10 @@ async fn tracking_stops_when_it_is_denied() {
 
 #[tokio::test]
 async fn calls_during_an_outage_report_that_nothing_was_sent() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let relay = Relay::to(&server);
     let keys = keys(&server, "outage");
-    let config = NodeConfig { connect_timeout: WITHIN, ..fast_config() };
+    let config = NodeConfig { connect_timeout: TIMEOUT, ..fast_config() };
     let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
     let (owner, _) = client.hold(&keys).await;
     assert!(client.server.ready(any_key(), SHORT).is_none());
@@ -244,7 +249,8 @@ async fn calls_during_an_outage_report_that_nothing_was_sent() {
     })
     .await;
     for timeout in [SHORT, fast_config().command_timeout] {
-        let error = client.server.acquire(asks(&keys, owner, Mode::Try), timeout).await.unwrap_err();
+        let error =
+            client.server.acquire(acquire_request(&keys, owner, Mode::Try), timeout).await.unwrap_err();
         assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Unavailable, false), "{error}");
     }
     relay.accept();
@@ -254,29 +260,29 @@ async fn calls_during_an_outage_report_that_nothing_was_sent() {
 /// With a stale run ID, every grant would have to be claimed before use.
 #[tokio::test]
 async fn run_id_follows_a_server_restart() {
-    let server = TestServer::own().await;
-    let client = Client::of(&server).await;
+    let server = TestServer::dedicated().await;
+    let client = Client::new(&server).await;
     let old = client.status().run_id;
     server.restart().await;
-    let expected = Client::of(&server).await.status().run_id;
+    let expected = Client::new(&server).await.status().run_id;
     assert!(expected.is_some() && expected != old);
     eventually("the client has the new run ID", SOON, async || client.status().run_id == expected).await;
 }
 
 #[tokio::test]
 async fn the_push_connection_outlives_a_command_connection_to_the_same_server() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
     let config = NodeConfig { connect_timeout: SOON, command_timeout: SOON, ..NodeConfig::default() };
     let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
-    client.listen().await;
-    ask(&mut admin, &["CLIENT", "KILL", "TYPE", "normal", "USER", server.user()]).await;
+    client.ensure_subscribed().await;
+    admin_call(&mut admin, &["CLIENT", "KILL", "TYPE", "normal", "USER", server.user()]).await;
     wait_for_missed(&mut client).await;
     eventually("the new connection has finished its handshake", SOON, async || {
-        ask(&mut admin, &["CLIENT", "LIST", "TYPE", "normal"]).await.text().contains("name=leasehold-")
+        admin_call(&mut admin, &["CLIENT", "LIST", "TYPE", "normal"]).await.text().contains("name=leasehold-")
     })
     .await;
-    client.listen().await;
+    client.ensure_subscribed().await;
     assert_eq!(relay.accepted(), 3);
 }

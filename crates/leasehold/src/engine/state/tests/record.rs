@@ -6,7 +6,7 @@ use leasehold_fencing::Token;
 use super::*;
 use crate::base::metrics::Class;
 use crate::base::outcome::{HoldState, States};
-use crate::lease::Kind::Renewed;
+use crate::lease::LeaseKind::Renewed;
 
 fn record() -> Record {
     record_with(&spec("a"), 1)
@@ -54,20 +54,20 @@ fn max_hold_limits_the_remaining_time() {
 #[test]
 fn no_guard_can_be_added_after_the_last() {
     let record = record();
-    assert!(record.join());
-    assert!(!record.part() && record.part());
-    assert!(!record.join() && !record.part());
+    assert!(record.add_guard());
+    assert!(!record.remove_guard() && record.remove_guard());
+    assert!(!record.add_guard() && !record.remove_guard());
 }
 
 #[test]
 fn hand_off_needs_a_live_hold_with_one_guard() {
     let (held, lost) = (record(), record());
-    assert!(held.join());
+    assert!(held.add_guard());
     assert!(!held.mark_handed_off() && held.is_live(), "there are two guards");
-    assert!(!held.part() && held.mark_handed_off());
-    assert!(!held.is_live() && !held.join() && !held.part());
+    assert!(!held.remove_guard() && held.mark_handed_off());
+    assert!(!held.is_live() && !held.add_guard() && !held.remove_guard());
     assert!(lost.mark_lost(LostReason::Gone));
-    assert!(!lost.mark_handed_off() && lost.part(), "the guard still exists");
+    assert!(!lost.mark_handed_off() && lost.remove_guard(), "the guard still exists");
 }
 
 #[test]

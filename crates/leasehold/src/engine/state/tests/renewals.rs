@@ -8,7 +8,7 @@ use crate::lease::Schedule;
 
 /// Inserts a hold whose first renewal is at 1,000 ms. Returns whether the renewal task must be woken.
 fn insert_with(table: &mut Table, spec: &Spec, owner: u64) -> bool {
-    let schedule = Schedule::new(spec.kind, spec.lease, at(1_000), at(2_600));
+    let schedule = Schedule::new(spec.lease_kind, spec.lease, at(1_000), at(2_600));
     table.insert_hold(Hold {
         record: Arc::new(record_with(spec, owner)),
         schedule,
@@ -119,10 +119,10 @@ fn hold_is_tracked_once_there_is_room() {
     let mut table = Table::default();
     assert!((0..MAX_TRACKED as u64).all(|owner| table.tracked.insert("other", owner)));
     insert(&mut table, 1);
-    assert!(!due_at(&mut table, 1_000).renewals[0].watch, "the limit is reached");
+    assert!(!due_at(&mut table, 1_000).renewals[0].track, "the limit is reached");
     table.update_hold(1, |hold| hold.schedule.succeeded(at(1_000), at(3_600)));
     table.tracked.remove("other", 0);
-    assert!(due_at(&mut table, 2_000).renewals[0].watch);
+    assert!(due_at(&mut table, 2_000).renewals[0].track);
     table.remove(1);
     assert!(table.tracked.has_room());
 }

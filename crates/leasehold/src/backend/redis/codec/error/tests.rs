@@ -12,16 +12,16 @@ fn error_code_selects_the_kind() {
         ("MISCONF Redis is configured to save RDB snapshots", Refusing, false),
         ("NOREPLICAS Not enough good replicas to write.", Refusing, false),
         ("BUSY Redis is busy running a script.", Refusing, false),
-        ("OOM command not allowed when used memory > 'maxmemory'.", Full, false),
+        ("OOM command not allowed when used memory > 'maxmemory'.", OutOfMemory, false),
         ("NOPERM this user has no permissions to run the 'evalsha' command", Denied, false),
         ("NOPERM ACL failure in script: no permissions", Denied, true),
         ("NOAUTH Authentication required.", Denied, false),
         ("WRONGTYPE {a}:queue is not a sorted set", WrongType, false),
-        ("COUNTER {a}:fence is out of range", Counter, true),
-        ("ABSURD mark 9007199254740991", Absurd, false),
+        ("COUNTER {a}:fence is out of range", BadCounter, true),
+        ("ABSURD mark 9007199254740991", TokenOutOfRange, false),
         ("ERR max number of clients reached", Unavailable, false),
-        ("ERR DB index is out of range", Unfit, false),
-        ("MOVED 3999 127.0.0.1:6381", Unfit, false),
+        ("ERR DB index is out of range", Unsupported, false),
+        ("MOVED 3999 127.0.0.1:6381", Unsupported, false),
         ("ERR The user executing the script can't run this command or subcommand", Denied, true),
         ("ERR user_script:3: attempt to index a nil value", Protocol, true),
     ] {
@@ -50,9 +50,9 @@ fn server_error_table_matches_the_docs() {
 #[test]
 fn permission_error_includes_the_acl_rule() {
     let error = decoder().reply("NOPERM this user has no permissions to run the 'evalsha' command").unwrap();
-    assert!(error.text.contains("~app:* ~{app:* &app:push:* +evalsha"), "{error}");
+    assert!(error.message.contains("~app:* ~{app:* &app:push:* +evalsha"), "{error}");
     let error = decoder().reply("NOAUTH Authentication required.").unwrap();
-    assert!(!error.text.contains("app:"), "a rule does not help without a login: {error}");
+    assert!(!error.message.contains("app:"), "a rule does not help without a login: {error}");
 }
 
 #[test]
@@ -83,14 +83,14 @@ fn failed_dns_lookup_is_explained() {
     // The standard library reports a failure of `getaddrinfo` in this form.
     let lookup = std::io::Error::other("failed to lookup address information: Name or service not known");
     assert_eq!(
-        decoder().connect(&lookup.into()).text,
+        decoder().connect(&lookup.into()).message,
         "cannot connect to db:6379: the host name cannot be resolved; check the URL and DNS"
     );
 }
 
 #[test]
 fn unrecognised_io_errors_show_no_debug_syntax() {
-    let message = |error: std::io::Error| decoder().command(&error.into()).text;
+    let message = |error: std::io::Error| decoder().command(&error.into()).message;
     assert_eq!(message(std::io::Error::other("odd")), "the connection to db:6379 was lost: network error");
     let eof = std::io::ErrorKind::UnexpectedEof.into();
     assert_eq!(message(eof), "the connection to db:6379 was lost: connection closed");
@@ -99,7 +99,7 @@ fn unrecognised_io_errors_show_no_debug_syntax() {
 #[test]
 fn echoed_credentials_and_script_locations_are_removed() {
     let error = decoder().reply("ERR unknown command 'AUTH', with args beginning with: 's3cret'").unwrap();
-    assert_eq!(error.text, "db:6379 returned an error: unknown command 'AUTH'");
+    assert_eq!(error.message, "db:6379 returned an error: unknown command 'AUTH'");
     let error = decoder().reply("ERR overflow script: 0123abcd, on @user_script:12.").unwrap();
-    assert_eq!(error.text, "db:6379 returned an error: overflow");
+    assert_eq!(error.message, "db:6379 returned an error: overflow");
 }

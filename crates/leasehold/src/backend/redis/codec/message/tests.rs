@@ -28,7 +28,7 @@ fn grant_is_stamped_with_the_senders_run_id() {
             other => panic!("{other:?}"),
         };
     let run_id = Some(RunId(255));
-    assert_eq!(stamp("", run_id), Some(Stamp { process: RunId(255), at: 77 }));
+    assert_eq!(stamp("", run_id), Some(Stamp { run_id: RunId(255), at: 77 }));
     assert_eq!(stamp(" future fields", run_id), stamp("", run_id));
     assert_eq!((stamp("", None), stamp(" ?", run_id)), (None, None));
 }

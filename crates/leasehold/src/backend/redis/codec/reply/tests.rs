@@ -27,27 +27,27 @@ fn any_scalar_converts_to_a_string() {
 #[test]
 fn decodes_refusals_of_acquire_all_and_change() {
     let lock = keys(Kind::Lock);
-    let request = AcquireAll { locks: vec![(&lock, OWNER); 3], lease: LEASE, who: "p1@host/" };
+    let request = AcquireAll { locks: vec![(&lock, OWNER); 3], lease: LEASE, holder_info: "p1@host/" };
     let decode = |fields: &[&str]| acquire_all(array(fields), &request).map(|reply| reply.body);
-    assert!(matches!(decode(&["void", "1"]), Ok(AcquireAllReply::Void)));
+    assert!(matches!(decode(&["void", "1"]), Ok(AcquireAllReply::OwnerEnded)));
     assert!(decode(&["held", "1", "7", "250"]).is_err(), "two holds are missing");
     let refused = decode(&["kind", "1", "s", "2"]);
     let Ok(AcquireAllReply::Refused(2, error)) = refused else { panic!("{refused:?}") };
     assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::OtherKind, false));
-    assert!(error.text.contains("a semaphore"), "{error}");
+    assert!(error.message.contains("a semaphore"), "{error}");
     let reply = change(array(&["no", "1", "0", ""]), &keys(Kind::Semaphore)).unwrap();
-    assert_eq!(reply.body, ChangeReply::Gone);
+    assert_eq!(reply.body, ChangeReply::NotHeld);
 }
 
 #[test]
 fn decodes_every_vote() {
     let request = Vote {
         keys: keys(Kind::Lock),
-        born: "born".into(),
+        start_key: "born".into(),
         owner: OWNER,
         lease: LEASE,
-        who: "p1@host/".into(),
-        least: 0,
+        holder_info: "p1@host/".into(),
+        min_token: 0,
     };
     let decode = |fields: &[&str]| vote(array(fields), &request).map(|reply| reply.body);
     let ttl = Duration::from_millis(250);
@@ -63,7 +63,7 @@ fn decodes_every_vote() {
     let busy = decode(&["busy", "1", "250", "several", "", "", ""]);
     let Ok(VoteReply::Busy(contention)) = busy else { panic!("{busy:?}") };
     assert_eq!((contention.remaining, contention.holder), (Remaining::For(ttl), Some(Holder::Several)));
-    assert!(matches!(decode(&["void", "1"]), Ok(VoteReply::Void)));
+    assert!(matches!(decode(&["void", "1"]), Ok(VoteReply::OwnerEnded)));
     assert_eq!(decode(&["kind", "1", "s"]).unwrap_err().kind, BackendErrorKind::OtherKind);
 }
 
@@ -81,11 +81,11 @@ fn metadata_items_are_found_among_malformed_ones() {
 
 #[test]
 fn renewal_with_the_wrong_number_of_results_fails() {
-    let holds = [(); 2].map(|()| Renew { keys: keys(Kind::Lock), owner: OWNER, lease: LEASE, watch: false });
+    let holds = [(); 2].map(|()| Renew { keys: keys(Kind::Lock), owner: OWNER, lease: LEASE, track: false });
     for count in 1..=3 {
         let metadata = vec!["t7"; count];
         for value in [array(&metadata), metadata.join("\n").into()] {
-            assert_eq!(renew(value, &holds, BackendError::garbled).is_ok(), count == 2, "{count}");
+            assert_eq!(renew(value, &holds, BackendError::unexpected_reply).is_ok(), count == 2, "{count}");
         }
     }
 }

@@ -12,14 +12,14 @@ fn acquire_encodes_every_field() {
     let (keys, owner) = (Keys::new("", "a").unwrap(), OwnerId { client: Uuid::max(), count: 1 });
     let request = Acquire {
         keys: &keys,
-        share: Share { count: 2, of: 9 },
+        share: Share { count: 2, capacity: 9 },
         owner,
         lease: Duration::from_secs(1),
-        claim: Duration::from_secs(2),
+        claim_lease: Duration::from_secs(2),
         mode: Mode::Wait(Some(Ticket(5))),
-        check_max: Duration::from_secs(3),
+        max_recheck_delay: Duration::from_secs(3),
         max_waiters: 4,
-        who: "p1@a/",
+        holder_info: "p1@a/",
     };
     let encoder = Encoder::new(CLIENT, "", Duration::from_millis(7));
     let (lock_keys, options) = ("a|{a}:fence|{a}:queue|{a}:waiters", format!("{owner}|1000|7|p1@a/"));

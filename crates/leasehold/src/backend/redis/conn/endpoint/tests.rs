@@ -14,19 +14,19 @@ fn parses_standalone_urls() {
     assert_eq!(endpoint.config.password.as_deref(), Some("pa/ss"));
     assert_eq!(endpoint.config.database, Some(2));
     assert_eq!(Endpoint::from_url("redis://h?db=3").unwrap().config.database, Some(3));
-    assert!(matches!(Endpoint::from_url("redis://h?timeout=3"), Err(BadEndpoint::Parameter { .. })));
+    assert!(matches!(Endpoint::from_url("redis://h?timeout=3"), Err(EndpointError::Parameter { .. })));
     let endpoint = endpoint.with_credentials(None, "other".to_owned());
     assert_eq!((endpoint.config.username, endpoint.config.password.as_deref()), (None, Some("other")));
 }
 
 #[test]
 fn cluster_and_sentinel_urls_are_unsupported() {
-    assert_eq!(Endpoint::from_url("redis-cluster://h").unwrap_err(), BadEndpoint::Unsupported("cluster"));
+    assert_eq!(Endpoint::from_url("redis-cluster://h").unwrap_err(), EndpointError::Unsupported("cluster"));
     assert_eq!(
         Endpoint::from_url("valkeys-sentinel://h?sentinelServiceName=x").unwrap_err(),
-        BadEndpoint::Unsupported("Sentinel")
+        EndpointError::Unsupported("Sentinel")
     );
-    assert!(matches!(Endpoint::from_url("rediss+unix:///run/r.sock"), Err(BadEndpoint::Malformed(_))));
+    assert!(matches!(Endpoint::from_url("rediss+unix:///run/r.sock"), Err(EndpointError::Malformed(_))));
 }
 
 #[test]
@@ -60,9 +60,9 @@ fn tls_names_its_feature() {
 fn a_pem_without_certificates_is_refused() {
     let endpoint = Endpoint::from_url("valkeys://u:p@h:7/1").unwrap();
     assert!(endpoint.tls.is_some() && endpoint.config.database == Some(1));
-    assert!(matches!(endpoint.with_ca(b"nothing"), Err(BadEndpoint::Tls(_))));
+    assert!(matches!(endpoint.with_ca(b"nothing"), Err(EndpointError::Tls(_))));
     let plain = Endpoint::from_url("redis://h").unwrap();
-    assert!(matches!(plain.with_ca(b""), Err(BadEndpoint::Tls(message)) if message.contains("rediss://")));
+    assert!(matches!(plain.with_ca(b""), Err(EndpointError::Tls(message)) if message.contains("rediss://")));
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn unix_sockets_by_url_or_path() {
         match Endpoint::from_url(url) {
             Ok(endpoint) => assert_eq!(endpoint.address, "/run/r.sock", "{url}"),
             Err(error) => {
-                assert!(matches!(error, BadEndpoint::NeedsFeature { feature: "unix-sockets", .. }));
+                assert!(matches!(error, EndpointError::NeedsFeature { feature: "unix-sockets", .. }));
             }
         }
     }
@@ -102,5 +102,5 @@ fn reads_the_configuration_of_a_fred_client() {
     assert_eq!(Endpoint::from_client(&client).unwrap().address, "h:7");
     let config = Config::from_url("redis-cluster://h:7").unwrap();
     let client = fred::types::Builder::from_config(config).build().unwrap();
-    assert_eq!(Endpoint::from_client(&client).unwrap_err(), BadEndpoint::Unsupported("cluster"));
+    assert_eq!(Endpoint::from_client(&client).unwrap_err(), EndpointError::Unsupported("cluster"));
 }

@@ -140,7 +140,7 @@ impl Model {
     }
 
     fn size(&self, owner: usize) -> u64 {
-        self.stored_size.unwrap_or(self.owners[owner].share.of)
+        self.stored_size.unwrap_or(self.owners[owner].share.capacity)
     }
 
     fn fits(&self, owner: usize) -> bool {
@@ -337,7 +337,7 @@ impl Model {
     pub(super) fn change_share(&mut self, owner: usize, share: Share) -> Outcome {
         let caller = self.client(owner);
         self.mark_late(caller);
-        let (used, size) = (self.used(), self.stored_size.unwrap_or(share.of));
+        let (used, size) = (self.used(), self.stored_size.unwrap_or(share.capacity));
         let without_reports = |reply| Outcome { reply, granted: vec![], reported: BTreeSet::new() };
         let Some(hold) = self.hold_mut(owner) else { return without_reports(ModelReply::Gone) };
         if share.count > hold.count && used - hold.count + share.count > size {

@@ -41,12 +41,12 @@ pub(super) struct Harness {
 impl Harness {
     pub(super) async fn start() -> Self {
         // This test flushes the script cache, so it cannot share a server.
-        let server = TestServer::own().await;
+        let server = TestServer::dedicated().await;
         let admin = server.admin().await;
         let mut clients = Vec::new();
         for _ in 0..=UNSUBSCRIBED {
             // A renewal would open the push connection.
-            let config = NodeConfig { watch: false, ..NodeConfig::default() };
+            let config = NodeConfig { track_changes: false, ..NodeConfig::default() };
             clients.push(Client::connect(server.url(), server.prefix(), config).await.unwrap());
         }
         Self { server, admin, clients, programs: 0 }
@@ -54,7 +54,7 @@ impl Harness {
 
     pub(super) async fn run(&mut self, kind: Kind, program: &Program) -> Result<(), TestCaseError> {
         for client in &self.clients[..UNSUBSCRIBED] {
-            client.listen().await;
+            client.ensure_subscribed().await;
         }
         self.programs += 1;
         let keys = keys(&self.server, &format!("program{}", self.programs)).of_kind(kind);
@@ -91,7 +91,7 @@ impl Run<'_> {
         match step {
             Step::Acquire { client, share_seed, waits } => {
                 let (id, share) =
-                    (self.harness.clients[client].owner(), program.share(kind, client, share_seed));
+                    (self.harness.clients[client].new_owner(), program.share(kind, client, share_seed));
                 self.model.owners.push(Owner { id, client, share });
                 self.acquire(self.model.owners.len() - 1, waits, None).await
             }
@@ -117,7 +117,7 @@ impl Run<'_> {
                 let held = self.model.hold(idx).is_some();
                 let outcome = self.model.evict(idx, by, seen);
                 let owner = self.model.owners[idx].id.to_string();
-                let target = Target::Seen { owner: &owner, token: token + u64::from(!seen) };
+                let target = Target::Inspected { owner: &owner, token: token + u64::from(!seen) };
                 self.release(by, target, false, &outcome).await?;
                 self.check_pushes(by, &outcome, (held && seen).then_some((idx, token))).await
             }
@@ -126,13 +126,13 @@ impl Run<'_> {
                 let Owner { id, client, .. } = self.model.owners[idx];
                 let share = program.share(kind, client, share_seed);
                 let outcome = self.model.change_share(idx, share);
-                let nth = self.harness.clients[client].owner().count;
+                let nth = self.harness.clients[client].new_owner().count;
                 self.change(client, id, ChangeOp::Share(share, nth), &outcome).await
             }
             Step::Resize(size) if kind == Kind::Semaphore => {
                 let outcome = self.model.resize(size, 0);
-                let resizer = self.harness.clients[0].owner();
-                self.change(0, resizer, ChangeOp::Size(size), &outcome).await
+                let resizer = self.harness.clients[0].new_owner();
+                self.change(0, resizer, ChangeOp::Resize(size), &outcome).await
             }
             Step::Expire(idx) => {
                 let Some(hold) = self.model.pick(idx).and_then(|idx| self.model.hold(idx)) else {
@@ -145,9 +145,9 @@ impl Run<'_> {
                     expire_hold(admin, &self.keys, self.model.owners[idx].id).await;
                     return Ok(());
                 }
-                ask(admin, &["PEXPIRE", name, "1"]).await;
+                admin_call(admin, &["PEXPIRE", name, "1"]).await;
                 eventually("the hold expires", CALL_TIMEOUT, async || {
-                    ask(admin, &["EXISTS", name]).await.int() == 0
+                    admin_call(admin, &["EXISTS", name]).await.int() == 0
                 })
                 .await;
                 Ok(())
@@ -162,11 +162,11 @@ impl Run<'_> {
                     keys.waiters().concat(),
                     keys.size().concat(),
                 ];
-                ask(&mut self.harness.admin, &["DEL", &all[key]]).await;
+                admin_call(&mut self.harness.admin, &["DEL", &all[key]]).await;
                 Ok(())
             }
             Step::Flush => {
-                ask(&mut self.harness.admin, &["SCRIPT", "FLUSH"]).await;
+                admin_call(&mut self.harness.admin, &["SCRIPT", "FLUSH"]).await;
                 Ok(())
             }
             Step::Inspect => self.check_snapshot(kind).await,
@@ -183,12 +183,18 @@ impl Run<'_> {
         self.forget_tokens(&outcome);
         let mode = if waits { Mode::Wait(ticket) } else { Mode::Try };
         let (lease, claim, check_max) = (LONG, CLAIM_LONG, LONG);
-        let request = Acquire { share, lease, claim, check_max, ..asks(&self.keys, id, mode) };
+        let request = Acquire {
+            share,
+            lease,
+            claim_lease: claim,
+            max_recheck_delay: check_max,
+            ..acquire_request(&self.keys, id, mode)
+        };
         let reply =
             self.harness.clients[client].server.acquire(request, CALL_TIMEOUT).await.map_err(describe)?;
         let (mut contention, mut new_ticket) = (None, None);
         let actual = match reply.body {
-            AcquireReply::Void => ModelReply::OwnerEnded,
+            AcquireReply::OwnerEnded => ModelReply::OwnerEnded,
             AcquireReply::Held { token, remaining, unclaimed } => {
                 if outcome.granted.contains(&idx) {
                     check_eq("remaining time", &remaining, if unclaimed { &CLAIM_LONG } else { &LONG })?;
@@ -200,7 +206,13 @@ impl Run<'_> {
                 contention = Some(seen);
                 ModelReply::Busy
             }
-            AcquireReply::Queued { ticket, place, missing, subscribers, seen } => {
+            AcquireReply::Queued {
+                ticket,
+                position: place,
+                requeued: missing,
+                subscribers,
+                contention: seen,
+            } => {
                 check_eq(
                     "subscribers",
                     &subscribers,
@@ -209,7 +221,7 @@ impl Run<'_> {
                 (contention, new_ticket) = (Some(seen), Some(ticket));
                 ModelReply::Queued { place: usize::try_from(place).unwrap(), missing }
             }
-            AcquireReply::Full(_) => return Err("no limit was set".to_owned()),
+            AcquireReply::QueueFull(_) => return Err("no limit was set".to_owned()),
         };
         check_eq("the reply", &actual, &outcome.reply)?;
         if let Some(seen) = contention {
@@ -228,18 +240,18 @@ impl Run<'_> {
         let Owner { id: owner, client, .. } = self.model.owners[idx];
         let server = &self.harness.clients[client].server;
         let actual = if claims {
-            let claim = Claim { keys: &self.keys, owner, lease: LONG, fixed: false, who: "wclaimed" };
+            let claim = Claim { keys: &self.keys, owner, lease: LONG, fixed: false, holder_info: "wclaimed" };
             server.claim(claim, CALL_TIMEOUT.into()).await.map_err(describe)?.body
         } else {
-            let batch = [Renew { keys: self.keys.clone(), owner, lease: LONG, watch: true }];
+            let batch = [Renew { keys: self.keys.clone(), owner, lease: LONG, track: true }];
             server.renew(&batch, CALL_TIMEOUT.into()).await.map_err(describe)?.remove(0).map_err(describe)?
         };
-        if let Ownership::Yes { token, .. } = actual {
+        if let Ownership::Held { token, .. } = actual {
             self.check_token(idx, token)?;
         }
         check_eq(
             "ownership",
-            &ModelReply::Ownership(matches!(actual, Ownership::Yes { .. })),
+            &ModelReply::Ownership(matches!(actual, Ownership::Held { .. })),
             &self.model.extend(idx, claims),
         )
     }
@@ -260,8 +272,10 @@ impl Run<'_> {
         };
         let reply = self.harness.clients[by].server.release(request, CALL_TIMEOUT).await.map_err(describe)?;
         let actual = match reply.body {
-            ReleaseReply::Released { broken: None, rest: Duration::ZERO } => ModelReply::Released,
-            ReleaseReply::NotHeld { queued, before, found } => {
+            ReleaseReply::Released { broken_key: None, min_hold_remaining: Duration::ZERO } => {
+                ModelReply::Released
+            }
+            ReleaseReply::NotHeld { queued, already_released: before, found } => {
                 ModelReply::NotHeld { queued, before, other: found == Found::Other }
             }
             other @ ReleaseReply::Released { .. } => return Err(format!("{other:?}")),
@@ -272,12 +286,12 @@ impl Run<'_> {
 
     async fn change(&mut self, by: usize, owner: OwnerId, what: ChangeOp, outcome: &Outcome) -> CheckResult {
         self.forget_tokens(outcome);
-        let change = Change { keys: &self.keys, owner, what };
+        let change = Change { keys: &self.keys, owner, op: what };
         let reply = self.harness.clients[by].server.change(change, CALL_TIMEOUT).await.map_err(describe)?;
         let actual = match reply.body {
-            ChangeReply::Yes(_) => ModelReply::Changed,
+            ChangeReply::Applied(_) => ModelReply::Changed,
             ChangeReply::Busy => ModelReply::TooMuch,
-            ChangeReply::Gone => ModelReply::Gone,
+            ChangeReply::NotHeld => ModelReply::Gone,
         };
         check_eq("the reply", &actual, &outcome.reply)?;
         self.check_reported(&reply.grants, outcome)?;
@@ -288,7 +302,7 @@ impl Run<'_> {
     fn check_holder(&self, seen: &Contention) -> CheckResult {
         let reported = match &seen.holder {
             None => None,
-            Some(Holder::Ours { owner, token, .. }) => Some((owner.clone(), *token)),
+            Some(Holder::Leasehold { owner, token, .. }) => Some((owner.clone(), *token)),
             Some(other) => return Err(format!("unexpected holder: {other:?}")),
         };
         let holds = self.model.holds.iter().any(|hold| {
@@ -378,16 +392,16 @@ impl Run<'_> {
         if kind == Kind::Lock {
             let seen = server.inspect(&self.keys, CALL_TIMEOUT).await.map_err(describe)?;
             check_eq("waiters", &seen.waiters, &waiters)?;
-            if let Some(Holder::Ours { owner, token, .. }) = seen.holder {
+            if let Some(Holder::Leasehold { owner, token, .. }) = seen.holder {
                 holds.push((owner, token, 1));
             }
         } else {
             let seen = server.inspect_shared(&self.keys, CALL_TIMEOUT).await.map_err(describe)?;
             check_eq("in use", &seen.used, &self.model.used())?;
             check_eq("waiters", &seen.waiters, &waiters)?;
-            check_eq("size", &seen.set, &self.model.stored_size)?;
+            check_eq("size", &seen.capacity, &self.model.stored_size)?;
             for hold in seen.holds {
-                if let Holder::Ours { owner, token, .. } = hold.holder {
+                if let Holder::Leasehold { owner, token, .. } = hold.holder {
                     holds.push((owner, token, hold.share));
                 }
             }
@@ -409,12 +423,12 @@ impl Harness {
         let client = &mut self.clients[client];
         let channel = client.channel(&self.server);
         let last = format!("r {}:0 0 0 0 4 last", client.id);
-        ask(&mut self.admin, &["PUBLISH", &channel, &last]).await;
+        admin_call(&mut self.admin, &["PUBLISH", &channel, &last]).await;
         let mut drain_pushes = Vec::new();
         loop {
             let push = tokio::time::timeout(CALL_TIMEOUT, client.pushes.recv()).await;
             match push.expect("the marker message did not arrive").expect("the push channel closed") {
-                Push::Resting { lock, .. } if lock == "last" => return drain_pushes,
+                Push::MinHoldPending { lock, .. } if lock == "last" => return drain_pushes,
                 // Pushes left over from a failed program are about another name.
                 Push::Grants(grants) if grants.iter().all(|grant| grant.lock != name) => {}
                 Push::Evicted { lock, .. } if lock != name => {}

@@ -62,7 +62,7 @@ impl Program {
             Kind::RwLock => Share::READER,
             Kind::Semaphore => {
                 let of = self.size + u64::from(client == 1);
-                Share { count: 1 + share_seed % of, of }
+                Share { count: 1 + share_seed % of, capacity: of }
             }
             _ => Share::LOCK,
         }

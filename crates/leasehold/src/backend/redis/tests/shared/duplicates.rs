@@ -6,18 +6,18 @@ use super::*;
 async fn delayed_downgrade_does_not_undo_an_upgrade() {
     let server = TestServer::start().await;
     let keys = rw(&server, "late");
-    let (mut client, mut other) = (Client::of(&server).await, Client::of(&server).await);
+    let (mut client, mut other) = (Client::new(&server).await, Client::new(&server).await);
     let (writer, token) = client.hold_share(&keys, Share::WRITER).await;
     let (down, up) = (ChangeOp::Share(Share::READER, 2), ChangeOp::Share(Share::WRITER, 3));
     for change in [down, down, up, up] {
-        assert!(matches!(client.change(&keys, writer, change).await.unwrap().body, ChangeReply::Yes(_)));
+        assert!(matches!(client.change(&keys, writer, change).await.unwrap().body, ChangeReply::Applied(_)));
     }
     // Renewing and raising the token preserve the hold's change sequence number.
-    assert!(matches!(client.renew(&keys, writer, LEASE * 2).await, Ok(Ownership::Yes { .. })));
-    assert!(matches!(client.raise(&keys, writer, token + 1).await, Ok(Ownership::Yes { .. })));
+    assert!(matches!(client.renew(&keys, writer, LEASE * 2).await, Ok(Ownership::Held { .. })));
+    assert!(matches!(client.raise(&keys, writer, token + 1).await, Ok(Ownership::Held { .. })));
     assert_eq!(client.change(&keys, writer, down).await.unwrap().body, ChangeReply::Busy);
     assert_eq!(client.snapshot(&keys).await.used, Share::WRITER.count);
-    let reader = other.owner();
+    let reader = other.new_owner();
     let reply = other.acquire_share(&keys, reader, Share::READER, Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)));
 }
@@ -27,7 +27,7 @@ async fn delayed_downgrade_does_not_undo_an_upgrade() {
 async fn rejected_upgrade_stays_rejected() {
     let server = TestServer::start().await;
     let keys = rw(&server, "refused");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (one, _) = client.hold_share(&keys, Share::READER).await;
     let (two, _) = client.hold_share(&keys, Share::READER).await;
     let up = ChangeOp::Share(Share::WRITER, 3);
@@ -36,7 +36,7 @@ async fn rejected_upgrade_stays_rejected() {
     assert_eq!(client.change(&keys, one, up).await.unwrap().body, ChangeReply::Busy);
     assert_eq!(client.snapshot(&keys).await.used, 1);
     let retried = client.change(&keys, one, ChangeOp::Share(Share::WRITER, 4)).await.unwrap();
-    assert!(matches!(retried.body, ChangeReply::Yes(_)));
+    assert!(matches!(retried.body, ChangeReply::Applied(_)));
 }
 
 #[tokio::test]
@@ -44,19 +44,22 @@ async fn delayed_resize_and_latch_close_have_no_effect() {
     let server = TestServer::start().await;
     let pool = keys(&server, "pool").of_kind(Kind::Semaphore);
     let latch = keys(&server, "latch").of_kind(Kind::Latch);
-    let mut client = Client::of(&server).await;
-    let [pause, resume, first, second, counter] = [(); 5].map(|()| client.owner());
-    client.change(&pool, pause, ChangeOp::Size(Some(0))).await.unwrap();
-    client.change(&pool, resume, ChangeOp::Size(None)).await.unwrap();
-    assert_eq!(client.change(&pool, pause, ChangeOp::Size(Some(0))).await.unwrap().body, ChangeReply::Yes(0));
-    assert_eq!(client.snapshot(&pool).await.set, None);
+    let mut client = Client::new(&server).await;
+    let [pause, resume, first, second, counter] = [(); 5].map(|()| client.new_owner());
+    client.change(&pool, pause, ChangeOp::Resize(Some(0))).await.unwrap();
+    client.change(&pool, resume, ChangeOp::Resize(None)).await.unwrap();
+    assert_eq!(
+        client.change(&pool, pause, ChangeOp::Resize(Some(0))).await.unwrap().body,
+        ChangeReply::Applied(0)
+    );
+    assert_eq!(client.snapshot(&pool).await.capacity, None);
 
     client.change(&latch, first, ChangeOp::Close(1, None)).await.unwrap();
     assert_eq!(
         client.change(&latch, second, ChangeOp::Close(2, None)).await.unwrap().body,
         ChangeReply::Busy
     );
-    client.change(&latch, counter, ChangeOp::Down(1)).await.unwrap();
+    client.change(&latch, counter, ChangeOp::CountDown(1)).await.unwrap();
     assert_eq!(
         client.change(&latch, second, ChangeOp::Close(2, None)).await.unwrap().body,
         ChangeReply::Busy

@@ -9,33 +9,35 @@ async fn release_succeeds_with_side_keys_of_the_wrong_type() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "types").of_kind(Kind::Semaphore);
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     for side in [keys.queue().concat(), keys.waiters().concat()] {
         let (one, _) = client.hold_share(&keys, permits(1, 2)).await;
         let (two, _) = client.hold_share(&keys, permits(1, 2)).await;
         let (granted, _) = client.enqueue_share(&keys, permits(1, 2)).await;
         client.release(&keys, one).await;
-        ask(&mut admin, &["DEL", &side]).await;
-        ask(&mut admin, &["SET", &side, "x"]).await;
-        let other = client.owner();
+        admin_call(&mut admin, &["DEL", &side]).await;
+        admin_call(&mut admin, &["SET", &side, "x"]).await;
+        let other = client.new_owner();
         for mode in [Mode::Try, Mode::Wait(None)] {
             let error = client.acquire_share(&keys, other, permits(1, 2), mode).await.unwrap_err();
             assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::WrongType, false), "{error}");
-            assert!(error.text.contains(&side), "{error}");
+            assert!(error.message.contains(&side), "{error}");
         }
-        let error = client.pass(&keys, Target::Own(other), None).await.unwrap_err();
-        assert!(error.text.contains(&side), "{error}");
+        let error = client.release_target(&keys, Target::Own(other), None).await.unwrap_err();
+        assert!(error.message.contains(&side), "{error}");
         // An unclaimed grant expires, so the release also tries to mark its client as late.
         expire_hold(&mut admin, &keys, granted).await;
         let released = client.release(&keys, two).await.body;
-        assert!(matches!(released, ReleaseReply::Released { broken: Some(broken), .. } if broken == side));
-        assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
-        ask(&mut admin, &["DEL", &side, &keys.queue().concat(), &keys.waiters().concat()]).await;
+        assert!(
+            matches!(released, ReleaseReply::Released { broken_key: Some(broken), .. } if broken == side)
+        );
+        assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
+        admin_call(&mut admin, &["DEL", &side, &keys.queue().concat(), &keys.waiters().concat()]).await;
     }
     // A size key of the wrong type is ignored.
-    ask(&mut admin, &["RPUSH", &keys.size().concat(), "x"]).await;
+    admin_call(&mut admin, &["RPUSH", &keys.size().concat(), "x"]).await;
     client.hold_share(&keys, permits(2, 2)).await;
-    assert_eq!(client.snapshot(&keys).await.set, None);
+    assert_eq!(client.snapshot(&keys).await.capacity, None);
 }
 
 #[tokio::test]
@@ -43,27 +45,27 @@ async fn broken_counter_allows_release_and_notifies_the_waiter() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "counter");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (writer, _) = a.hold_share(&keys, Share::WRITER).await;
     let (reader, ticket) = b.enqueue_share(&keys, Share::READER).await;
-    ask(&mut admin, &["SET", &keys.fence().concat(), "x"]).await;
+    admin_call(&mut admin, &["SET", &keys.fence().concat(), "x"]).await;
     assert!(matches!(a.release(&keys, writer).await.body, ReleaseReply::Released { .. }));
     let push = loop {
-        match b.pushed().await {
+        match b.next_push().await {
             Push::Missed => {}
             push => break push,
         }
     };
     assert!(matches!(push, Push::CounterBroken { owner, .. } if owner == reader), "{push:?}");
-    assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0, "no holder without a token");
-    let other = a.owner();
+    assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0, "no holder without a token");
+    let other = a.new_owner();
     for (client, owner, mode) in [(&b, reader, Mode::Wait(Some(ticket))), (&a, other, Mode::Try)] {
         let error = client.acquire_share(&keys, owner, Share::READER, mode).await.unwrap_err();
-        assert_eq!(error.kind, BackendErrorKind::Counter, "{error}");
-        assert!(error.text.contains(&keys.fence().concat()), "{error}");
+        assert_eq!(error.kind, BackendErrorKind::BadCounter, "{error}");
+        assert!(error.message.contains(&keys.fence().concat()), "{error}");
     }
-    ask(&mut admin, &["DEL", &keys.fence().concat()]).await;
+    admin_call(&mut admin, &["DEL", &keys.fence().concat()]).await;
     assert!(
         expect_held(&b.acquire_share(&keys, reader, Share::READER, Mode::Wait(Some(ticket))).await.unwrap())
             .2
@@ -73,21 +75,21 @@ async fn broken_counter_allows_release_and_notifies_the_waiter() {
 
 #[tokio::test]
 async fn fault_f11_out_of_memory_rejects_only_new_shares_and_waiters() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let (free, read, queued) = (rw(&server, "free"), rw(&server, "read"), rw(&server, "queued"));
     let (latch, barrier) =
         (keys(&server, "latch").of_kind(Kind::Latch), keys(&server, "barrier").of_kind(Kind::Barrier));
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (reader, _) = a.hold_share(&read, Share::READER).await;
     let (writer, _) = a.hold_share(&queued, Share::WRITER).await;
     let (second, ticket) = b.enqueue_share(&queued, Share::READER).await;
     let (third, _) = b.enqueue_share(&queued, Share::WRITER).await;
-    let (closer, counter, fresh) = (a.owner(), a.owner(), a.owner());
+    let (closer, counter, fresh) = (a.new_owner(), a.new_owner(), a.new_owner());
     a.change(&latch, closer, ChangeOp::Close(2, None)).await.unwrap();
     // The cached earliest expiry is in the past, but no hold has expired.
-    ask(&mut admin, &["HSET", read.name(), "first", "e1"]).await;
+    admin_call(&mut admin, &["HSET", read.name(), "first", "e1"]).await;
     exhaust_memory(&mut admin).await;
 
     // New holds and waiters are rejected, and write nothing.
@@ -99,29 +101,36 @@ async fn fault_f11_out_of_memory_rejects_only_new_shares_and_waiters() {
         (&latch, Share::NOTHING),
     ] {
         let error = a.acquire_share(keys, fresh, share, Mode::Wait(None)).await.unwrap_err();
-        assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Full, false), "{keys:?}: {error}");
-        assert_eq!(ask(&mut admin, &["EXISTS", &keys.queue().concat()]).await.int(), 0);
+        assert_eq!(
+            (error.kind, error.may_have_run),
+            (BackendErrorKind::OutOfMemory, false),
+            "{keys:?}: {error}"
+        );
+        assert_eq!(admin_call(&mut admin, &["EXISTS", &keys.queue().concat()]).await.int(), 0);
     }
-    assert_eq!(a.change(&latch, counter, ChangeOp::Down(1)).await.unwrap_err().kind, BackendErrorKind::Full);
+    assert_eq!(
+        a.change(&latch, counter, ChangeOp::CountDown(1)).await.unwrap_err().kind,
+        BackendErrorKind::OutOfMemory
+    );
     assert_eq!(a.snapshot(&latch).await.used, 2);
     // Existing holds and waiters keep working.
-    assert!(matches!(a.renew(&read, reader, LEASE * 2).await, Ok(Ownership::Yes { .. })));
+    assert!(matches!(a.renew(&read, reader, LEASE * 2).await, Ok(Ownership::Held { .. })));
     let reply = b.acquire_share(&queued, second, Share::READER, Mode::Wait(Some(ticket))).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Queued { missing: false, .. }));
-    assert!(matches!(a.release(&queued, writer).await.body, ReleaseReply::Released { broken: None, .. }));
+    assert!(matches!(reply.body, AcquireReply::Queued { requeued: false, .. }));
+    assert!(matches!(a.release(&queued, writer).await.body, ReleaseReply::Released { broken_key: None, .. }));
     assert_eq!(owners(&b.next_grants().await), [second]);
     // The grant expires unclaimed. The next script removes it and marks its client as late.
     expire_hold_while_out_of_memory(&mut admin, &queued, second).await;
-    let unused_owner = a.owner();
+    let unused_owner = a.new_owner();
     a.release(&queued, unused_owner).await;
     assert_eq!(owners(&b.next_grants().await), [third]);
-    assert!(matches!(b.claim(&queued, third, false).await, Ownership::Yes { remaining: LEASE, .. }));
+    assert!(matches!(b.claim(&queued, third, false).await, Ownership::Held { remaining: LEASE, .. }));
     let downgraded = b.change(&queued, third, ChangeOp::Share(Share::READER, 1)).await.unwrap();
-    assert!(matches!(downgraded.body, ChangeReply::Yes(_)));
-    let reply = a.pass(&queued, Target::Own(fresh), Some(LEASE)).await.unwrap();
+    assert!(matches!(downgraded.body, ChangeReply::Applied(_)));
+    let reply = a.release_target(&queued, Target::Own(fresh), Some(LEASE)).await.unwrap();
     assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: false, .. }));
     restore_memory(&mut admin).await;
-    a.change(&latch, counter, ChangeOp::Down(2)).await.unwrap();
+    a.change(&latch, counter, ChangeOp::CountDown(2)).await.unwrap();
     assert_all_expire(&server).await;
 }
 
@@ -134,27 +143,27 @@ async fn expire_hold_while_out_of_memory(admin: &mut Admin, keys: &Keys, owner: 
 /// A server that rejects writes must fail every call that decides ownership, because it may be a lagging replica.
 #[tokio::test]
 async fn fault_f7_demoted_primary_rejects_ownership_calls() {
-    let server = TestServer::own().await;
+    let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "demoted");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (owner, token) = client.hold_share(&keys, Share::READER).await;
-    let other = client.owner();
+    let other = client.new_owner();
     let reader = owner.to_string();
-    ask(&mut admin, &["REPLICAOF", "127.0.0.1", "1"]).await;
+    admin_call(&mut admin, &["REPLICAOF", "127.0.0.1", "1"]).await;
     let mut errors = Vec::new();
     for owner in [owner, other] {
         errors.push(client.acquire_share(&keys, owner, Share::READER, Mode::Try).await.unwrap_err());
         errors.push(client.renew(&keys, owner, LEASE).await.unwrap_err());
         errors.push(client.raise(&keys, owner, 1).await.unwrap_err());
-        errors.push(client.pass(&keys, Target::Own(owner), None).await.unwrap_err());
+        errors.push(client.release_target(&keys, Target::Own(owner), None).await.unwrap_err());
         errors.push(client.change(&keys, owner, ChangeOp::Share(Share::WRITER, 1)).await.unwrap_err());
-        let claim = Claim { keys: &keys, owner, lease: LEASE, fixed: false, who: "w" };
-        errors.push(client.server.claim(claim, WITHIN.into()).await.unwrap_err());
+        let claim = Claim { keys: &keys, owner, lease: LEASE, fixed: false, holder_info: "w" };
+        errors.push(client.server.claim(claim, TIMEOUT.into()).await.unwrap_err());
     }
     for token in [token, 1] {
-        let seen = Target::Seen { owner: &reader, token };
-        errors.push(client.pass(&keys, seen, None).await.unwrap_err());
+        let seen = Target::Inspected { owner: &reader, token };
+        errors.push(client.release_target(&keys, seen, None).await.unwrap_err());
     }
     for error in errors {
         assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::Refusing, false), "{error}");

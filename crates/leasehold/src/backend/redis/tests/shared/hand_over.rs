@@ -9,14 +9,18 @@ async fn unsubscribed_waiter_is_skipped_until_it_rechecks() {
     let mut admin = server.admin().await;
     let keys = rw(&server, "deaf");
     let (mut a, mut b, mut unsubscribed) =
-        (Client::of(&server).await, Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (writer, _) = a.hold_share(&keys, Share::WRITER).await;
     let (waiting, ticket) = unsubscribed.enqueue_share(&keys, Share::READER).await;
     let (reader, _) = b.enqueue_share(&keys, Share::READER).await;
     a.release(&keys, writer).await;
     assert_eq!(owners(&b.next_grants().await), [reader]);
-    assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 1, "the waiter stays queued");
+    assert_eq!(
+        admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
+        1,
+        "the waiter stays queued"
+    );
     // A try-acquire may overtake an unsubscribed waiter, but not one that can be notified.
     a.hold_share(&keys, Share::READER).await;
     let reply =
@@ -30,12 +34,12 @@ async fn unsubscribed_waiter_is_skipped_until_it_rechecks() {
 async fn small_requests_do_not_starve_a_large_one() {
     let server = TestServer::start().await;
     let keys = keys(&server, "big").of_kind(Kind::Semaphore);
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (two, _) = client.hold_share(&keys, permits(2, 4)).await;
     let (one, _) = client.hold_share(&keys, permits(1, 4)).await;
     let (big, _) = client.enqueue_share(&keys, permits(4, 4)).await;
     let (small, _) = client.enqueue_share(&keys, permits(1, 4)).await;
-    let owner = client.owner();
+    let owner = client.new_owner();
     let reply = client.acquire_share(&keys, owner, permits(1, 4), Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)), "the free permit is reserved for the queue");
     assert!(client.release(&keys, two).await.grants.is_empty());
@@ -48,35 +52,35 @@ async fn small_requests_do_not_starve_a_large_one() {
 async fn queue_advances_when_the_first_waiter_cancels() {
     let server = TestServer::start().await;
     let keys = keys(&server, "leave").of_kind(Kind::Semaphore);
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     client.hold_share(&keys, permits(2, 4)).await;
     let (big, _) = client.enqueue_share(&keys, permits(3, 4)).await;
     let (one, _) = client.enqueue_share(&keys, permits(1, 4)).await;
-    let reply = client.pass(&keys, Target::Own(big), Some(LEASE)).await.unwrap();
-    assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: true, before: false, .. }));
+    let reply = client.release_target(&keys, Target::Own(big), Some(LEASE)).await.unwrap();
+    assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: true, already_released: false, .. }));
     assert_eq!(owners(&reply.grants), [one]);
     let again = client.acquire_share(&keys, big, permits(3, 4), Mode::Wait(None)).await.unwrap();
-    assert!(matches!(again.body, AcquireReply::Void));
+    assert!(matches!(again.body, AcquireReply::OwnerEnded));
     // A waiter that requests more than the size does not block later waiters.
-    let resizer = client.owner();
-    client.change(&keys, resizer, ChangeOp::Size(Some(3))).await.unwrap();
+    let resizer = client.new_owner();
+    client.change(&keys, resizer, ChangeOp::Resize(Some(3))).await.unwrap();
     let (huge, _) = client.enqueue_share(&keys, permits(4, 4)).await;
     client.release(&keys, one).await;
     let (small, _) = client.hold_past_waiters(&keys, permits(1, 4)).await;
-    let resizer = client.owner();
-    let raised = client.change(&keys, resizer, ChangeOp::Size(Some(7))).await.unwrap();
-    assert_eq!((raised.body, sorted(&raised.grants)), (ChangeReply::Yes(0), vec![huge, small]));
-    let resizer = client.owner();
-    let unset = client.change(&keys, resizer, ChangeOp::Size(None)).await.unwrap();
-    assert_eq!(unset.body, ChangeReply::Yes(0));
+    let resizer = client.new_owner();
+    let raised = client.change(&keys, resizer, ChangeOp::Resize(Some(7))).await.unwrap();
+    assert_eq!((raised.body, sorted(&raised.grants)), (ChangeReply::Applied(0), vec![huge, small]));
+    let resizer = client.new_owner();
+    let unset = client.change(&keys, resizer, ChangeOp::Resize(None)).await.unwrap();
+    assert_eq!(unset.body, ChangeReply::Applied(0));
     let seen = client.snapshot(&keys).await;
-    assert_eq!((seen.used, seen.set), (7, None), "holds may exceed the size until released");
+    assert_eq!((seen.used, seen.capacity), (7, None), "holds may exceed the size until released");
 }
 
 impl Client {
     /// Acquires an available share in wait mode, past a waiter that cannot be served.
     async fn hold_past_waiters(&mut self, keys: &Keys, share: Share) -> (OwnerId, u64) {
-        let owner = self.owner();
+        let owner = self.new_owner();
         let reply = self.acquire_share(keys, owner, share, Mode::Wait(None)).await.unwrap();
         (owner, expect_held(&reply).0)
     }
@@ -87,9 +91,9 @@ async fn script_grants_at_most_64_with_one_message_per_client() {
     let server = TestServer::start().await;
     let keys = rw(&server, "many");
     let (mut a, mut b, mut c) =
-        (Client::of(&server).await, Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
-    c.listen().await;
+        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
+    c.ensure_subscribed().await;
     let (writer, _) = a.hold_share(&keys, Share::WRITER).await;
     let (mut b_waiters, mut c_waiters) = (Vec::new(), Vec::new());
     for _ in 0..75 {
@@ -97,11 +101,11 @@ async fn script_grants_at_most_64_with_one_message_per_client() {
         c_waiters.push(c.enqueue_share(&keys, Share::READER).await.0);
     }
     let reply = a.release(&keys, writer).await;
-    assert!(reply.more && reply.grants.is_empty());
+    assert!(reply.more_to_grant && reply.grants.is_empty());
     for (rest, more) in [(64..128, true), (128..150, false)] {
-        let unused_owner = a.owner();
+        let unused_owner = a.new_owner();
         let reply = a.release(&keys, unused_owner).await;
-        assert_eq!(reply.more, more, "{rest:?}");
+        assert_eq!(reply.more_to_grant, more, "{rest:?}");
     }
     for (client, waiting) in [(&mut b, b_waiters), (&mut c, c_waiters)] {
         let mut notified = Vec::new();
@@ -115,8 +119,8 @@ async fn script_grants_at_most_64_with_one_message_per_client() {
     assert_eq!(a.snapshot(&keys).await.used, 150);
     // With this many fields, a reply does not read every hold, but expired holds are still removed.
     let mut admin = server.admin().await;
-    let owner = a.owner();
-    for field in ask(&mut admin, &["HKEYS", keys.name()]).await.texts() {
+    let owner = a.new_owner();
+    for field in admin_call(&mut admin, &["HKEYS", keys.name()]).await.texts() {
         if let Ok(owner) = field.parse() {
             expire_hold(&mut admin, &keys, owner).await;
         }
@@ -130,7 +134,7 @@ async fn script_grants_at_most_64_with_one_message_per_client() {
 async fn unclaimed_grants_are_repeated_in_later_replies() {
     let server = TestServer::start().await;
     let keys = rw(&server, "lost");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (writer, _) = client.hold_share(&keys, Share::WRITER).await;
     let waiting = [
         client.enqueue_share(&keys, Share::READER).await.0,
@@ -140,21 +144,21 @@ async fn unclaimed_grants_are_repeated_in_later_replies() {
     let first = client.change(&keys, writer, ChangeOp::Share(Share::READER, 1)).await.unwrap();
     let again = client.change(&keys, writer, ChangeOp::Share(Share::READER, 1)).await.unwrap();
     for reply in [first, again] {
-        assert!(matches!(reply.body, ChangeReply::Yes(_)));
+        assert!(matches!(reply.body, ChangeReply::Applied(_)));
         assert_eq!(sorted(&reply.grants), waiting);
     }
     assert!(client.release(&keys, writer).await.grants.is_empty());
     let again = client.release(&keys, writer).await;
-    assert!(matches!(again.body, ReleaseReply::NotHeld { queued: false, before: true, .. }));
+    assert!(matches!(again.body, ReleaseReply::NotHeld { queued: false, already_released: true, .. }));
     assert_eq!(sorted(&again.grants), waiting);
     // Every recheck reports the grants too.
     let check = client.acquire_share(&keys, last, Share::WRITER, Mode::Wait(Some(ticket))).await.unwrap();
-    assert!(matches!(check.body, AcquireReply::Queued { place: 0, missing: false, .. }));
+    assert!(matches!(check.body, AcquireReply::Queued { position: 0, requeued: false, .. }));
     assert_eq!(sorted(&check.grants), waiting);
     for owner in waiting {
         for _ in 0..2 {
             assert!(
-                matches!(client.claim(&keys, owner, false).await, Ownership::Yes { remaining, .. } if remaining > CLAIM)
+                matches!(client.claim(&keys, owner, false).await, Ownership::Held { remaining, .. } if remaining > CLAIM)
             );
         }
     }
@@ -174,9 +178,9 @@ async fn client_with_an_expired_grant_is_served_last() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "blame").of_kind(Kind::Semaphore);
     let (mut a, mut slow, mut quick) =
-        (Client::of(&server).await, Client::of(&server).await, Client::of(&server).await);
-    slow.listen().await;
-    quick.listen().await;
+        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    slow.ensure_subscribed().await;
+    quick.ensure_subscribed().await;
     let (owner, _) = a.hold_share(&keys, permits(2, 2)).await;
     let slow_waiter = slow.enqueue_share(&keys, permits(2, 2)).await.0;
     let second = slow.enqueue_share(&keys, permits(1, 2)).await.0;
@@ -184,7 +188,7 @@ async fn client_with_an_expired_grant_is_served_last() {
     a.release(&keys, owner).await;
     assert_eq!(owners(&slow.next_grants().await), [slow_waiter]);
     expire_hold(&mut admin, &keys, slow_waiter).await;
-    let other = a.owner();
+    let other = a.new_owner();
     let reply = a.acquire_share(&keys, other, permits(1, 2), Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)), "{:?}", reply.body);
     assert_eq!(owners(&quick.next_grants().await), [next], "served before the late client");
@@ -197,28 +201,28 @@ async fn scan_over_dead_clients_is_bounded() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "hundred");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    b.ensure_subscribed().await;
     let (owner, _) = a.hold_share(&keys, Share::WRITER).await;
     for i in 0..700 {
         let dead = Uuid::new_v4();
-        ask(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
+        admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
         let entry = format!("30000 5000 r 1/{} {dead}", Share::ALL);
         let liveness = format!("9000000000000000 c nowhere:{dead}");
         let (w, c) = (format!("w:{dead}:1"), format!("c:{dead}"));
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
+        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let (waiter, _) = b.enqueue_share(&keys, Share::READER).await;
     let released = a.release(&keys, owner).await;
-    assert!(!released.more, "another call would repeat the same scan");
-    let fresh = a.owner();
+    assert!(!released.more_to_grant, "another call would repeat the same scan");
+    let fresh = a.new_owner();
     let reply = a.acquire_share(&keys, fresh, Share::READER, Mode::Try).await.unwrap();
     let AcquireReply::Busy(Contention { remaining, .. }) = reply.body else { panic!("{:?}", reply.body) };
     assert_eq!(remaining, Remaining::Undecided);
     let reply = b.acquire_share(&keys, waiter, Share::READER, Mode::Wait(None)).await.unwrap();
     assert!(expect_held(&reply).2);
     // Within the scan limit, dead clients have no effect.
-    ask(&mut admin, &["ZREMRANGEBYRANK", &keys.queue().concat(), "0", "399"]).await;
+    admin_call(&mut admin, &["ZREMRANGEBYRANK", &keys.queue().concat(), "0", "399"]).await;
     let reply = a.acquire_share(&keys, fresh, Share::READER, Mode::Try).await.unwrap();
     assert!(!expect_held(&reply).2);
 }
@@ -228,25 +232,29 @@ async fn enforces_max_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "limit");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (writer, _) = client.hold_share(&keys, Share::WRITER).await;
     let (waiter, ticket) = client.enqueue_share(&keys, Share::READER).await;
-    let owner = client.owner();
+    let owner = client.new_owner();
     let limited = |owner, ticket| Acquire {
         share: Share::READER,
         max_waiters: 1,
-        ..asks(&keys, owner, Mode::Wait(ticket))
+        ..acquire_request(&keys, owner, Mode::Wait(ticket))
     };
-    let reply = client.server.acquire(limited(owner, None), WITHIN).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Full(Contention { holder: Some(_), .. })), "{:?}", reply.body);
-    assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 1);
-    let reply = client.server.acquire(limited(waiter, Some(ticket)), WITHIN).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Queued { place: 0, .. }), "a queued waiter stays");
+    let reply = client.server.acquire(limited(owner, None), TIMEOUT).await.unwrap();
+    assert!(
+        matches!(reply.body, AcquireReply::QueueFull(Contention { holder: Some(_), .. })),
+        "{:?}",
+        reply.body
+    );
+    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 1);
+    let reply = client.server.acquire(limited(waiter, Some(ticket)), TIMEOUT).await.unwrap();
+    assert!(matches!(reply.body, AcquireReply::Queued { position: 0, .. }), "a queued waiter stays");
     // If the lock is free and its only waiter is unreachable, a new waiter is served.
-    ask(&mut admin, &["DEL", keys.name()]).await;
-    let mut other = Client::of(&server).await;
-    let newcomer = other.owner();
-    let reply = other.server.acquire(limited(newcomer, None), WITHIN).await.unwrap();
+    admin_call(&mut admin, &["DEL", keys.name()]).await;
+    let mut other = Client::new(&server).await;
+    let newcomer = other.new_owner();
+    let reply = other.server.acquire(limited(newcomer, None), TIMEOUT).await.unwrap();
     assert!(expect_held(&reply).2);
     client.release(&keys, writer).await;
 }

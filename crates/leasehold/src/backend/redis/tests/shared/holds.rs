@@ -8,11 +8,11 @@ async fn each_hold_has_its_own_metadata_and_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "facts");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (one, first) = client.hold_share(&keys, Share::READER).await;
     let (two, second) = client.hold_share(&keys, Share::READER).await;
     assert!(first < second);
-    let mut hash = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
+    let mut hash = admin_call(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     hash.sort();
     let value_of = |name: &str| hash.iter().find(|(field, _)| field == name).unwrap().1.clone();
     let end = first + 30_000_000;
@@ -27,41 +27,41 @@ async fn each_hold_has_its_own_metadata_and_expiry() {
             expect_held(&client.acquire_share(&keys, one, Share::READER, mode).await.unwrap());
         assert!((same, unclaimed) == (first, false) && remaining <= LEASE);
     }
-    let mut again = ask(&mut admin, &["HGETALL", keys.name()]).await.pairs();
+    let mut again = admin_call(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     again.sort();
     assert_eq!(again, hash);
     assert_all_expire(&server).await;
 
     // One hold expires and the other remains.
     expire_hold(&mut admin, &keys, one).await;
-    assert!(matches!(client.renew(&keys, one, LEASE).await, Ok(Ownership::No(Found::Absent))));
-    assert!(matches!(client.claim(&keys, one, false).await, Ownership::No(Found::Absent)));
-    assert!(matches!(client.raise(&keys, one, 1).await, Ok(Ownership::No(Found::Absent))));
+    assert!(matches!(client.renew(&keys, one, LEASE).await, Ok(Ownership::NotHeld(Found::Absent))));
+    assert!(matches!(client.claim(&keys, one, false).await, Ownership::NotHeld(Found::Absent)));
+    assert!(matches!(client.raise(&keys, one, 1).await, Ok(Ownership::NotHeld(Found::Absent))));
     let gone = client.change(&keys, one, ChangeOp::Share(Share::WRITER, 1)).await.unwrap().body;
-    assert_eq!(gone, ChangeReply::Gone);
+    assert_eq!(gone, ChangeReply::NotHeld);
     assert!(
-        matches!(client.renew(&keys, two, LEASE * 2).await, Ok(Ownership::Yes { token, remaining }) if token == second && remaining == LEASE * 2)
+        matches!(client.renew(&keys, two, LEASE * 2).await, Ok(Ownership::Held { token, remaining }) if token == second && remaining == LEASE * 2)
     );
     assert!(
-        matches!(client.renew(&keys, two, LEASE).await, Ok(Ownership::Yes { remaining, .. }) if remaining > LEASE)
+        matches!(client.renew(&keys, two, LEASE).await, Ok(Ownership::Held { remaining, .. }) if remaining > LEASE)
     );
     let seen = client.snapshot(&keys).await;
     assert_eq!((seen.used, seen.holds.len(), seen.waiters), (1, 1, 0));
     assert!(matches!(client.release(&keys, one).await.body, ReleaseReply::NotHeld { .. }));
-    assert!(matches!(client.release(&keys, two).await.body, ReleaseReply::Released { broken: None, .. }));
-    assert_eq!(ask(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
+    assert!(matches!(client.release(&keys, two).await.body, ReleaseReply::Released { broken_key: None, .. }));
+    assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name()]).await.int(), 0);
 }
 
 #[tokio::test]
 async fn fixed_lease_counts_from_the_grant() {
     let server = TestServer::start().await;
     let keys = rw(&server, "fixed");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (writer, _) = client.hold_share(&keys, Share::WRITER).await;
     let (reader, _) = client.enqueue_share(&keys, Share::READER).await;
     client.release(&keys, writer).await;
     tokio::time::sleep(Duration::from_millis(20)).await;
-    let Ownership::Yes { remaining, .. } = client.claim(&keys, reader, true).await else {
+    let Ownership::Held { remaining, .. } = client.claim(&keys, reader, true).await else {
         panic!("not held")
     };
     assert!(remaining > CLAIM && remaining + Duration::from_millis(19) <= LEASE, "{remaining:?}");
@@ -74,14 +74,14 @@ async fn scan_updates_the_earliest_expiry() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "first");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (_, token) = client.hold_share(&keys, Share::READER).await;
-    ask(&mut admin, &["HSET", keys.name(), "first", "e1"]).await;
-    let writer = client.owner();
+    admin_call(&mut admin, &["HSET", keys.name(), "first", "e1"]).await;
+    let writer = client.new_owner();
     let reply = client.acquire_share(&keys, writer, Share::WRITER, Mode::Try).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Busy(_)));
     assert_eq!(
-        ask(&mut admin, &["HGET", keys.name(), "first"]).await.text(),
+        admin_call(&mut admin, &["HGET", keys.name(), "first"]).await.text(),
         format!("e{}", token + 30_000_000)
     );
 }
@@ -90,13 +90,13 @@ async fn scan_updates_the_earliest_expiry() {
 async fn busy_reply_names_the_first_holder_to_expire_if_there_are_few() {
     let server = TestServer::start().await;
     let keys = keys(&server, "room").of_kind(Kind::Semaphore);
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let mut holders = Vec::new();
     for _ in 0..20 {
         holders.push(client.hold_share(&keys, permits(1, 20)).await);
     }
-    let mut other = Client::of(&server).await;
-    let owner = other.owner();
+    let mut other = Client::new(&server).await;
+    let owner = other.new_owner();
     let reply = other.acquire_share(&keys, owner, permits(3, 20), Mode::Try).await.unwrap();
     let AcquireReply::Busy(Contention { remaining: Remaining::For(left), holder: Some(Holder::Several) }) =
         reply.body
@@ -108,7 +108,8 @@ async fn busy_reply_names_the_first_holder_to_expire_if_there_are_few() {
         client.release(&keys, owner).await;
     }
     let reply = other.acquire_share(&keys, owner, permits(9, 20), Mode::Try).await.unwrap();
-    let AcquireReply::Busy(Contention { holder: Some(Holder::Ours { token, .. }), .. }) = reply.body else {
+    let AcquireReply::Busy(Contention { holder: Some(Holder::Leasehold { token, .. }), .. }) = reply.body
+    else {
         panic!("{:?}", reply.body)
     };
     assert_eq!(token, holders[0].1, "the hold that expires first");
@@ -118,54 +119,57 @@ async fn busy_reply_names_the_first_holder_to_expire_if_there_are_few() {
 async fn name_used_by_another_kind_is_rejected_without_writes() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let plain = keys(&server, "taken");
     let (kinds, share) = ([Kind::RwLock, Kind::Semaphore, Kind::Latch, Kind::Barrier], permits(0, 2));
     // The name is in use only by a waiter, on a semaphore of size zero.
     let paused = plain.clone().of_kind(Kind::Semaphore);
-    let resizer = client.owner();
-    client.change(&paused, resizer, ChangeOp::Size(Some(0))).await.unwrap();
+    let resizer = client.new_owner();
+    client.change(&paused, resizer, ChangeOp::Resize(Some(0))).await.unwrap();
     let (waiter, _) = client.enqueue_share(&paused, permits(1, 2)).await;
     assert_all_expire_except(&server, &[&paused.size().concat()]).await;
     let before = leasehold_testkit::keys(&mut admin).await;
-    let owner = client.owner();
+    let owner = client.new_owner();
     for mode in [Mode::Try, Mode::Wait(None)] {
-        assert_eq!(client.take(&plain, owner, mode).await.unwrap_err().kind, BackendErrorKind::OtherKind);
+        assert_eq!(client.acquire(&plain, owner, mode).await.unwrap_err().kind, BackendErrorKind::OtherKind);
         for kind in kinds.into_iter().filter(|kind| *kind != Kind::Semaphore) {
             let keys = plain.clone().of_kind(kind);
             let error = client.acquire_share(&keys, owner, share, mode).await.unwrap_err();
             assert_eq!((error.kind, error.may_have_run), (BackendErrorKind::OtherKind, false), "{error}");
-            assert!(error.text.contains("a semaphore") && error.text.contains(kind.noun()), "{error}");
+            assert!(error.message.contains("a semaphore") && error.message.contains(kind.noun()), "{error}");
         }
     }
     assert_eq!(leasehold_testkit::keys(&mut admin).await, before);
     client.release(&paused, waiter).await;
-    ask(&mut admin, &["DEL", &paused.size().concat()]).await;
+    admin_call(&mut admin, &["DEL", &paused.size().concat()]).await;
     // The name is in use by a foreign value.
     for (args, expected) in
         [(["SET", plain.name(), "x"], "a string"), (["RPUSH", plain.name(), "x"], "a list")]
     {
-        ask(&mut admin, &["DEL", plain.name()]).await;
-        ask(&mut admin, &args).await;
+        admin_call(&mut admin, &["DEL", plain.name()]).await;
+        admin_call(&mut admin, &args).await;
         for kind in kinds {
             let keys = plain.clone().of_kind(kind);
             let error = client.acquire_share(&keys, owner, share, Mode::Wait(None)).await.unwrap_err();
             assert_eq!(error.kind, BackendErrorKind::Foreign, "{error}");
-            assert!(error.text.contains(expected), "{error}");
-            assert!(matches!(client.claim(&keys, owner, false).await, Ownership::No(Found::Foreign)));
-            assert!(matches!(client.renew(&keys, owner, LEASE).await, Ok(Ownership::No(Found::Foreign))));
+            assert!(error.message.contains(expected), "{error}");
+            assert!(matches!(client.claim(&keys, owner, false).await, Ownership::NotHeld(Found::Foreign)));
+            assert!(matches!(
+                client.renew(&keys, owner, LEASE).await,
+                Ok(Ownership::NotHeld(Found::Foreign))
+            ));
             let left = client.release(&keys, owner).await.body;
             assert!(matches!(left, ReleaseReply::NotHeld { queued: false, found: Found::Foreign, .. }));
         }
     }
-    assert_eq!(ask(&mut admin, &["EXISTS", &plain.queue().concat()]).await.int(), 0);
+    assert_eq!(admin_call(&mut admin, &["EXISTS", &plain.queue().concat()]).await.int(), 0);
 }
 
 /// Asserts that every key expires except `persistent`. A semaphore's stored size persists until it is unset.
 async fn assert_all_expire_except(server: &TestServer, persistent: &[&str]) {
     let mut admin = server.admin().await;
     for key in leasehold_testkit::keys(&mut admin).await {
-        let left = ask(&mut admin, &["PTTL", &key]).await.int();
+        let left = admin_call(&mut admin, &["PTTL", &key]).await.int();
         assert!(left > 0 || left == -2 || persistent.contains(&&*key), "{key} has PTTL {left}");
     }
 }
@@ -174,21 +178,21 @@ async fn assert_all_expire_except(server: &TestServer, persistent: &[&str]) {
 async fn force_releases_only_the_inspected_hold() {
     let server = TestServer::start().await;
     let keys = rw(&server, "force");
-    let (mut a, mut b) = (Client::of(&server).await, Client::of(&server).await);
-    a.listen().await;
-    b.listen().await;
+    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    a.ensure_subscribed().await;
+    b.ensure_subscribed().await;
     let (reader, token) = a.hold_share(&keys, Share::READER).await;
     let (other, _) = a.hold_share(&keys, Share::READER).await;
     let (writer, _) = b.enqueue_share(&keys, Share::WRITER).await;
     let owner_id = reader.to_string();
     for (owner, token) in [(&*owner_id, token + 1), ("nobody:1", token)] {
-        let reply = b.pass(&keys, Target::Seen { owner, token }, None).await.unwrap();
+        let reply = b.release_target(&keys, Target::Inspected { owner, token }, None).await.unwrap();
         assert!(matches!(reply.body, ReleaseReply::NotHeld { queued: false, .. }));
     }
-    let seen = Target::Seen { owner: &owner_id, token };
-    assert!(matches!(b.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::Released { .. }));
+    let seen = Target::Inspected { owner: &owner_id, token };
+    assert!(matches!(b.release_target(&keys, seen, None).await.unwrap().body, ReleaseReply::Released { .. }));
     let evicted = loop {
-        match a.pushed().await {
+        match a.next_push().await {
             Push::Missed => {}
             push => break push,
         }
@@ -197,8 +201,8 @@ async fn force_releases_only_the_inspected_hold() {
         matches!(evicted, Push::Evicted { owner, token: actual, .. } if owner == reader && actual == token)
     );
     // A repeated request finds nothing.
-    assert!(matches!(b.pass(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
-    assert!(matches!(a.renew(&keys, other, LEASE).await, Ok(Ownership::Yes { .. })));
+    assert!(matches!(b.release_target(&keys, seen, None).await.unwrap().body, ReleaseReply::NotHeld { .. }));
+    assert!(matches!(a.renew(&keys, other, LEASE).await, Ok(Ownership::Held { .. })));
     a.release(&keys, other).await;
     assert_eq!(owners(&b.next_grants().await), [writer]);
 }
@@ -209,19 +213,19 @@ async fn raised_token_is_written_in_place() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "raise");
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let (writer, token) = client.hold_share(&keys, Share::WRITER).await;
     assert!(
-        matches!(client.raise(&keys, writer, token - 1).await, Ok(Ownership::Yes { token: same, .. }) if same == token)
+        matches!(client.raise(&keys, writer, token - 1).await, Ok(Ownership::Held { token: same, .. }) if same == token)
     );
     let mark = token + 1_000_000_000;
     for _ in 0..2 {
         let raised = client.raise(&keys, writer, mark).await;
-        assert!(matches!(raised, Ok(Ownership::Yes { token, .. }) if token == mark + 1), "{raised:?}");
+        assert!(matches!(raised, Ok(Ownership::Held { token, .. }) if token == mark + 1), "{raised:?}");
     }
     assert!(
-        matches!(client.renew(&keys, writer, LEASE).await, Ok(Ownership::Yes { token, .. }) if token == mark + 1)
+        matches!(client.renew(&keys, writer, LEASE).await, Ok(Ownership::Held { token, .. }) if token == mark + 1)
     );
-    assert_eq!(ask(&mut admin, &["HLEN", keys.name()]).await.int(), 4);
+    assert_eq!(admin_call(&mut admin, &["HLEN", keys.name()]).await.int(), 4);
     assert_all_expire(&server).await;
 }

@@ -12,11 +12,11 @@ fn latch(server: &TestServer) -> Keys {
 async fn cancelled_wait_leaves_the_latch_closed() {
     let server = TestServer::start().await;
     let keys = latch(&server);
-    let mut client = Client::of(&server).await;
-    let closer = client.owner();
+    let mut client = Client::new(&server).await;
+    let closer = client.new_owner();
     assert_eq!(
         client.change(&keys, closer, ChangeOp::Close(2, None)).await.unwrap().body,
-        ChangeReply::Yes(2)
+        ChangeReply::Applied(2)
     );
     let (waiter, _) = client.enqueue_share(&keys, OPEN).await;
     let left = client.release(&keys, waiter).await.body;
@@ -29,22 +29,25 @@ async fn repeated_latch_request_counts_once() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = latch(&server);
-    let mut client = Client::of(&server).await;
-    let (closer, other, counter) = (client.owner(), client.owner(), client.owner());
+    let mut client = Client::new(&server).await;
+    let (closer, other, counter) = (client.new_owner(), client.new_owner(), client.new_owner());
     for _ in 0..2 {
         let closed = client.change(&keys, closer, ChangeOp::Close(3, Some(LEASE))).await.unwrap();
-        assert_eq!(closed.body, ChangeReply::Yes(3));
+        assert_eq!(closed.body, ChangeReply::Applied(3));
     }
     assert_all_expire(&server).await;
     assert_eq!(client.change(&keys, other, ChangeOp::Close(9, None)).await.unwrap().body, ChangeReply::Busy);
     for _ in 0..2 {
-        assert_eq!(client.change(&keys, counter, ChangeOp::Down(2)).await.unwrap().body, ChangeReply::Yes(1));
+        assert_eq!(
+            client.change(&keys, counter, ChangeOp::CountDown(2)).await.unwrap().body,
+            ChangeReply::Applied(1)
+        );
     }
     let (waiter, _) = client.enqueue_share(&keys, OPEN).await;
-    let last = client.owner();
-    let opened = client.change(&keys, last, ChangeOp::Down(5)).await.unwrap();
-    assert_eq!((opened.body, owners(&opened.grants)), (ChangeReply::Yes(0), vec![waiter]));
-    assert_eq!(ask(&mut admin, &["EXISTS", keys.name(), &keys.queue().concat()]).await.int(), 0);
+    let last = client.new_owner();
+    let opened = client.change(&keys, last, ChangeOp::CountDown(5)).await.unwrap();
+    assert_eq!((opened.body, owners(&opened.grants)), (ChangeReply::Applied(0), vec![waiter]));
+    assert_eq!(admin_call(&mut admin, &["EXISTS", keys.name(), &keys.queue().concat()]).await.int(), 0);
     assert_all_expire(&server).await;
 }
 
@@ -53,23 +56,23 @@ async fn repeated_latch_request_counts_once() {
 async fn closing_a_latch_again_releases_its_previous_waiters() {
     let server = TestServer::start().await;
     let keys = latch(&server);
-    let mut client = Client::of(&server).await;
-    let (one, two, three) = (client.owner(), client.owner(), client.owner());
+    let mut client = Client::new(&server).await;
+    let (one, two, three) = (client.new_owner(), client.new_owner(), client.new_owner());
     client.change(&keys, one, ChangeOp::Close(1, None)).await.unwrap();
     for _ in 0..70 {
         client.enqueue_share(&keys, OPEN).await;
     }
-    let opened = client.change(&keys, two, ChangeOp::Down(1)).await.unwrap();
-    assert_eq!((opened.grants.len(), opened.more), (64, true));
+    let opened = client.change(&keys, two, ChangeOp::CountDown(1)).await.unwrap();
+    assert_eq!((opened.grants.len(), opened.more_to_grant), (64, true));
     let closed = client.change(&keys, three, ChangeOp::Close(1, None)).await.unwrap();
-    assert_eq!((closed.body, closed.grants.len(), closed.more), (ChangeReply::Yes(1), 6, false));
+    assert_eq!((closed.body, closed.grants.len(), closed.more_to_grant), (ChangeReply::Applied(1), 6, false));
     let (waiter, ticket) = client.enqueue_share(&keys, OPEN).await;
     let check = client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap();
-    assert!(matches!(check.body, AcquireReply::Queued { place: 0, .. }));
+    assert!(matches!(check.body, AcquireReply::Queued { position: 0, .. }));
     // The latch and its queue are deleted. The ticket shows that the waiter belongs to the previous latch.
     let mut admin = server.admin().await;
-    ask(&mut admin, &["DEL", keys.name(), &keys.queue().concat()]).await;
-    let closer = client.owner();
+    admin_call(&mut admin, &["DEL", keys.name(), &keys.queue().concat()]).await;
+    let closer = client.new_owner();
     client.change(&keys, closer, ChangeOp::Close(1, None)).await.unwrap();
     expect_held(&client.acquire_share(&keys, waiter, OPEN, Mode::Wait(Some(ticket))).await.unwrap());
 }
@@ -79,29 +82,29 @@ async fn arrival_during_a_barrier_release_joins_the_next_generation() {
     let server = TestServer::start().await;
     let keys = keys(&server, "barrier").of_kind(Kind::Barrier);
     let parties = permits(0, 70);
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     let mut all = Vec::new();
     for _ in 0..69 {
         all.push(client.enqueue_share(&keys, parties).await.0);
     }
     assert_all_expire(&server).await;
-    let last = client.owner();
+    let last = client.new_owner();
     // The last arrival completes the barrier, and the first 64 waiters are released.
     let reply = client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Queued { place: 5, .. }), "{:?}", reply.body);
-    assert!(reply.more);
+    assert!(matches!(reply.body, AcquireReply::Queued { position: 5, .. }), "{:?}", reply.body);
+    assert!(reply.more_to_grant);
     assert_eq!(owners(&reply.grants), all[..64]);
     // The next script releases the rest, but not the new arrival.
-    let newcomer = client.owner();
+    let newcomer = client.new_owner();
     let reply = client.acquire_share(&keys, newcomer, parties, Mode::Wait(None)).await.unwrap();
-    assert!(matches!(reply.body, AcquireReply::Queued { place: 0, .. }), "{:?}", reply.body);
-    assert_eq!((owners(&reply.grants).len(), reply.more), (6, false));
+    assert!(matches!(reply.body, AcquireReply::Queued { position: 0, .. }), "{:?}", reply.body);
+    assert_eq!((owners(&reply.grants).len(), reply.more_to_grant), (6, false));
     for _ in 0..68 {
         client.enqueue_share(&keys, parties).await;
     }
-    let last = client.owner();
-    assert!(client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap().more);
-    let unused_owner = client.owner();
+    let last = client.new_owner();
+    assert!(client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap().more_to_grant);
+    let unused_owner = client.new_owner();
     assert_eq!(client.release(&keys, unused_owner).await.grants.len(), 6);
 }
 
@@ -111,29 +114,29 @@ async fn released_party_does_not_queue_again() {
     let server = TestServer::start().await;
     let keys = keys(&server, "again").of_kind(Kind::Barrier);
     let parties = permits(0, 3);
-    let (mut one, mut other) = (Client::of(&server).await, Client::of(&server).await);
-    one.listen().await;
+    let (mut one, mut other) = (Client::new(&server).await, Client::new(&server).await);
+    one.ensure_subscribed().await;
     let (first, ticket) = one.enqueue_share(&keys, parties).await;
     let (second, _) = one.enqueue_share(&keys, parties).await;
-    let last = other.owner();
+    let last = other.new_owner();
     for _ in 0..2 {
         expect_held(&other.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap());
     }
     let again = one.acquire_share(&keys, first, parties, Mode::Wait(Some(ticket))).await.unwrap();
     expect_held(&again);
     assert_eq!(owners(&again.grants), [second], "the lost message covered both waiters");
-    let next = one.owner();
+    let next = one.new_owner();
     let next = one.acquire_share(&keys, next, parties, Mode::Wait(None)).await.unwrap();
-    assert!(matches!(next.body, AcquireReply::Queued { place: 0, .. }), "{:?}", next.body);
+    assert!(matches!(next.body, AcquireReply::Queued { position: 0, .. }), "{:?}", next.body);
     assert_all_expire(&server).await;
 }
 
 /// Moves a client's liveness deadline into the past, as if it had died while the server still counts it as subscribed.
 async fn mark_late(admin: &mut Admin, keys: &Keys, client: Uuid) {
     let (waiters, liveness) = (keys.waiters().concat(), format!("c:{client}"));
-    let entry = ask(admin, &["HGET", &waiters, &liveness]).await.text();
+    let entry = admin_call(admin, &["HGET", &waiters, &liveness]).await.text();
     let (_, channel) = entry.split_once(' ').unwrap();
-    ask(admin, &["HSET", &waiters, &liveness, &format!("1000 {channel}")]).await;
+    admin_call(admin, &["HSET", &waiters, &liveness, &format!("1000 {channel}")]).await;
 }
 
 #[tokio::test]
@@ -142,9 +145,9 @@ async fn late_client_does_not_count_at_a_barrier() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "late").of_kind(Kind::Barrier);
     let parties = permits(0, 3);
-    let (mut slow, mut client) = (Client::of(&server).await, Client::of(&server).await);
-    slow.listen().await;
-    client.listen().await;
+    let (mut slow, mut client) = (Client::new(&server).await, Client::new(&server).await);
+    slow.ensure_subscribed().await;
+    client.ensure_subscribed().await;
     let (late, ticket) = slow.enqueue_share(&keys, parties).await;
     mark_late(&mut admin, &keys, late.client).await;
     let second = client.enqueue_share(&keys, parties).await.0;
@@ -161,20 +164,20 @@ async fn late_client_is_not_released_with_the_generation() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "late").of_kind(Kind::Barrier);
     let parties = permits(0, 70);
-    let (mut slow, mut client) = (Client::of(&server).await, Client::of(&server).await);
-    slow.listen().await;
+    let (mut slow, mut client) = (Client::new(&server).await, Client::new(&server).await);
+    slow.ensure_subscribed().await;
     let (late, _) = slow.enqueue_share(&keys, parties).await;
     mark_late(&mut admin, &keys, late.client).await;
     for _ in 0..69 {
         client.enqueue_share(&keys, parties).await;
     }
-    let (last, unused_owner) = (client.owner(), client.owner());
+    let (last, unused_owner) = (client.new_owner(), client.new_owner());
     let reply = client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap();
-    assert_eq!((reply.grants.len(), reply.more), (64, true));
+    assert_eq!((reply.grants.len(), reply.more_to_grant), (64, true));
     let rest = client.release(&keys, unused_owner).await;
-    assert_eq!((rest.grants.len(), rest.more), (6, false));
+    assert_eq!((rest.grants.len(), rest.more_to_grant), (6, false));
     assert_eq!(
-        ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
+        admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(),
         1,
         "it waits for the next generation"
     );
@@ -187,20 +190,21 @@ async fn barrier_supports_more_clients_than_the_scan_limit() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "crowd").of_kind(Kind::Barrier);
     let parties = permits(0, 601);
-    let mut client = Client::of(&server).await;
+    let mut client = Client::new(&server).await;
     for i in 1..=600 {
         let other = Uuid::new_v4();
-        ask(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{other}:1")]).await;
+        admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{other}:1")])
+            .await;
         let entry = format!("30000 5000 b 0/601 {other}");
         let liveness = format!("9000000000000000 p nowhere:{other}");
         let (w, c) = (format!("w:{other}:1"), format!("c:{other}"));
-        ask(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
+        admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
-    let last = client.owner();
-    assert!(client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap().more);
+    let last = client.new_owner();
+    assert!(client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap().more_to_grant);
     for _ in 0..9 {
-        let unused_owner = client.owner();
+        let unused_owner = client.new_owner();
         client.release(&keys, unused_owner).await;
     }
-    assert_eq!(ask(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 0);
+    assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 0);
 }

@@ -19,28 +19,28 @@ async fn waiters_of_mixed_sizes_are_served_in_order() {
     let waiter_count = if std::env::var("CI_FULL").is_ok_and(|text| text == "1") { 10_000 } else { 1000 };
     let server = TestServer::start().await;
     let keys = keys(&server, "crowd").of_kind(Kind::Semaphore);
-    let mut clients = [Client::of(&server).await, Client::of(&server).await, Client::of(&server).await];
+    let mut clients = [Client::new(&server).await, Client::new(&server).await, Client::new(&server).await];
     for client in &clients {
-        client.listen().await;
+        client.ensure_subscribed().await;
     }
     // Nothing may expire during the test, however slow the machine is.
     let request = |owner, count| Acquire {
         share: permits(count, SIZE),
         lease: LONG,
-        claim: LONG,
-        check_max: LONG,
-        ..asks(&keys, owner, Mode::Wait(None))
+        claim_lease: LONG,
+        max_recheck_delay: LONG,
+        ..acquire_request(&keys, owner, Mode::Wait(None))
     };
-    let blocker = clients[0].owner();
+    let blocker = clients[0].new_owner();
     expect_held(&clients[0].server.acquire(request(blocker, SIZE), LONG).await.unwrap());
     let mut all = Vec::new();
     for n in 0..waiter_count {
         let client = n % clients.len();
-        let owner = clients[client].owner();
+        let owner = clients[client].new_owner();
         let count = 1 + (n as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15) % SIZE;
         let reply = clients[client].server.acquire(request(owner, count), LONG).await.unwrap();
         assert!(
-            matches!(reply.body, AcquireReply::Queued { place, .. } if place == n as u64),
+            matches!(reply.body, AcquireReply::Queued { position: place, .. } if place == n as u64),
             "{:?}",
             reply.body
         );
@@ -51,7 +51,7 @@ async fn waiters_of_mixed_sizes_are_served_in_order() {
     let mut holding = VecDeque::from([Waiter { client: 0, owner: blocker, count: SIZE }]);
     while let Some(Waiter { client: caller, owner, count }) = holding.pop_front() {
         let reply = clients[caller].release(&keys, owner).await;
-        assert!(matches!(reply.body, ReleaseReply::Released { broken: None, .. }));
+        assert!(matches!(reply.body, ReleaseReply::Released { broken_key: None, .. }));
         used -= count;
         let mut granted = [vec![], vec![], vec![]];
         while let Some(next) = waiting.next_if(|next| used + next.count <= SIZE) {

@@ -16,16 +16,16 @@ fn rw(server: &TestServer, name: &str) -> Keys {
 }
 
 fn permits(count: u64, of: u64) -> Share {
-    Share { count, of }
+    Share { count, capacity: of }
 }
 
 /// Moves a hold's expiry into the past, without running a script that would remove it.
 pub(super) async fn expire_hold(admin: &mut Admin, keys: &Keys, owner: OwnerId) {
     let owner = owner.to_string();
-    let hold = ask(admin, &["HGET", keys.name(), &owner]).await.text();
+    let hold = admin_call(admin, &["HGET", keys.name(), &owner]).await.text();
     let mut args: Vec<&str> = hold.split(' ').collect();
     args[1] = "e1";
-    ask(admin, &["HSET", keys.name(), &owner, &args.join(" "), "first", "e1"]).await;
+    admin_call(admin, &["HSET", keys.name(), &owner, &args.join(" "), "first", "e1"]).await;
 }
 
 impl Client {
@@ -36,12 +36,12 @@ impl Client {
         share: Share,
         mode: Mode,
     ) -> Result<Reply<AcquireReply>, BackendError> {
-        self.server.acquire(Acquire { share, ..asks(keys, owner, mode) }, WITHIN).await
+        self.server.acquire(Acquire { share, ..acquire_request(keys, owner, mode) }, TIMEOUT).await
     }
 
     /// Acquires an available share for a new owner. Returns the owner and its token.
     async fn hold_share(&mut self, keys: &Keys, share: Share) -> (OwnerId, u64) {
-        let owner = self.owner();
+        let owner = self.new_owner();
         let reply = self.acquire_share(keys, owner, share, Mode::Try).await.unwrap();
         let (token, _, unclaimed) = expect_held(&reply);
         assert!(!unclaimed);
@@ -50,7 +50,7 @@ impl Client {
 
     /// Queues a new owner for a share that is not available.
     async fn enqueue_share(&mut self, keys: &Keys, share: Share) -> (OwnerId, Ticket) {
-        let owner = self.owner();
+        let owner = self.new_owner();
         match self.acquire_share(keys, owner, share, Mode::Wait(None)).await.unwrap().body {
             AcquireReply::Queued { ticket, .. } => (owner, ticket),
             other => panic!("not queued: {other:?}"),
@@ -63,17 +63,17 @@ impl Client {
         owner: OwnerId,
         op: ChangeOp,
     ) -> Result<Reply<ChangeReply>, BackendError> {
-        self.server.change(Change { keys, owner, what: op }, WITHIN).await
+        self.server.change(Change { keys, owner, op }, TIMEOUT).await
     }
 
     async fn snapshot(&self, keys: &Keys) -> SharedSnapshot {
-        self.server.inspect_shared(keys, WITHIN).await.unwrap()
+        self.server.inspect_shared(keys, TIMEOUT).await.unwrap()
     }
 
     /// Returns the grants in the next message.
     async fn next_grants(&mut self) -> Vec<Grant> {
         loop {
-            match self.pushed().await {
+            match self.next_push().await {
                 Push::Grants(grants) => return grants,
                 Push::Missed => {}
                 other => panic!("expected grants: {other:?}"),
