@@ -67,8 +67,8 @@ pub fn attach(held: &impl Holding, headers: &mut HeaderMap) -> Result<(), NotHel
 /// ended.
 ///
 /// Place it below any retry layer, so that each attempt is checked. If the hold ends while a request is in
-/// flight, only the server can reject it. Use [`remaining`](Holding::remaining) as the timeout to avoid
-/// waiting for that response.
+/// flight, only the server can reject it. Use [`remaining`](Holding::remaining) as the request timeout to
+/// stop waiting when the hold ends.
 ///
 /// # Examples
 ///
@@ -105,7 +105,7 @@ impl<S, H: Holding + Clone> Layer<S> for AttachLayer<H> {
     }
 }
 
-/// The service created by [`AttachLayer`]. See there for an example.
+/// The service created by [`AttachLayer`], whose documentation has an example.
 #[derive(Debug, Clone)]
 pub struct AttachService<S, H> {
     inner: S,

@@ -19,7 +19,7 @@ pub enum Rule {
     Fence,
     /// C4: a store contains exactly the writes that it accepted.
     Replay,
-    /// C5: once faults have ended, every acquisition returns within this time. Every loss is reported within it too.
+    /// C5: once faults have ended, every acquisition returns and every loss is reported within this time.
     Progress(Duration),
     /// C6: no state is left behind at the end of the test.
     Leftovers,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 /// The maximum length of a key in bytes, including the prefix. Every push message contains the key.
 pub(crate) const MAX_KEY_BYTES: usize = 512;
 
-/// Suffixes of side keys, which a name with a hash tag must not end in. Some are reserved for future primitives.
+/// The suffixes of side keys, including some for future primitives. A name with a hash tag must not end in one.
 const RESERVED: [&str; 8] =
     [":queue", ":fence", ":waiters", ":facts", ":value", ":permits", ":count", ":members"];
 
@@ -105,7 +105,7 @@ impl Keys {
         Ok(Self { tagged: tag.is_some(), name: key.into(), kind: Kind::Lock })
     }
 
-    /// Returns the same name for another kind of primitive.
+    /// Returns these keys with their kind set to `kind`.
     pub(crate) fn of_kind(self, kind: Kind) -> Self {
         Self { kind, ..self }
     }
@@ -119,7 +119,7 @@ impl Keys {
         &self.name
     }
 
-    /// The part of the name by which a cluster or a sharding proxy places all keys of the lock.
+    /// Returns the part of the name that a cluster or a sharding proxy hashes to choose the lock's shard.
     pub(crate) fn hash_tag(&self) -> &str {
         hash_tag(&self.name).unwrap_or(&self.name)
     }

@@ -1,6 +1,6 @@
 //! A blocking API, for programs that do not use async. Requires the `blocking` feature.
 //!
-//! The types have the same names, methods and behaviour as those in the crate root, and share locks with them.
+//! The types have the same names, methods and behaviour as those in the crate root, and use the same locks.
 //! Each call blocks the calling thread, and the background thread does the I/O. No tokio runtime is needed.
 //!
 //! ```no_run
@@ -23,8 +23,8 @@
 //!
 //! # Differences from the async API
 //!
-//! - **Dropping a [`Guard`] waits for the release**, for at most 2 s. A program without a runtime has no later
-//!   moment at which to wait before it exits.
+//! - **Dropping a [`Guard`] waits for the release**, for at most 2 s. Otherwise a program without a runtime
+//!   could exit before the release is sent.
 //! - **[`Lock::run`] cannot interrupt its work.** The work should check [`Held::is_held`] between steps. If the
 //!   lock was lost meanwhile, [`Done::release`](crate::Done::release) reports it.
 //! - **A wait cannot be cancelled**, except by [`Client::close_within`] from another thread. Use
@@ -34,9 +34,13 @@
 
 /// Defines methods that forward to the async type `$async`, which the wrapper holds in its field `inner`.
 ///
-/// `get` methods are not async there either. `option` methods consume and return the handle, and `checked` ones
-/// can also fail. `handle` methods wrap the async handle that they return. `wait` methods block on the future and
-/// convert its output with `Into`.
+/// The keyword before each `fn` selects how it is forwarded:
+///
+/// - `get` calls a synchronous method and returns its result.
+/// - `option` consumes the handle, sets an option and returns the handle.
+/// - `checked` is like `option`, but can fail.
+/// - `handle` wraps the returned async handle in its blocking type.
+/// - `wait` blocks on the future and converts its output with `Into`.
 macro_rules! forward {
     ($async:ident: $($(#[$meta:meta])* $how:ident fn $name:ident($($arg:ident: $type:ty),*) $(-> $out:ty)?;)*) => {
         $(forward!(

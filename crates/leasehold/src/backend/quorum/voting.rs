@@ -13,13 +13,13 @@ use crate::base::clock;
 use crate::base::key::Keys;
 use crate::base::owner::OwnerId;
 
-/// The delays in milliseconds before busy servers are asked again. The previous holder's release may not have
-/// reached them yet, or a rival with a minority may be about to withdraw.
+/// The delays in milliseconds before a vote is retried on busy servers. The previous holder's release may not have
+/// reached them yet, or another owner with a minority of votes may be about to withdraw them.
 const BUSY_RETRY_DELAYS: [u64; 7] = [1, 2, 4, 8, 16, 32, 64];
 
 /// Requests votes from `servers`, until a majority is reached or out of reach. Returns the outstanding replies.
 ///
-/// If `leader` is given, its reply is always awaited, and its refusal ends the vote once a majority has voted.
+/// If `leader` is given, its reply is always awaited. If it is busy, collection stops once a majority has voted.
 pub(super) async fn collect(
     quorum: &Arc<QuorumState>,
     votes: &mut Votes,
@@ -68,7 +68,7 @@ pub(super) async fn collect(
     replies
 }
 
-/// Returns the token of a hold that won a majority: the highest one, once a majority will issue none below it.
+/// Returns the highest token among the votes, after ensuring that a majority of servers will issue no lower one.
 pub(super) async fn agree_on_token(
     quorum: &Arc<QuorumState>,
     votes: &Votes,
@@ -102,7 +102,8 @@ pub(super) async fn agree_on_token(
 
 /// Gets a majority for an owner that holds the lock on the leader. Returns the token and the remaining lease.
 ///
-/// The leader votes too: a server that has lost its data still grants the lock from its queue, but has no vote.
+/// The leader's grant does not count as a vote, so the leader must vote too. A server that has lost its data still
+/// grants the lock from its queue, but its vote is invalid.
 pub(super) async fn complete(
     quorum: &Arc<QuorumState>,
     votes: &mut Votes,
@@ -115,7 +116,7 @@ pub(super) async fn complete(
     servers.retain(|server| !votes.has_result(*server));
     loop {
         // A claim usually has its majority already. But a server that granted the lock from its own queue reports
-        // only the short claim lease, and more votes are needed then.
+        // only the short claim time. If that leaves less than half of the lease, collect more votes.
         if votes.yes.len() < quorum.majority || votes.remaining(quorum.majority) < request.lease / 2 {
             collect(quorum, votes, request, &servers, None, timeout).await;
         }
@@ -127,7 +128,8 @@ pub(super) async fn complete(
         servers = votes.busy.drain(..).map(|(server, _)| server).collect();
         tokio::time::sleep(delay).await;
     }
-    // Two owners with a minority each would block each other. Only the one with the earlier leader keeps its turn.
+    // Two owners with a minority each would block each other. The owner whose leader is first in address order keeps
+    // the lock on that leader, and all other votes are withdrawn.
     let has_priority = votes.busy.iter().all(|(busy, _)| *busy > leader);
     withdraw(quorum, votes, request, has_priority.then_some(leader), timeout).await;
     Err(no_majority(&quorum.members, votes))

@@ -309,7 +309,7 @@ impl Harness {
         }
     }
 
-    /// Rejects a waiter's initial try, and returns the subscription that must follow.
+    /// Replies `Busy` to a waiter's first attempt. Returns the responder for the subscribe request that must follow.
     pub(super) async fn reject_try(&self) -> Responder<()> {
         let Request::Acquire(_, Mode::Try, responder) = self.next_request().await else {
             panic!("expected a try")
@@ -361,7 +361,7 @@ impl Harness {
         (owner, task)
     }
 
-    /// Runs `operation` and passes its requests to `respond`. Returns their number and the operation's result.
+    /// Runs `operation` and passes its requests to `respond`. Returns the request count and the result.
     /// Releases succeed and are not counted.
     pub(super) async fn serve<T>(
         &self,
@@ -371,7 +371,7 @@ impl Harness {
         self.serve_with_release_of(None, operation, respond).await
     }
 
-    /// Like [`serve`](Self::serve), but also passes on and counts the releases of `counted`.
+    /// Like [`serve`](Self::serve), but also counts the releases of `counted` and passes them to `respond`.
     pub(super) async fn serve_with_release_of<T>(
         &self,
         counted: Option<OwnerId>,

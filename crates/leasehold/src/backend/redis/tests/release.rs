@@ -285,7 +285,8 @@ async fn expired_grant_marks_its_client_late_unless_it_is_the_caller() {
         liveness.split_once(' ').unwrap().0.parse().unwrap()
     };
     let before = deadline(&mut admin).await;
-    // A call by the grant's own client leaves its liveness deadline alone. A call by another client sets it to now.
+    // The grant has expired. A call by the client that received it leaves that client's liveness deadline unchanged.
+    // A call by another client sets the deadline to the current time.
     for (caller, unchanged) in [(&mut b, true), (&mut a, false)] {
         admin_call(&mut admin, &["DEL", keys.name()]).await;
         let grant = format!("{next} 1");

@@ -1,10 +1,10 @@
 -- Acquires a share of a read-write lock or semaphore, waits at a latch or barrier, or rechecks a wait.
 --
 -- KEYS  name, fence, queue, waiters, size
--- ARGV  the five of lock/acquire.lua, then kind, share, capacity (as this client knows it)
+-- ARGV  the five arguments of lock/acquire.lua, then kind, share, capacity (as this client knows it)
 --       The share is 0 for a latch or barrier. The capacity of a barrier is its number of parties.
 -- Replies
---   The lists of lock/acquire.lua. All but `kind` have two more fields after now:
+--   The same list replies as lock/acquire.lua. All but `kind` have two more fields after `now`:
 --     more    1 if the client should run a release, because more waiters can be served
 --     grants  the grants to other owners of this client (see lib/shared_grants.lua)
 --   The state in HOLDER is `several` if the holders were not read.
@@ -40,7 +40,7 @@ if mailbox then
   grants, passed = read_mailbox(ctx, request, mailbox, not wrong_kind)
 end
 if barrier_mark then
-  -- The client has not received the message, which also covered its other owners at this barrier.
+  -- This owner has passed the barrier, but its client missed the message. Report the client's other owners too.
   --@include list_passed_owners
   grants, passed = grants .. list_passed_owners(ctx, owner), true
   require_writable(name)
@@ -61,7 +61,7 @@ end
 
 local capacity = effective_capacity(ctx, record, requested_capacity)
 local queued = redis.call('ZCARD', queue)
--- A waiter that is older than the latch waited for an earlier one, which has opened.
+-- A ticket older than this latch belongs to an earlier latch of the same name, which has opened.
 local latch_opened = kind == 'l' and request.ticket and tonumber(request.ticket) < record.born
 if latch_opened or (queued == 0 and record.used + share <= capacity and kind ~= 'b') then
   if share > 0 then
@@ -79,7 +79,7 @@ end
 --@include queue_is_full enqueue write_liveness queue_status holds_if_few hold_metadata serve_queue list_caller_grants
 --@include publish_grants
 
--- Returns remaining and HOLDER for the hold that expires first, which is when the client should recheck in case that
+-- Returns `remaining` and HOLDER for the hold that expires first. The client rechecks at that expiry, in case the
 -- holder has crashed. `holds` is empty if there are too many to read.
 local function describe_blocker(holds)
   local first = holds[1]

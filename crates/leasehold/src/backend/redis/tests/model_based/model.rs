@@ -19,7 +19,7 @@ pub(super) struct Owner {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Hold {
-    /// An index into [`Model::owners`], as all owners in the model are.
+    /// An index into [`Model::owners`]. The model identifies every owner by this index.
     pub(super) owner: usize,
     pub(super) count: u64,
     claimed: bool,
@@ -52,9 +52,9 @@ pub(super) enum ModelReply {
 #[derive(Debug)]
 pub(super) struct Outcome {
     pub(super) reply: ModelReply,
-    /// The owners that this call granted a share to, in order.
+    /// The owners that received a share in this call, in order.
     pub(super) granted: Vec<usize>,
-    /// Other owners of the calling client whose holds the reply reports.
+    /// The calling client's other owners whose holds are listed in the reply.
     pub(super) reported: BTreeSet<usize>,
 }
 
@@ -73,7 +73,7 @@ pub(super) struct Model {
     has_waiters_hash: bool,
     /// Clients that let a grant expire. They are served last, because their next grant would probably expire too.
     late: BTreeSet<usize>,
-    /// Clients whose expired grant no script has noticed yet.
+    /// Clients with an expired grant that no script has detected yet.
     overdue: BTreeSet<usize>,
 }
 
@@ -211,7 +211,8 @@ impl Model {
         Outcome { reply, granted, reported }
     }
 
-    /// `ticket` is the owner's previous ticket. A new waiter has a placeholder until [`Self::record_ticket`] is called.
+    /// Models an acquire request. `ticket` is the owner's previous ticket. A new waiter has a placeholder ticket until
+    /// [`Self::record_ticket`] is called.
     pub(super) fn acquire(&mut self, owner: usize, waits: bool, ticket: Option<u64>) -> Outcome {
         let caller = self.client(owner);
         let without_reports = |reply, granted| Outcome { reply, granted, reported: BTreeSet::new() };
@@ -306,7 +307,7 @@ impl Model {
         Outcome { reply: ModelReply::Released, granted, reported }
     }
 
-    /// A forced release. `seen` is whether the request has the hold's token.
+    /// Models a forced release. `seen` is `true` if the request carries the hold's token.
     pub(super) fn evict(&mut self, owner: usize, caller: usize, seen: bool) -> Outcome {
         let hit = seen && self.hold(owner).is_some();
         if hit || !self.is_lock() {
@@ -363,7 +364,7 @@ impl Model {
         self.holds.retain(|hold| hold.owner != owner);
     }
 
-    /// Deletes a key. The indices are name, fence, queue, waiters and size.
+    /// Deletes a key. `key` is 0 for the name, 1 for the fence, 2 for the queue, 3 for the waiters and 4 for the size.
     pub(super) fn delete_key(&mut self, key: usize) {
         match key {
             // A lock's grant is recorded in the waiters hash, so its expiry is still noticed.
