@@ -151,21 +151,24 @@ impl Scenario {
                 };
                 tokio::join!(first, second);
             }
-            Self::Permits => {
-                let (all, one) = (context.lock(0, Kind::Permits), context.lock(1, Kind::Permit));
-                let wants_all = async {
-                    sleep(ms(20)).await;
-                    hold_once(&all, AcquireMode::Wait, ms(20)).await;
-                };
-                let wants_one = async {
-                    sleep(ms(40)).await;
-                    hold_once(&one, AcquireMode::Wait, ms(10)).await;
-                };
-                tokio::join!(hold_once(&one, AcquireMode::Wait, ms(70)), wants_all, wants_one);
-            }
+            Self::Permits => run_permits(context).await,
             Self::Latch => run_latch(context).await,
         }
     }
+}
+
+/// Queues a request for all permits between two requests for one.
+async fn run_permits(context: &Context) {
+    let (all, one) = (context.lock(0, Kind::Permits), context.lock(1, Kind::Permit));
+    let wants_all = async {
+        sleep(ms(20)).await;
+        hold_once(&all, AcquireMode::Wait, ms(20)).await;
+    };
+    let wants_one = async {
+        sleep(ms(40)).await;
+        hold_once(&one, AcquireMode::Wait, ms(10)).await;
+    };
+    tokio::join!(hold_once(&one, AcquireMode::Wait, ms(70)), wants_all, wants_one);
 }
 
 /// Counts a latch down from two, and checks that its waiter is not woken earlier.

@@ -11,7 +11,7 @@ use crate::text::parse_duration;
 /// Run a job while holding a lock.
 ///
 /// Waits for the lock, renews it while the job runs, and releases it afterwards. If the lease cannot be
-/// renewed, all of the job's processes are killed before it expires, even if this program hangs. The job's
+/// renewed, all of the job's processes are killed before the lease expires, even if this program hangs. The job's
 /// environment has LOCK_NAME, LOCK_FENCE_TOKEN and other LOCK_* variables.
 #[derive(clap::Args)]
 pub(crate) struct Run {

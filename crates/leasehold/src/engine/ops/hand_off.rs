@@ -5,9 +5,8 @@ use std::sync::Arc;
 use tracing::debug;
 
 use super::acquisition::{Accepted, Acquisition};
-use super::release::TOMBSTONE_TTL;
 use super::retry::may_retry;
-use crate::backend::api::{Adopt, Ownership};
+use crate::backend::api::{Adopt, Ownership, TOMBSTONE_TTL};
 use crate::base::clock;
 use crate::base::key::Kind;
 use crate::engine::context::Context;

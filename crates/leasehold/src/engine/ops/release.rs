@@ -5,7 +5,7 @@ use std::time::Duration;
 use tracing::{debug, trace, warn};
 
 use super::retry::retry;
-use crate::backend::api::{BackendError, Release, ReleaseReply, Target};
+use crate::backend::api::{BackendError, Release, ReleaseReply, TOMBSTONE_TTL, Target};
 use crate::base::key::Keys;
 use crate::base::metrics::{self, Class};
 use crate::base::outcome::{HoldState, LostReason, Outcome};
@@ -15,10 +15,6 @@ use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers};
 use crate::engine::state::{Record, ReleaseJob};
 use crate::types::error::{Error, Phase};
-
-/// How long the server ignores late requests from a finished owner. This is longer than any request can stay in
-/// flight, including reconnects.
-pub(super) const TOMBSTONE_TTL: Duration = Duration::from_secs(60);
 
 /// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
 /// over.
