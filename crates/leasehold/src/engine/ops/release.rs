@@ -1,7 +1,5 @@
 //! Releases a hold, in the caller's task or in the background.
 
-use std::time::Duration;
-
 use tracing::{debug, trace, warn};
 
 use super::retry::retry;
