@@ -2,7 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use crate::Token;
+use crate::token::Token;
 
 /// Returns 16 random hexadecimal digits. The operating system seeds `RandomState`, so processes that share
 /// a token also get different IDs.

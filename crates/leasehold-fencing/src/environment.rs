@@ -1,6 +1,7 @@
 //! Reads a token from the process environment.
 
-use crate::{MalformedToken, Token};
+use crate::malformed::MalformedToken;
+use crate::token::Token;
 
 impl Token {
     /// The environment variable in which `leasehold run` passes the token to its command.

@@ -3,7 +3,8 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use crate::{Mark, Token, Verdict};
+use crate::token::Token;
+use crate::verdict::{Mark, Verdict};
 
 /// The reason why a store rejected a token or failed.
 ///

@@ -6,7 +6,9 @@ use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
-use crate::{FenceError, Mark, Token, Verdict};
+use crate::error::FenceError;
+use crate::token::Token;
+use crate::verdict::{Mark, Verdict};
 
 /// Tracks the newest token of each resource in memory, and rejects older tokens.
 ///

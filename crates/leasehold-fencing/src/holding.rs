@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::Token;
+use crate::token::Token;
 
 /// A hold with a fencing token and a deadline, such as a lock guard.
 ///

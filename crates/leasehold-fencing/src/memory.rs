@@ -5,7 +5,10 @@ use std::convert::Infallible;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::{FenceError, FencedStore, Mark, Token, Verdict};
+use crate::error::FenceError;
+use crate::store::FencedStore;
+use crate::token::Token;
+use crate::verdict::{Mark, Verdict};
 
 /// An in-memory store with one value per resource, which only the newest holder can access.
 ///

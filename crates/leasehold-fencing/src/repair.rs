@@ -1,6 +1,8 @@
 //! Recovery when a store's mark is ahead of the lock's counter.
 
-use crate::{FenceError, Mark, Token};
+use crate::error::FenceError;
+use crate::token::Token;
+use crate::verdict::Mark;
 
 /// The maximum number of repairs in [`claim_repairing`]. A lost counter needs one, and a concurrent repair
 /// by another holder needs a second. If three are not enough, the cause is something else.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::{FenceError, Token};
+use crate::error::FenceError;
+use crate::token::Token;
 
 /// A resource name and all names nested under it.
 ///

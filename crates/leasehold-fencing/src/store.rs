@@ -2,7 +2,8 @@
 
 use std::error::Error;
 
-use crate::{FenceError, Token};
+use crate::error::FenceError;
+use crate::token::Token;
 
 /// A store with one value per resource, which can only be accessed through a claim.
 ///

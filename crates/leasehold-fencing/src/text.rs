@@ -6,7 +6,8 @@
 use std::fmt::{self, Write as _};
 use std::str::FromStr;
 
-use crate::{MalformedToken, Token};
+use crate::malformed::MalformedToken;
+use crate::token::Token;
 
 /// Returns whether `byte` is written without percent-encoding. `@` ends the resource and `%` starts an
 /// escape. The other excluded bytes are special in shells, headers or cookies.

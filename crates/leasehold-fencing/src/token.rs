@@ -4,7 +4,8 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{MalformedToken, Mark, Verdict};
+use crate::malformed::MalformedToken;
+use crate::verdict::{Mark, Verdict};
 
 /// A fencing token: permission to write to one resource until its store has seen a newer token.
 ///

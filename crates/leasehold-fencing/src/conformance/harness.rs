@@ -1,6 +1,8 @@
 //! Assertions that report a [`Violation`] instead of panicking.
 
-use crate::{FenceError, FencedStore, Token};
+use crate::error::FenceError;
+use crate::store::FencedStore;
+use crate::token::Token;
 
 /// A rule that a store broke in [`conformance`](crate::conformance()).
 ///

@@ -8,7 +8,11 @@ use std::task::{Context, Poll, Waker};
 
 use super::harness::Violation;
 use super::rules::conformance;
-use crate::{FenceError, FencedStore, Mark, Memory, Token, Verdict};
+use crate::error::FenceError;
+use crate::memory::Memory;
+use crate::store::FencedStore;
+use crate::token::Token;
+use crate::verdict::{Mark, Verdict};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Bug {

@@ -3,7 +3,8 @@
 use futures_util::future::join_all;
 
 use super::harness::{Harness, Violation, expect_duplicate, expect_stale, violation};
-use crate::{FencedStore, Token};
+use crate::store::FencedStore;
+use crate::token::Token;
 
 /// Tests that a store meets the requirements of [`FencedStore`].
 ///

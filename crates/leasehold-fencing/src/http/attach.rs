@@ -9,7 +9,8 @@ use tower_layer::Layer;
 use tower_service::Service;
 
 use super::header::{FENCE_TOKEN, header_value};
-use crate::{Holding, Token};
+use crate::holding::Holding;
+use crate::token::Token;
 
 /// The error returned when a request was not sent because the hold had ended.
 ///

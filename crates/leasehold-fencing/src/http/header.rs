@@ -2,7 +2,8 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-use crate::{MalformedToken, Token};
+use crate::malformed::MalformedToken;
+use crate::token::Token;
 
 /// The `Fence-Token` request header. Its value is the string form of a [`Token`]. The name is specific to
 /// this library; there is no standard one.

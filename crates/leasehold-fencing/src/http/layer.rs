@@ -13,8 +13,9 @@ use tower_service::Service;
 
 use super::header::{HeaderError, token_of};
 use super::problem::{bad_header, problem};
+use crate::gate::Gate;
 use crate::scope::Scope;
-use crate::{Gate, Token};
+use crate::token::Token;
 
 /// A tower layer that rejects requests without a valid token.
 ///

@@ -3,7 +3,8 @@
 use http::{Response, StatusCode, header::CONTENT_TYPE};
 
 use super::header::HeaderError;
-use crate::{FenceError, Mark};
+use crate::error::FenceError;
+use crate::verdict::Mark;
 
 /// Converts a store's error into an `application/problem+json` response, for handlers that use a fenced
 /// store.

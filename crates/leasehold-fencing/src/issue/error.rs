@@ -1,6 +1,6 @@
 //! The error returned by the issuer.
 
-use crate::MalformedToken;
+use crate::malformed::MalformedToken;
 
 /// The error returned by [`Issuer`](crate::Issuer).
 ///

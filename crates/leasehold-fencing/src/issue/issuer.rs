@@ -10,8 +10,10 @@ use fred::types::Value;
 
 use super::error::IssueError;
 use super::key::counter_key;
+use crate::repair::Reissue;
 use crate::script::{self, Script};
-use crate::{Mark, Reissue, Token};
+use crate::token::Token;
+use crate::verdict::Mark;
 
 static ISSUE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/issue.lua")));
 static RAISE: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("scripts/raise.lua")));

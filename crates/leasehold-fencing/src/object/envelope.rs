@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 
-use crate::Token;
+use crate::token::Token;
 
 const MAGIC: &[u8] = b"leasehold-fence/1 ";
 

@@ -12,8 +12,10 @@ use object_store::{
 
 use super::envelope::{Envelope, MAX_NAME_BYTES};
 use crate::claim_id::random_id;
+use crate::error::FenceError;
 use crate::scope::Scope;
-use crate::{FenceError, Mark, Token, Verdict};
+use crate::token::Token;
+use crate::verdict::{Mark, Verdict};
 
 /// The limit on consecutive conflicts. Each means that another put succeeded, so this many indicate a
 /// persistent problem.

@@ -10,10 +10,12 @@ use fred::types::Value;
 
 use super::command::FencedCommand;
 use crate::claim_id::random_id;
+use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::script::Script;
 use crate::text::{EncodedHolder, EncodedResource, parse_holder};
-use crate::{FenceError, Mark, Token};
+use crate::token::Token;
+use crate::verdict::Mark;
 
 static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fenced.lua")));
 

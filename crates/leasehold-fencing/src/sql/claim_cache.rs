@@ -5,7 +5,8 @@ use std::mem;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::{Mark, Token, Verdict};
+use crate::token::Token;
+use crate::verdict::{Mark, Verdict};
 
 /// A claim is evicted only after at least this many other resources were claimed. Claiming again then
 /// costs one statement, and a loss of the evicted claim goes undetected. By then its hold should have

@@ -12,8 +12,10 @@ use super::dialect::{Dialect, TxOptions};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
 use super::transaction::{FenceContext, FencedTx, SqlClaim};
+use crate::error::FenceError;
 use crate::scope::Scope;
-use crate::{FenceError, Token, Verdict};
+use crate::token::Token;
+use crate::verdict::Verdict;
 
 /// The maximum length of a resource name, set by the `resource` column in MySQL.
 const MAX_NAME_BYTES: usize = 1024;

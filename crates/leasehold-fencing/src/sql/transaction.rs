@@ -12,7 +12,8 @@ use super::claim_cache::{ClaimCache, LostFlag};
 use super::dialect::{Dialect, TxOptions};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
-use crate::{FenceError, Token};
+use crate::error::FenceError;
+use crate::token::Token;
 
 /// The settings and state that a fence shares with its claims.
 #[derive(Clone, Default)]

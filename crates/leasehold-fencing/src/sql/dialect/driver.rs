@@ -5,7 +5,8 @@ use sqlx::{
     query_with,
 };
 
-use crate::{Mark, Token};
+use crate::token::Token;
+use crate::verdict::Mark;
 
 /// Runs statements and converts tokens and marks.
 ///

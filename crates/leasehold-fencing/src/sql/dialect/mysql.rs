@@ -8,8 +8,8 @@ use sqlx::{Error, MySql, MySqlConnection, SqlSafeStr, Transaction, query, raw_sq
 
 use super::driver::signed_sequence;
 use super::traits::{Dialect, RowSyntax, Statements, TxOptions, ended_early};
-use crate::Token;
 use crate::sql::isolation::Isolation;
+use crate::token::Token;
 
 /// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`
 /// clause, and `IF()` in its assignments depends on their order. A token equal to the mark does not match

@@ -12,9 +12,9 @@ use sqlx::{
 
 use super::driver::signed_sequence;
 use super::traits::{Dialect, RowSyntax, Statements, TxOptions, ended_early};
-use crate::Token;
 use crate::sql::finish_on_drop::FinishOnDrop;
 use crate::sql::isolation::Isolation;
+use crate::token::Token;
 
 /// Claims in one statement, which takes one round trip and is its own transaction. It is prepared, because
 /// planning it as text in the same message as `BEGIN` costs more than the round trip.

@@ -7,7 +7,7 @@ use sqlx::{Connection, Error, SqlSafeStr, SqlStr, Sqlite, SqliteConnection, Tran
 
 use super::driver::signed_sequence;
 use super::traits::{Dialect, RowSyntax, Statements, TxOptions, ended_early};
-use crate::Token;
+use crate::token::Token;
 
 /// Has no `RETURNING` clause: sqlx would stop at the first row, but SQLite commits only after the last.
 const CLAIM: &str = "

@@ -7,7 +7,8 @@ use sqlx::{Arguments, Database, Encode, Error, Pool, SqlSafeStr, SqlStr, Transac
 
 use super::driver::Driver;
 use crate::sql::isolation::Isolation;
-use crate::{Mark, Token};
+use crate::token::Token;
+use crate::verdict::Mark;
 
 /// A database that this crate supports: PostgreSQL, MySQL and MariaDB, or SQLite.
 ///

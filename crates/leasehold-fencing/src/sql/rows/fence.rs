@@ -8,9 +8,10 @@ use sqlx::{Encode, Error, FromRow, Type};
 
 use super::table::Table;
 use super::update::{RowClaim, RowUpdate};
+use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::sql::dialect::Dialect;
-use crate::{FenceError, Token};
+use crate::token::Token;
 
 /// A fence that stores a mark in each row of a table, for tables where an extra statement per transaction
 /// is too costly.

@@ -2,8 +2,9 @@
 
 use sqlx::{Arguments, AssertSqlSafe, Encode, Error, SqlSafeStr, Type};
 
+use crate::error::FenceError;
 use crate::sql::dialect::Dialect;
-use crate::{FenceError, Token};
+use crate::token::Token;
 
 /// A statement under construction. The text and the arguments grow together, so placeholder numbers match.
 pub(super) struct Statement<DB: Dialect> {

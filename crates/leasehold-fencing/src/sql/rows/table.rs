@@ -3,9 +3,10 @@
 use sqlx::{Encode, Error, Type};
 
 use super::statement::Statement;
+use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::sql::dialect::Dialect;
-use crate::{FenceError, Token};
+use crate::token::Token;
 
 #[derive(Clone)]
 pub(super) struct Table {

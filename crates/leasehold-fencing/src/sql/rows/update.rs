@@ -7,8 +7,9 @@ use sqlx::{Arguments, Encode, Error, Type};
 
 use super::statement::Statement;
 use super::table::Table;
+use crate::error::FenceError;
 use crate::sql::dialect::Dialect;
-use crate::{FenceError, Token};
+use crate::token::Token;
 
 /// A claim on one row, returned by [`RowFence::claim`](crate::RowFence::claim).
 ///
