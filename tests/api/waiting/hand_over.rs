@@ -58,11 +58,13 @@ async fn subscribed_clients(server: &Server, count: usize) -> Vec<Client> {
     }
     let guard = acquire_free(&clients[0].lock("warm").unwrap()).await;
     let mut waiters = tokio::task::JoinSet::new();
-    for client in &clients {
+    for (index, client) in clients.iter().enumerate() {
         let lock = client.lock("warm").unwrap();
         waiters.spawn(async move { lock.acquire().await.unwrap().release().await.unwrap() });
+        // One at a time: a hundred concurrent handshakes would occupy the process's background thread for long
+        // enough to delay the renewals of other tests.
+        inspector.wait_for_queue_len("warm", index + 1).await;
     }
-    inspector.wait_for_queue_len("warm", count).await;
     inspector.wait_until_subscribed("warm").await;
     drop(guard);
     within("every client has waited once", TIMEOUT, waiters.join_all()).await;
