@@ -106,7 +106,7 @@ async fn acquire_inside_a_scope_reenters_the_hold() {
                 drop((
                     acquire_free(&one.lock("a").unwrap()).await,
                     acquire_free(&one.lock("b").unwrap()).await,
-                ))
+                ));
             })
             .await;
     };

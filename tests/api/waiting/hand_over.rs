@@ -53,16 +53,20 @@ async fn ten_thousand_hand_overs_miss_no_wake_up() {
 async fn subscribed_clients(server: &Server, count: usize) -> Vec<Client> {
     let mut inspector = Inspector::on(server).await;
     let mut clients = Vec::new();
-    for _ in 0..count {
+    // Connections are opened one at a time. In a debug build, a hundred concurrent handshakes occupy the process's
+    // background thread for long enough to delay the renewals of other tests.
+    for connected in 1..=count {
         clients.push(client(server).await);
+        eventually("both command connections are open", TIMEOUT, async || {
+            inspector.connections().await.len() >= 2 * connected
+        })
+        .await;
     }
     let guard = acquire_free(&clients[0].lock("warm").unwrap()).await;
     let mut waiters = tokio::task::JoinSet::new();
     for (index, client) in clients.iter().enumerate() {
         let lock = client.lock("warm").unwrap();
         waiters.spawn(async move { lock.acquire().await.unwrap().release().await.unwrap() });
-        // One at a time: a hundred concurrent handshakes would occupy the process's background thread for long
-        // enough to delay the renewals of other tests.
         inspector.wait_for_queue_len("warm", index + 1).await;
     }
     inspector.wait_until_subscribed("warm").await;

@@ -151,7 +151,7 @@ impl Scenario {
                 };
                 tokio::join!(first, second);
             }
-            Self::Permits => run_permits(context).await,
+            Self::Permits => Box::pin(run_permits(context)).await,
             Self::Latch => run_latch(context).await,
         }
     }

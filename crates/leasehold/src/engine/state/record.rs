@@ -68,7 +68,7 @@ impl Phase {
 /// The status mutex orders the two, so no change is missed.
 #[derive(Debug)]
 struct Observers {
-    lost: Notify,
+    ended: Notify,
     states: watch::Sender<HoldState>,
     cancellation: CancellationToken,
 }
@@ -260,7 +260,7 @@ impl Record {
     fn observers(&self) -> &Observers {
         self.observers.get_or_init(|| {
             let states = watch::Sender::new(self.state(clock::now()));
-            Box::new(Observers { lost: Notify::new(), states, cancellation: CancellationToken::new() })
+            Box::new(Observers { ended: Notify::new(), states, cancellation: CancellationToken::new() })
         })
     }
 
@@ -268,13 +268,13 @@ impl Record {
     pub(crate) async fn lost(&self) -> LostReason {
         loop {
             // Created before the check, so that a loss in between is not missed.
-            let lost = self.observers().lost.notified();
+            let ended = self.observers().ended.notified();
             if let Some(reason) = self.lost_reason() {
                 // The thread that ended the hold may not have updated the other observers yet.
                 self.publish_end();
                 return reason;
             }
-            lost.await;
+            ended.await;
         }
     }
 
@@ -311,11 +311,11 @@ impl Record {
     /// Notifies the observers that the hold has ended. Repeating this has no effect.
     pub(crate) fn publish_end(&self) {
         self.publish(Moment::default());
-        if let Some(observers) = self.observers.get()
-            && self.lost_reason().is_some()
-        {
-            observers.lost.notify_waiters();
+        let Some(observers) = self.observers.get() else { return };
+        if self.lost_reason().is_some() {
             observers.cancellation.cancel();
         }
+        // A release wakes the callers of `lost` too, so that `Held::timeout` rereads the state.
+        observers.ended.notify_waiters();
     }
 }
