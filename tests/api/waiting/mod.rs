@@ -3,7 +3,6 @@
 mod contention;
 mod dead_clients;
 mod fifo;
-mod hand_over;
 mod idle;
 mod max_waiters;
 mod on_wait;

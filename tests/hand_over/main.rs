@@ -1,20 +1,30 @@
 //! No hand-over is missed, and each costs two commands and at most one message.
+//!
+//! These tests need their own process. Connecting a hundred clients in a debug build keeps the shared background
+//! thread busy for long enough that another test would lose a 1 s lease.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Lock, Outcome};
-use leasehold_testkit::{Server, Stats, eventually};
+use leasehold_testkit::{Server, Stats, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, client};
 
-use crate::support::within;
-use crate::waiting::support::TIMEOUT;
+/// Shorter than the 30 s after which a waiter that missed its wake-up rechecks.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The claim time of the default 30 s lease.
 const CLAIM_TIME: Duration = Duration::from_secs(5);
 
 /// A missed notification delays a waiter by at least the claim time, which is longer than this.
 const MISSED_WAKE_UP: Duration = Duration::from_secs(4);
+
+/// Awaits `future`, and panics with `what` if it takes longer than `limit`.
+async fn within<T>(what: &str, limit: Duration, future: impl Future<Output = T>) -> T {
+    let result = tokio::time::timeout(scale_timeout(limit), future).await;
+    result.unwrap_or_else(|_| panic!("not within {limit:?}: {what}"))
+}
 
 /// Each client acquires again while the other holds, so releases arrive before, during and after the enqueue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -53,22 +63,16 @@ async fn ten_thousand_hand_overs_miss_no_wake_up() {
 async fn subscribed_clients(server: &Server, count: usize) -> Vec<Client> {
     let mut inspector = Inspector::on(server).await;
     let mut clients = Vec::new();
-    // Connections are opened one at a time. In a debug build, a hundred concurrent handshakes occupy the process's
-    // background thread for long enough to delay the renewals of other tests.
-    for connected in 1..=count {
+    for _ in 0..count {
         clients.push(client(server).await);
-        eventually("both command connections are open", TIMEOUT, async || {
-            inspector.connections().await.len() >= 2 * connected
-        })
-        .await;
     }
     let guard = acquire_free(&clients[0].lock("warm").unwrap()).await;
     let mut waiters = tokio::task::JoinSet::new();
-    for (index, client) in clients.iter().enumerate() {
+    for client in &clients {
         let lock = client.lock("warm").unwrap();
         waiters.spawn(async move { lock.acquire().await.unwrap().release().await.unwrap() });
-        inspector.wait_for_queue_len("warm", index + 1).await;
     }
+    inspector.wait_for_queue_len("warm", count).await;
     inspector.wait_until_subscribed("warm").await;
     drop(guard);
     within("every client has waited once", TIMEOUT, waiters.join_all()).await;
