@@ -308,8 +308,7 @@ impl SqlFence<sqlx::Postgres> {
     /// ```no_run
     /// # use leasehold_fencing::*;
     /// # #[cfg(feature = "postgres")]
-    /// # async fn run(pool: sqlx::PgPool, token: Token) -> Result<(), Box<dyn std::error::Error>> {
-    /// # let guard: &dyn Holding = unimplemented!();
+    /// # async fn run(pool: sqlx::PgPool, guard: &dyn Holding) -> Result<(), Box<dyn std::error::Error>> {
     /// let fence = PgFence::new("orders");
     /// let tx = fence.begin_within(&pool, &guard.token(), guard.remaining()).await?;
     /// # Ok(()) }

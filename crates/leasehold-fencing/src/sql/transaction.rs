@@ -341,8 +341,7 @@ impl FencedTx<sqlx::Postgres> {
     /// ```no_run
     /// # use leasehold_fencing::*;
     /// # #[cfg(feature = "postgres")]
-    /// # async fn run(pool: sqlx::PgPool, token: Token) -> Result<(), Box<dyn std::error::Error>> {
-    /// # let guard: &dyn Holding = unimplemented!();
+    /// # async fn run(pool: sqlx::PgPool, guard: &dyn Holding) -> Result<(), Box<dyn std::error::Error>> {
     /// let mut tx = PgFence::new("orders").begin(&pool, &guard.token()).await?;
     /// tx.limit(guard.remaining()).await?;
     /// # Ok(()) }
