@@ -18,6 +18,8 @@ use crate::token::Token;
 ///    claims can overwrite the previous holder's last write.
 /// 3. `write` checks the mark again, atomically with the write. Only the currently recorded claim can
 ///    write, and it can do so any number of times.
+/// 4. `claim` waits only for operations that are already open. Operations that an older holder starts
+///    later must not overtake it, or that holder could keep its successor waiting indefinitely.
 ///
 /// # Examples
 ///

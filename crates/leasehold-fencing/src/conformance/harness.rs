@@ -1,5 +1,7 @@
 //! Assertions that report a [`Violation`] instead of panicking.
 
+use std::task::Poll;
+
 use crate::error::FenceError;
 use crate::store::FencedStore;
 use crate::token::Token;
@@ -122,4 +124,14 @@ pub(super) fn expect_duplicate<T, E: std::error::Error>(
         Err(other) => Err(violation(rule, &format!("expected a duplicate error, got: {other}"))),
         Ok(_) => Err(violation(rule, "accepted a sequence that belongs to another holder")),
     }
+}
+
+/// Lets other futures run, on any async runtime.
+pub(super) async fn yield_now() {
+    let mut yielded = false;
+    std::future::poll_fn(|context| {
+        context.waker().wake_by_ref();
+        if std::mem::replace(&mut yielded, true) { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
 }

@@ -4,6 +4,7 @@ mod harness;
 #[cfg(test)]
 mod mutants;
 mod rules;
+mod starvation;
 
 pub use harness::Violation;
 pub use rules::conformance;

@@ -4,9 +4,11 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Mutex;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, Waker};
 
-use super::harness::Violation;
+use super::harness::{Violation, yield_now};
 use super::rules::conformance;
 use crate::error::FenceError;
 use crate::memory::Memory;
@@ -29,11 +31,13 @@ enum Bug {
     TruncatesNames,
     TruncatesHolder,
     ReadsBeforeClaim,
+    WritesOvertakeClaims,
 }
 
 struct BuggyStore {
     bug: Bug,
     values: Mutex<HashMap<String, Slot>>,
+    open_writes: AtomicUsize,
 }
 
 type Slot = (Mark, Option<Vec<u8>>);
@@ -86,16 +90,6 @@ impl BuggyStore {
     }
 }
 
-/// Yields yielded, as a real store does during I/O.
-async fn yield_now() {
-    let mut yielded = false;
-    std::future::poll_fn(|context| {
-        context.waker().wake_by_ref();
-        if std::mem::replace(&mut yielded, true) { Poll::Ready(()) } else { Poll::Pending }
-    })
-    .await;
-}
-
 impl FencedStore for BuggyStore {
     type Error = Infallible;
     type Claim = Claim;
@@ -104,6 +98,9 @@ impl FencedStore for BuggyStore {
         let name = self.name(token);
         let value_before_claim = self.values.lock().unwrap().get(&name).and_then(|slot| slot.1.clone());
         yield_now().await;
+        while self.bug == Bug::WritesOvertakeClaims && self.open_writes.load(Relaxed) > 0 {
+            yield_now().await;
+        }
         let mut values = self.values.lock().unwrap();
         let stored = values.get(&name).map(|slot| slot.0);
         let verdict = self.verdict(token, stored);
@@ -125,7 +122,9 @@ impl FencedStore for BuggyStore {
     }
 
     async fn write(&self, claim: &Claim, value: &[u8]) -> Result<(), FenceError> {
+        self.open_writes.fetch_add(1, Relaxed);
         yield_now().await;
+        self.open_writes.fetch_sub(1, Relaxed);
         let mut values = self.values.lock().unwrap();
         let slot = values.get_mut(&self.name(&claim.token)).unwrap();
         if self.bug != Bug::WritesUnchecked {
@@ -147,7 +146,7 @@ fn run<S: FencedStore>(store: &S) -> Result<(), Violation> {
 }
 
 fn run_with(bug: Bug) -> Result<(), Violation> {
-    run(&BuggyStore { bug, values: Mutex::default() })
+    run(&BuggyStore { bug, values: Mutex::default(), open_writes: AtomicUsize::new(0) })
 }
 
 #[test]
@@ -171,6 +170,7 @@ fn detects_each_bug() {
         (B::TrimsNames, "resources with different names are independent"),
         (B::TruncatesNames, "resources with different names are independent"),
         (B::TruncatesHolder, "the same sequence from another holder is a duplicate"),
+        (B::WritesOvertakeClaims, "a claim waits only for operations that are already open"),
     ];
     for (bug, rule) in bugs {
         assert_eq!(run_with(bug).map_err(|violation| violation.rule()), Err(rule), "{bug:?}");

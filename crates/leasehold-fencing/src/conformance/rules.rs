@@ -3,6 +3,7 @@
 use futures_util::future::join_all;
 
 use super::harness::{Harness, Violation, expect_duplicate, expect_stale, violation};
+use super::starvation::starvation;
 use crate::store::FencedStore;
 use crate::token::Token;
 
@@ -11,6 +12,10 @@ use crate::token::Token;
 /// The suite writes to resources named `<prefix>/…`. Marks are never removed, so use a new prefix for each
 /// run. It works on any async runtime. Some rules run claims and writes concurrently, so a store with a
 /// connection pool needs at least four connections.
+///
+/// One rule claims a resource while the previous holder runs overlapping writes from four tasks. It counts
+/// writes instead of measuring time, and fails if hundreds are accepted while the claim waits. A pool with
+/// fewer than five connections must hand them out in the order of the requests, as sqlx's does.
 ///
 /// It cannot test whether marks survive a crash of the store. It also cannot prove that the check and the
 /// write are atomic if the store's calls never interleave during the run.
@@ -39,7 +44,8 @@ pub async fn conformance<S: FencedStore>(store: &S, prefix: &str) -> Result<(), 
     resource_names(&run).await?;
     holders(&run).await?;
     concurrent_claims(&run).await?;
-    lost_updates(&run).await
+    lost_updates(&run).await?;
+    starvation(&run).await
 }
 
 /// The first token is accepted, and its holder can write and claim repeatedly.
