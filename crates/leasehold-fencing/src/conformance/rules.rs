@@ -13,9 +13,9 @@ use crate::token::Token;
 /// run. It works on any async runtime. Some rules run claims and writes concurrently, so a store with a
 /// connection pool needs at least four connections.
 ///
-/// One rule claims a resource while the previous holder runs overlapping writes from four tasks. It counts
+/// One rule claims a resource while the previous holder runs eight overlapping writes at a time. It counts
 /// writes instead of measuring time, and fails if hundreds are accepted while the claim waits. A pool with
-/// fewer than five connections must hand them out in the order of the requests, as sqlx's does.
+/// fewer than nine connections must hand them out in the order of the requests, as sqlx's does.
 ///
 /// It cannot test whether marks survive a crash of the store. It also cannot prove that the check and the
 /// write are atomic if the store's calls never interleave during the run.

@@ -12,7 +12,9 @@ use crate::store::FencedStore;
 
 const RULE: &str = "a claim waits only for operations that are already open";
 
-const WRITERS: usize = 4;
+/// The suite cannot hold a write open. With only four writers, short writes leave so many gaps that a claim
+/// gets through even in an unfair store.
+const WRITERS: usize = 8;
 
 /// The number of accepted writes before the claim begins, so that the writers overlap by then.
 const HEAD_START: usize = 2 * WRITERS;
