@@ -6,15 +6,16 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::error::FenceError;
+use crate::gate::Gate;
 use crate::store::FencedStore;
 use crate::token::Token;
-use crate::verdict::{Mark, Verdict};
 
 /// An in-memory store with one value per resource, which only the newest holder can access.
 ///
-/// One mutex protects the marks and the values, so the check and the update are atomic. Use it for a
-/// service that keeps its state in memory, or read it as a minimal example of a [`FencedStore`]. Clones
-/// share their data.
+/// One mutex protects the values, and an update checks the mark while it holds that mutex. A claim raises
+/// the mark without it, so a stale holder cannot delay a claim: it can only finish the update that is open,
+/// which the next holder then sees. Use this type for a service that keeps its state in memory, or read it as
+/// a minimal example of a [`FencedStore`]. Clones share their data.
 ///
 /// # Examples
 ///
@@ -33,19 +34,19 @@ use crate::verdict::{Mark, Verdict};
 /// # Ok(()) }
 /// ```
 pub struct Memory<T> {
-    values: Arc<Mutex<HashMap<Arc<str>, Slot<T>>>>,
+    shared: Arc<Shared<T>>,
 }
 
-struct Slot<T> {
-    mark: Mark,
-    value: Option<T>,
+struct Shared<T> {
+    marks: Gate,
+    values: Mutex<HashMap<Arc<str>, Option<T>>>,
 }
 
 impl<T> Memory<T> {
     /// Creates an empty store.
     #[must_use]
     pub fn new() -> Self {
-        Self { values: Arc::default() }
+        Self { shared: Arc::new(Shared { marks: Gate::new(), values: Mutex::default() }) }
     }
 
     /// Raises the mark of the token's resource and returns a handle to its value.
@@ -65,18 +66,8 @@ impl<T> Memory<T> {
     /// # Ok(()) }
     /// ```
     pub fn claim(&self, token: &Token) -> Result<MemoryClaim<T>, FenceError> {
-        let mut values = lock(&self.values);
-        match values.get_mut(token.resource()) {
-            Some(slot) => {
-                if FenceError::unless_accepted(token, Some(slot.mark))? == Verdict::Newer {
-                    slot.mark = token.mark();
-                }
-            }
-            None => {
-                values.insert(token.resource_arc(), Slot { mark: token.mark(), value: None });
-            }
-        }
-        Ok(MemoryClaim { values: Arc::clone(&self.values), token: token.clone() })
+        self.shared.marks.admit(token)?;
+        Ok(MemoryClaim { shared: Arc::clone(&self.shared), token: token.clone() })
     }
 }
 
@@ -93,7 +84,7 @@ impl<T> Memory<T> {
 /// # Ok(()) }
 /// ```
 pub struct MemoryClaim<T> {
-    values: Arc<Mutex<HashMap<Arc<str>, Slot<T>>>>,
+    shared: Arc<Shared<T>>,
     token: Token,
 }
 
@@ -118,12 +109,9 @@ impl<T> MemoryClaim<T> {
     /// # Ok(()) }
     /// ```
     pub fn update<R>(&self, change: impl FnOnce(&mut Option<T>) -> R) -> Result<R, FenceError> {
-        let mut values = lock(&self.values);
-        let Some(slot) = values.get_mut(self.token.resource()) else {
-            return Err(FenceError::NoClaim { ours: self.token.clone() });
-        };
-        FenceError::unless_claimed(&self.token, Some(slot.mark))?;
-        Ok(change(&mut slot.value))
+        let mut values = lock(&self.shared.values);
+        FenceError::unless_claimed(&self.token, self.shared.marks.mark(self.token.resource()))?;
+        Ok(change(values.entry(self.token.resource_arc()).or_default()))
     }
 
     /// Returns a clone of the value if this is still the newest claim.
@@ -163,7 +151,7 @@ impl FencedStore for Memory<Vec<u8>> {
 
 impl<T> Clone for Memory<T> {
     fn clone(&self) -> Self {
-        Self { values: Arc::clone(&self.values) }
+        Self { shared: Arc::clone(&self.shared) }
     }
 }
 
@@ -175,12 +163,38 @@ impl<T> Default for Memory<T> {
 
 impl<T> fmt::Debug for Memory<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Memory").field("resources", &lock(&self.values).len()).finish()
+        f.debug_struct("Memory").field("resources", &self.shared.marks.marks().len()).finish()
     }
 }
 
 impl<T> fmt::Debug for MemoryClaim<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("MemoryClaim").field("token", &self.token).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::channel;
+    use std::thread;
+    use std::time::Duration;
+
+    use super::*;
+
+    /// The conformance suite runs on one thread, so it never contends for the mutex.
+    #[test]
+    fn claim_takes_effect_during_an_open_update() {
+        let store = Memory::new();
+        let old = store.claim(&Token::new("stock", 1, [1; 16]).unwrap()).unwrap();
+        let open_update = old.update(|value| {
+            let (sender, claimed) = channel();
+            thread::spawn(move || sender.send(store.claim(&Token::new("stock", 2, [2; 16]).unwrap())));
+            let new = claimed.recv_timeout(Duration::from_secs(30)).expect("the claim is blocked").unwrap();
+            let first_read = thread::spawn(move || new.read());
+            *value = Some(1);
+            first_read
+        });
+        assert!(matches!(old.update(|value| *value = Some(2)), Err(FenceError::Stale { .. })));
+        assert_eq!(open_update.unwrap().join().unwrap(), Ok(Some(1)));
     }
 }
