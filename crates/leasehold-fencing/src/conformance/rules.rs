@@ -15,7 +15,8 @@ use crate::token::Token;
 ///
 /// One rule claims a resource while the previous holder runs eight overlapping writes at a time. It counts
 /// writes instead of measuring time, and fails if hundreds are accepted while the claim waits. A pool with
-/// fewer than nine connections must hand them out in the order of the requests, as sqlx's does.
+/// fewer than nine connections must hand them out in the order of the requests, as sqlx's does. It also
+/// lets fewer writes overlap, which can hide starvation.
 ///
 /// It cannot test whether marks survive a crash of the store. It also cannot prove that the check and the
 /// write are atomic if the store's calls never interleave during the run.
