@@ -24,6 +24,7 @@ pub enum IssueError {
     #[error("invalid resource name {0:?}: it must not be empty, and braces must form a hash tag within it")]
     BadResource(String),
     /// The counter's key holds another kind of value, or the counter has reached its maximum of 2^53-2.
+    /// The key keeps its value and its expiry.
     #[error("the fencing counter is invalid: {0}")]
     BrokenCounter(String),
     /// The counter was not raised, because the sequence is too far ahead to be explained by a wrong clock.

@@ -33,9 +33,9 @@ const MAX_DIGITS: i64 = 20;
 ///
 /// # Numbering
 ///
-/// By default, the counter is raised to the server's clock in microseconds. If the counter is lost in a
-/// failover, flush, eviction or restart, tokens still increase unless the clock is behind the last token.
-/// This also allows the counter to expire.
+/// Each token comes from an `INCR` of the counter. By default, the server's clock in microseconds is a floor:
+/// a lower result is raised to it. If the counter is lost in a failover, flush, eviction or restart, tokens
+/// still increase unless the clock is behind the last token. This also allows the counter to expire.
 ///
 /// [Plain](Self::plain) numbering counts 1, 2, 3, ... and never expires. If the counter is lost, it
 /// restarts at 1, and stores reject its tokens until it is [raised](Self::raise).
@@ -201,7 +201,7 @@ impl Issuer {
     /// ```
     pub async fn current(&self, resource: &str) -> Result<Option<u64>, IssueError> {
         let key = counter_key(resource)?;
-        let invalid = || IssueError::BrokenCounter(format!("{key} is not a number"));
+        let invalid = || IssueError::BrokenCounter(format!("{key} is not a counter"));
         // GET would copy a large unrelated value. The ACL does not have to allow STRLEN.
         match self.read("STRLEN", &key).await {
             Ok(Value::Integer(length)) if length > MAX_DIGITS => return Err(invalid()),
@@ -213,7 +213,9 @@ impl Issuer {
         let value = self.read("GET", &key).await.map_err(IssueError::from_server)?;
         // If another crate enables fred's `default-nil-types`, nil converts to a string too.
         let Some(text) = value.as_string().filter(|_| !value.is_null()) else { return Ok(None) };
-        text.parse().map(Some).map_err(|_| invalid())
+        // Like INCR, reject a sign and leading zeros.
+        let is_valid = |count: &u64| *count < Token::MAX_SEQUENCE && count.to_string() == text;
+        text.parse().ok().filter(is_valid).map(Some).ok_or_else(invalid)
     }
 
     /// Avoids fred's own `get`, which needs a feature that this crate would then enable for all its users.

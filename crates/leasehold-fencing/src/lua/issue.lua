@@ -11,7 +11,7 @@
 -- INCR is the first write, so a full or read-only server rejects it before anything has changed.
 -- The counter expires fence_ttl after the server's clock reaches the token. By then the clock is
 -- above every earlier token. Lua numbers are not exact beyond 2^53, so a token above 2^53 - 2 is
--- rejected as out of range.
+-- rejected as out of range. An invalid counter keeps its value and its expiry.
 local fault
 local token = redis.pcall('INCR', fence)
 if type(token) == 'table' then
@@ -21,6 +21,16 @@ if type(token) == 'table' then
     fault = {err = 'COUNTER ' .. fence .. ' cannot be counted up: ' .. fault.err}
   end
 elseif token > 9007199254740990 or token < 1 then
+  -- Undo the increment with SET, because the ACL need not allow DECR. A number that Lua rounds is
+  -- decremented in two parts.
+  local previous = string.format('%.0f', token - 1)
+  if math.abs(token) >= 2 ^ 53 then
+    local text = redis.call('GET', fence)
+    local high, low = tonumber(string.sub(text, 1, -10)), string.sub(text, -9) + (token < 0 and 1 or -1)
+    local carry = (low < 0 or low == 1e9) and 1 or 0
+    previous = string.format('%.0f', high - carry) .. string.sub(string.format('%.0f', low + 2e9), -9)
+  end
+  redis.call('SET', fence, previous, 'KEEPTTL')
   token, fault = nil, {err = 'COUNTER ' .. fence .. ' is out of range'}
 elseif fence_ttl ~= '0' then
   token = math.max(token, now)

@@ -13,7 +13,8 @@
 /// | `token` | output | The new sequence number, or `nil` on failure |
 /// | `fault` | output | The error reply on failure |
 ///
-/// The counter expires `fence_ttl` after the server's clock reaches the token.
+/// The counter expires `fence_ttl` after the server's clock reaches the token. A counter that is not an integer
+/// from 0 to 2^53 - 3 is a failure, and keeps its value and its expiry.
 ///
 /// # Examples
 ///

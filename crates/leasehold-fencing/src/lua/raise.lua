@@ -24,8 +24,11 @@ if type(count) == 'table' then
   if string.find(fault.err, '^%-?WRONGTYPE ') then
     fault = {err = 'COUNTER ' .. fence .. ' is not a counter'}
   end
-elseif #count > 16 or not string.match(count, '^%d+$') then
+elseif #count > 16 or count ~= '0' and not string.match(count, '^[1-9]%d*$') then
+  -- INCR also rejects leading zeros.
   count, fault = nil, {err = 'COUNTER ' .. fence .. ' is not a counter'}
+elseif tonumber(count) > 9007199254740990 then
+  count, fault = nil, {err = 'COUNTER ' .. fence .. ' is out of range'}
 else
   count = tonumber(count)
   local ahead = tonumber(least) - math.max(count, fence_ttl ~= '0' and now or 0)

@@ -245,6 +245,35 @@ async fn sequences_are_exact_up_to_the_maximum() {
 }
 
 #[tokio::test]
+async fn invalid_counter_is_refused_and_left_unchanged() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    let clock_based = Issuer::new(client(&server).await);
+    let garbage = ["", "x", "1.5", "1e3", " 1", "+1", "007", "00", "-0", "-1", "-5"];
+    let too_large = ["9007199254740991", "9007199254740993", "9999999999999999", "-9223372036854775808"];
+    let mut failures = Vec::new();
+    for (issuer, expiry) in [(clock_based.clone(), &[][..]), (clock_based.plain(), &["EX", "3600"])] {
+        for value in garbage.into_iter().chain(too_large) {
+            for method in ["issue", "raise", "current"] {
+                admin.call(&[&["SET", "{job}:fence", value], expiry].concat()).await;
+                let error = match method {
+                    "issue" => issuer.issue("job", [1; 16]).await.err(),
+                    "raise" => issuer.raise("job", 10).await.err(),
+                    _ => issuer.current("job").await.err(),
+                };
+                let left = admin.call(&["GET", "{job}:fence"]).await.text();
+                let ttl = admin.call(&["TTL", "{job}:fence"]).await.int();
+                let same_ttl = if expiry.is_empty() { ttl == -1 } else { ttl > 1800 };
+                if !matches!(error, Some(IssueError::BrokenCounter(_))) || left != value || !same_ttl {
+                    failures.push(format!("{method} {value:?}: {error:?}, left {left:?}, TTL {ttl}"));
+                }
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[tokio::test]
 async fn raise_rejects_a_mark_too_far_ahead() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;

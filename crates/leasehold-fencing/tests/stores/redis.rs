@@ -106,6 +106,27 @@ async fn rejects_missing_invalid_and_unrelated_marks() {
 }
 
 #[tokio::test]
+async fn refused_mark_is_left_unchanged() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
+    let ours = token("stock:1", 7, 1);
+    let claim = fence.claim(&ours, "mark").await.unwrap();
+    let sequences = ["", "x", "1.5", "1e3", " 1", "-1", "9007199254740993", "99999999999999999999"];
+    let marks = sequences.map(|sequence| format!("stock:1@{sequence}:{}", "01".repeat(16)));
+    let strings = marks.iter().map(String::as_str).chain(sequences).map(|value| ("SET", value));
+    for (command, value) in strings.chain([("RPUSH", "1")]) {
+        admin.call(&["DEL", "mark"]).await;
+        admin.call(&[command, "mark", value]).await;
+        let before = admin.call(&["DUMP", "mark"]).await;
+        assert!(fence.claim(&ours, "mark").await.is_err(), "{value:?}");
+        assert!(claim.call(set("value", "1")).await.is_err(), "{value:?}");
+        assert_eq!(admin.call(&["DUMP", "mark"]).await, before, "{value:?}");
+        assert_eq!(admin.call(&["PTTL", "mark"]).await.int(), -1, "{value:?}");
+    }
+}
+
+#[tokio::test]
 async fn returns_replies_and_keeps_the_claim_after_errors() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;

@@ -5,7 +5,10 @@ use crate::backend::api::{AcquireAll, AcquireAllReply, BackendErrorKind};
 use crate::base::key::Kind;
 use crate::types::{Busy, ClientHolder, Holder};
 
-async fn acquire_all(client: &Client, locks: &[(&Keys, OwnerId)]) -> Result<AcquireAllReply, BackendError> {
+pub(super) async fn acquire_all(
+    client: &Client,
+    locks: &[(&Keys, OwnerId)],
+) -> Result<AcquireAllReply, BackendError> {
     let all = AcquireAll { locks: locks.to_vec(), lease: LEASE, holder_info: "wall" };
     Ok(client.server.acquire_all(all, TIMEOUT).await?.body)
 }

@@ -27,7 +27,7 @@ where
 }
 
 /// Acquires enough locks that, while their releases are in flight, further operations are batched.
-async fn fillers(server: &TestServer, client: &mut Client) -> Vec<(Keys, OwnerId)> {
+pub(super) async fn fillers(server: &TestServer, client: &mut Client) -> Vec<(Keys, OwnerId)> {
     let mut held = Vec::new();
     for n in 0..BATCH_THRESHOLD {
         let keys = keys(server, &format!("filler-{n}"));
@@ -43,7 +43,7 @@ fn release<'a>(client: &'a Client, (keys, owner): &'a (Keys, OwnerId)) -> Call<'
 }
 
 /// Tries to acquire all `wanted` locks in one batch, by releasing `fillers` at the same time.
-async fn acquire_batched(
+pub(super) async fn acquire_batched(
     client: &mut Client,
     fillers: &[(Keys, OwnerId)],
     wanted: &[Keys],

@@ -7,6 +7,7 @@ mod batch;
 mod connections;
 mod fast_path;
 mod hand_over;
+mod invalid_counter;
 mod model_based;
 mod raise_token;
 mod rejections;

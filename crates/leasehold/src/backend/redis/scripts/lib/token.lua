@@ -35,10 +35,16 @@ local function try_clock_token(fence, fence_ttl, now, stamp)
   elseif count > 0 and count <= now then
     redis.call('SET', fence, stamp, 'PX', fence_ttl)
     return true
-  elseif math.abs(count) < 2 ^ 53 then
-    -- Undo the increment. Beyond 2^53 that would not be exact, and issue_token rejects the counter anyway.
-    --@include format_int
-    redis.call('SET', fence, format_int(count - 1), 'KEEPTTL')
   end
+  -- Undo the increment, as ISSUE does. A number that Lua rounds is decremented in two parts.
+  --@include format_int
+  local previous = format_int(count - 1)
+  if math.abs(count) >= 2 ^ 53 then
+    local text = redis.call('GET', fence)
+    local high, low = tonumber(string.sub(text, 1, -10)), string.sub(text, -9) + (count < 0 and 1 or -1)
+    local carry = (low < 0 or low == 1e9) and 1 or 0
+    previous = format_int(high - carry) .. string.sub(format_int(low + 2e9), -9)
+  end
+  redis.call('SET', fence, previous, 'KEEPTTL')
   return false
 end

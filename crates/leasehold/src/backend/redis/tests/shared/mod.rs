@@ -30,7 +30,7 @@ pub(super) async fn expire_hold(admin: &mut Admin, keys: &Keys, owner: OwnerId) 
 }
 
 impl Client {
-    async fn acquire_share(
+    pub(super) async fn acquire_share(
         &self,
         keys: &Keys,
         owner: OwnerId,
@@ -41,7 +41,7 @@ impl Client {
     }
 
     /// Acquires an available share for a new owner. Returns the owner and its token.
-    async fn hold_share(&mut self, keys: &Keys, share: Share) -> (OwnerId, u64) {
+    pub(super) async fn hold_share(&mut self, keys: &Keys, share: Share) -> (OwnerId, u64) {
         let owner = self.new_owner();
         let reply = self.acquire_share(keys, owner, share, Mode::Try).await.unwrap();
         let (token, _, unclaimed) = expect_held(&reply);
@@ -58,7 +58,7 @@ impl Client {
         }
     }
 
-    async fn change(
+    pub(super) async fn change(
         &self,
         keys: &Keys,
         owner: OwnerId,
