@@ -122,7 +122,7 @@ pub struct AttachService<S, H> {
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use leasehold_fencing::http::AttachError;
 ///
-/// fn should_retry<E>(error: &AttachError<E>) -> bool {
+/// fn may_have_been_sent<E>(error: &AttachError<E>) -> bool {
 ///     !matches!(error, AttachError::NotHeld(_))
 /// }
 /// # Ok(()) }
@@ -133,7 +133,7 @@ pub enum AttachError<E> {
     /// The hold had ended, so the request was not sent.
     #[error(transparent)]
     NotHeld(#[from] NotHeld),
-    /// The inner service failed.
+    /// The inner service failed. The server may or may not have applied the request.
     #[error("{0}")]
     Inner(E),
 }

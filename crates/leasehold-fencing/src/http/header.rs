@@ -1,6 +1,7 @@
 //! The `Fence-Token` header.
 
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::header::VARY;
+use http::{HeaderMap, HeaderName, HeaderValue, Response};
 
 use crate::malformed::MalformedToken;
 use crate::token::Token;
@@ -92,6 +93,17 @@ pub fn forward(from: &HeaderMap, to: &mut HeaderMap) {
     for value in from.get_all(FENCE_TOKEN) {
         to.append(FENCE_TOKEN, value.clone());
     }
+}
+
+/// Adds the header to `Vary`, so that a cache does not serve the response for another token.
+pub(super) fn vary_by_token<B>(mut response: Response<B>) -> Response<B> {
+    let values = response.headers().get_all(VARY).iter();
+    let mut names =
+        values.flat_map(|value| value.as_bytes().split(|byte| *byte == b',')).map(<[u8]>::trim_ascii);
+    if !names.any(|name| name == b"*" || name.eq_ignore_ascii_case(FENCE_TOKEN.as_str().as_bytes())) {
+        response.headers_mut().append(VARY, FENCE_TOKEN.into());
+    }
+    response
 }
 
 /// Always returns `Some`, because a token's string form is printable ASCII.

@@ -7,11 +7,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use futures_util::TryFutureExt;
 use http::{Method, Request, Response};
 use tower_layer::Layer;
 use tower_service::Service;
 
-use super::header::{HeaderError, token_of};
+use super::header::{HeaderError, token_of, vary_by_token};
 use super::problem::{bad_header, problem};
 use crate::gate::Gate;
 use crate::scope::Scope;
@@ -26,6 +27,10 @@ use crate::token::Token;
 /// | stale or duplicate (needs a [gate](Self::gate)) | 412 Precondition Failed, with the stored sequence in a problem+json body |
 ///
 /// The handler gets the [`Token`] from the request's extensions. In axum, use `Extension<Token>`.
+///
+/// Each rejection has its own [problem type](super::problem()). Every response gets `Vary: Fence-Token` in
+/// addition to the handler's own `Vary`. A cached response does not claim the resource, so also set
+/// `Cache-Control: no-store` on responses that holders read.
 ///
 /// # Examples
 ///
@@ -154,9 +159,11 @@ where
             Ok(token) => token,
             Err(rejected) => return Box::pin(ready(Ok(rejected.map(R::from)))),
         };
-        let Some(token) = token else { return Box::pin(self.inner.call(request)) };
+        let Some(token) = token else { return Box::pin(self.inner.call(request).map_ok(vary_by_token)) };
         request.extensions_mut().insert(token.clone());
-        let Some(gate) = self.layer.gate.clone() else { return Box::pin(self.inner.call(request)) };
+        let Some(gate) = self.layer.gate.clone() else {
+            return Box::pin(self.inner.call(request).map_ok(vary_by_token));
+        };
         // Call the service that was polled ready, and keep its clone for the next request.
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
@@ -167,7 +174,7 @@ where
             };
             let response = inner.call(request).await;
             drop(passage);
-            response
+            response.map(vary_by_token)
         })
     }
 }

@@ -2,22 +2,35 @@
 
 use http::{Response, StatusCode, header::CONTENT_TYPE};
 
-use super::header::HeaderError;
+use super::header::{HeaderError, vary_by_token};
 use crate::error::FenceError;
 use crate::verdict::Mark;
+
+/// The documentation of [`problem`], which has an anchor for each problem type.
+const TYPE_BASE: &str = "https://docs.rs/leasehold-fencing/latest/leasehold_fencing/http/fn.problem.html";
 
 /// Converts a store's error into an `application/problem+json` response, for handlers that use a fenced
 /// store.
 ///
-/// | Error | Status |
-/// |---|---|
-/// | `Stale`, `Duplicate` | 412 Precondition Failed, with the stored sequence |
-/// | `NoClaim` | 412 Precondition Failed |
-/// | `WrongResource`, `NameTooLong` | 400 Bad Request |
-/// | `NoSuchRow` | 404 Not Found |
-/// | `Store` | 503 Service Unavailable, without the store's error message |
+/// The problem's `type` is the URL of this page on docs.rs, with one of these fragments:
+///
+/// | Fragment | Error | Status |
+/// |---|---|---|
+/// | <span id="stale-token">`stale-token`</span> | `Stale` | 412 Precondition Failed, with the stored sequence |
+/// | <span id="duplicate-token">`duplicate-token`</span> | `Duplicate` | 412 Precondition Failed, with the stored sequence |
+/// | <span id="claim-lost">`claim-lost`</span> | `NoClaim` | 412 Precondition Failed |
+/// | <span id="wrong-resource">`wrong-resource`</span> | `WrongResource` | 400 Bad Request |
+/// | <span id="name-too-long">`name-too-long`</span> | `NameTooLong` | 400 Bad Request |
+/// | <span id="no-such-row">`no-such-row`</span> | `NoSuchRow` | 404 Not Found |
+/// | <span id="outcome-unknown">`outcome-unknown`</span> | `Store` | 503 Service Unavailable, without the store's error message |
+/// | <span id="token-required">`token-required`</span> | No token, from [`FenceLayer`](super::FenceLayer) | 428 Precondition Required |
+/// | <span id="malformed-token">`malformed-token`</span> | A malformed or repeated token, from the layer | 400 Bad Request |
 ///
 /// The status is never 409 Conflict, because clients tend to retry that.
+///
+/// After a 503, the write may or may not have been applied. A token does not make a request idempotent,
+/// because its holder can write many times. Read the data before you repeat such a request, and do not let
+/// a client or proxy retry it automatically.
 ///
 /// # Examples
 ///
@@ -35,55 +48,78 @@ use crate::verdict::Mark;
 /// ```
 #[must_use]
 pub fn problem<E>(error: &FenceError<E>) -> Response<String> {
-    let (status, title, detail) = match error {
-        FenceError::Stale { .. } => {
-            (StatusCode::PRECONDITION_FAILED, "stale fencing token", "the store has seen a newer token")
-        }
+    let (status, name, title, detail) = match error {
+        FenceError::Stale { .. } => (
+            StatusCode::PRECONDITION_FAILED,
+            "stale-token",
+            "stale fencing token",
+            "the store has seen a newer token",
+        ),
         FenceError::Duplicate { .. } => (
             StatusCode::PRECONDITION_FAILED,
+            "duplicate-token",
             "duplicate fencing token",
             "another holder was given the same sequence",
         ),
-        FenceError::NoClaim { .. } => {
-            (StatusCode::PRECONDITION_FAILED, "claim lost", "the store lost the claim; repeat any reads")
-        }
+        FenceError::NoClaim { .. } => (
+            StatusCode::PRECONDITION_FAILED,
+            "claim-lost",
+            "claim lost",
+            "the store lost the claim; repeat any reads",
+        ),
         FenceError::WrongResource { .. } => {
-            (StatusCode::BAD_REQUEST, "wrong resource", "the token is for another resource")
+            (StatusCode::BAD_REQUEST, "wrong-resource", "wrong resource", "the token is for another resource")
         }
-        FenceError::NameTooLong { .. } => {
-            (StatusCode::BAD_REQUEST, "resource name too long", "the name exceeds the store's limit")
+        FenceError::NameTooLong { .. } => (
+            StatusCode::BAD_REQUEST,
+            "name-too-long",
+            "resource name too long",
+            "the name exceeds the store's limit",
+        ),
+        FenceError::NoSuchRow { .. } => {
+            (StatusCode::NOT_FOUND, "no-such-row", "no such row", "the row does not exist")
         }
-        FenceError::NoSuchRow { .. } => (StatusCode::NOT_FOUND, "no such row", "the row does not exist"),
-        FenceError::Store(_) => {
-            (StatusCode::SERVICE_UNAVAILABLE, "store unavailable", "the same token can be used again")
-        }
+        FenceError::Store(_) => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            "outcome-unknown",
+            "store unavailable",
+            "the outcome is unknown: the request may or may not have been applied",
+        ),
     };
-    respond(status, title, detail, error.stored())
+    respond(status, name, title, detail, error.stored())
 }
 
 pub(super) fn bad_header(error: &HeaderError) -> Response<String> {
-    let (status, title) = match error {
-        HeaderError::Missing => (StatusCode::PRECONDITION_REQUIRED, "fencing token required"),
+    let (status, name, title) = match error {
+        HeaderError::Missing => {
+            (StatusCode::PRECONDITION_REQUIRED, "token-required", "fencing token required")
+        }
         HeaderError::Several | HeaderError::Malformed(_) => {
-            (StatusCode::BAD_REQUEST, "malformed fencing token")
+            (StatusCode::BAD_REQUEST, "malformed-token", "malformed fencing token")
         }
     };
-    respond(status, title, &error.to_string(), None)
+    respond(status, name, title, &error.to_string(), None)
 }
 
 /// Builds the JSON without a serializer. All strings come from this crate, so replacing quotes and
 /// backslashes in `detail` is enough. The sequence is a string because some JSON parsers
 /// round large integers.
-fn respond(status: StatusCode, title: &str, detail: &str, stored: Option<Mark>) -> Response<String> {
+fn respond(
+    status: StatusCode,
+    name: &str,
+    title: &str,
+    detail: &str,
+    stored: Option<Mark>,
+) -> Response<String> {
     let detail = detail.replace(['"', '\\'], "'");
     let stored = stored.map_or(String::new(), |mark| format!(",\"stored\":\"{}\"", mark.sequence()));
     let status_number = status.as_u16();
     let body = format!(
-        "{{\"type\":\"about:blank\",\"title\":\"{title}\",\"status\":{status_number},\"detail\":\"{detail}\"{stored}}}"
+        "{{\"type\":\"{TYPE_BASE}#{name}\",\"title\":\"{title}\",\"status\":{status_number},\"detail\":\"{detail}\"{stored}}}"
     );
     let mut response = Response::new(body);
     *response.status_mut() = status;
     let json = http::HeaderValue::from_static("application/problem+json");
     response.headers_mut().insert(CONTENT_TYPE, json);
-    response
+    vary_by_token(response)
 }

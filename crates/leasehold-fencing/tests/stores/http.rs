@@ -1,5 +1,6 @@
 //! Tests the HTTP layers over TCP.
 
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,13 +10,15 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::routing::{get, post};
 use axum::{Extension, http};
-use leasehold_fencing::http::{AttachError, AttachLayer, FENCE_TOKEN, FenceLayer, attach};
-use leasehold_fencing::{Gate, Holding, Token, conformance};
+use leasehold_fencing::http::{AttachError, AttachLayer, FENCE_TOKEN, FenceLayer, attach, problem};
+use leasehold_fencing::{FenceError, Gate, Holding, Token, conformance};
 use tokio::net::TcpListener;
 use tower::{Layer, Service, ServiceExt, service_fn};
 
 use crate::support::http_store::{HttpStore, send_request};
 use crate::support::tokens::token;
+
+const PROBLEMS: &str = "https://docs.rs/leasehold-fencing/latest/leasehold_fencing/http/fn.problem.html";
 
 /// A counter whose handler can pause between its read and its write.
 #[derive(Default)]
@@ -79,26 +82,80 @@ async fn rejections_have_a_status_and_a_problem_body() {
         "a holder can write twice"
     );
     let cases = [
-        (428, vec![]),
-        (400, vec!["Fence-Token: nonsense".into()]),
-        (400, vec!["Fence-Token: ".into()]),
-        (400, vec!["Fence-Token: ключ".into()]),
-        (400, vec![valid.clone(), valid.clone()]),
-        (400, vec![header(&token("invoices:1", 9, 2))]),
-        (412, vec![header(&token("orders:1", 7, 1))]),
-        (412, vec![header(&token("orders:1", 9, 3))]),
+        (428, "token-required", vec![]),
+        (400, "malformed-token", vec!["Fence-Token: nonsense".into()]),
+        (400, "malformed-token", vec!["Fence-Token: ".into()]),
+        (400, "malformed-token", vec!["Fence-Token: ключ".into()]),
+        (400, "malformed-token", vec![valid.clone(), valid.clone()]),
+        (400, "wrong-resource", vec![header(&token("invoices:1", 9, 2))]),
+        (412, "stale-token", vec![header(&token("orders:1", 7, 1))]),
+        (412, "duplicate-token", vec![header(&token("orders:1", 9, 3))]),
     ];
-    for (status, headers) in cases {
+    for (status, name, headers) in cases {
         let (actual, response) = request(&address, "POST", "/add", &headers).await;
         assert_eq!(actual, status, "{headers:?}: {response}");
         assert!(response.contains("content-type: application/problem+json"), "{response}");
         let json: serde_json::Value =
             serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
         assert_eq!(json["status"], status, "{json}");
+        assert_eq!(json["type"], format!("{PROBLEMS}#{name}"));
         assert_eq!(json["stored"] == "9", status == 412, "{json}");
     }
     assert_eq!(register.value.load(Ordering::SeqCst), 2);
     assert_eq!(request(&address, "GET", "/value", &[]).await.0, 428);
+}
+
+#[test]
+fn store_errors_have_their_own_problem_types() {
+    let ours = token("orders:1", 7, 1);
+    let cases = [
+        (412, "claim-lost", FenceError::NoClaim { ours: ours.clone() }),
+        (404, "no-such-row", FenceError::NoSuchRow { ours }),
+        (400, "name-too-long", FenceError::NameTooLong { length: 2, limit: 1 }),
+        (503, "outcome-unknown", FenceError::Store(())),
+    ];
+    for (status, name, error) in cases {
+        let response = problem(&error);
+        let json: serde_json::Value = serde_json::from_str(response.body()).unwrap();
+        assert_eq!(response.status(), status);
+        assert_eq!(json["type"], format!("{PROBLEMS}#{name}"));
+        assert_eq!(response.headers()["vary"], "fence-token");
+    }
+}
+
+#[test]
+fn store_failure_reports_an_unknown_outcome() {
+    let json: serde_json::Value = serde_json::from_str(problem(&FenceError::Store(())).body()).unwrap();
+    assert_eq!(json["title"], "store unavailable");
+    assert_eq!(json["detail"], "the outcome is unknown: the request may or may not have been applied");
+}
+
+/// Returns the `Vary` values of the response to a GET request whose handler sets `own`.
+async fn vary(layer: &FenceLayer, token: Option<Token>, own: &'static [&'static str]) -> Vec<String> {
+    let service = layer.layer(service_fn(async move |_: http::Request<()>| {
+        let response = own.iter().fold(http::Response::builder(), |to, value| to.header("vary", *value));
+        Ok::<_, Infallible>(response.body(String::new()).unwrap())
+    }));
+    let mut request = http::Request::new(());
+    request.headers_mut().extend(token.map(|token| (FENCE_TOKEN, token.to_string().parse().unwrap())));
+    let response = service.oneshot(request).await.unwrap();
+    response.headers().get_all("vary").iter().map(|value| value.to_str().unwrap().to_owned()).collect()
+}
+
+#[tokio::test]
+async fn responses_vary_by_token() {
+    let plain = FenceLayer::new("orders");
+    let gated = plain.clone().gate(Arc::new(Gate::new()));
+    for layer in [plain.clone(), gated, plain.let_readers_pass()] {
+        let valid = || Some(token("orders", 8, 2));
+        for token in [valid(), Some(token("orders", 7, 1)), Some(token("invoices", 7, 1)), None] {
+            assert_eq!(vary(&layer, token, &[]).await, ["fence-token"]);
+        }
+        assert_eq!(vary(&layer, valid(), &["Accept"]).await, ["Accept", "fence-token"]);
+        for complete in [&["*"][..], &["Origin", "Accept, Fence-Token"]] {
+            assert_eq!(vary(&layer, valid(), complete).await, complete);
+        }
+    }
 }
 
 #[tokio::test]
