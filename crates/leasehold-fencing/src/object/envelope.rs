@@ -20,12 +20,23 @@ pub(super) const MAX_NAME_BYTES: usize = 1024;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Envelope {
     pub(super) token: Token,
+    /// `<claim ID>-<handle ID>-<attempt>-<generation>`. Version 0.1.0 omits the generation.
     pub(super) put_id: String,
     /// `None` if the object was created by a claim and never written.
     pub(super) content: Option<Bytes>,
 }
 
 impl Envelope {
+    /// Returns the ID of the claim under which the object was written.
+    pub(super) fn claim_id(&self) -> &str {
+        self.put_id.split('-').next().unwrap_or_default()
+    }
+
+    /// Returns the number of puts that were applied since the claim.
+    pub(super) fn generation(&self) -> u64 {
+        self.put_id.split('-').nth(3).and_then(|generation| generation.parse().ok()).unwrap_or(0)
+    }
+
     pub(super) fn header(&self) -> Bytes {
         let state = if self.content.is_some() { "present" } else { "absent" };
         let magic = String::from_utf8_lossy(MAGIC);

@@ -1,25 +1,18 @@
-//! Claims and conditional puts.
+//! The fence and its options.
 
 use std::fmt;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use object_store::path::Path;
-use object_store::{
-    Attribute, Attributes, Error, GetOptions, ObjectStore, PutMode, PutOptions, PutPayload, PutResult,
-    UpdateVersion,
-};
+use object_store::{Attributes, Error, ObjectStore, TagSet};
 
-use super::envelope::{Envelope, MAX_NAME_BYTES};
-use crate::claim_id::random_id;
+use super::backend::Backend;
+use super::claimed::FencedObject;
+use super::envelope::MAX_NAME_BYTES;
+use super::probe::Probes;
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::token::Token;
-use crate::verdict::{Mark, Verdict};
-
-/// The limit on consecutive conflicts. Each means that another put succeeded, so this many indicate a
-/// persistent problem.
-const MAX_CONFLICTS: u32 = 64;
 
 /// A fence for individual objects. Each object stores its mark in a header line and is only changed by
 /// conditional puts.
@@ -55,7 +48,36 @@ const MAX_CONFLICTS: u32 = 64;
 /// # Stale holders
 ///
 /// A claim changes the object's version, so a put that was in flight at that time is rejected however late
-/// it arrives. A stale holder never blocks a newer one.
+/// it arrives. A paused holder never blocks a newer one.
+///
+/// A stale holder that puts without a pause can win every race against a claim. If the previous holder has
+/// made eight puts or more, a claim therefore watches the object with up to four HEAD requests. If the object
+/// is still changing, the claim announces itself in the temporary object `<path>.leasehold-claim`. A holder
+/// reads that object before every eighth put, and fails with `Stale` if a newer token is waiting.
+///
+/// # Stores that ignore conditions
+///
+/// Some S3-compatible stores and proxies accept a put whatever its condition. The fence detects them by
+/// writing the object back unchanged with a condition that cannot hold. The first claim tests `If-Match`,
+/// and the first claim that creates an object tests `If-None-Match`. Clones share the results.
+///
+/// A working store rejects these puts. If the store accepts one, that claim and all later calls fail with
+/// [`Error::NotSupported`]. Like any put to such a store, the accepted one can overwrite a concurrent write.
+///
+/// # Cost and permissions
+///
+/// A claim downloads the whole object and uploads it again, which creates a new version. It keeps the content
+/// type, language and disposition, the cache control and the user metadata. It removes the content encoding,
+/// which does not describe a body with a header line. `object_store` cannot read tags or the storage class,
+/// so set them with [`tags`](Self::tags) and [`attributes`](Self::attributes). Anything else, such as an
+/// ACL, is reset as by any put.
+///
+/// | S3 permission | Needed for |
+/// |---|---|
+/// | `s3:GetObject`, `s3:PutObject` | Every claim and put. |
+/// | `s3:ListBucket` | Claiming an object that does not exist. Without it, S3 replies 403 instead of 404. |
+/// | `s3:PutObjectTagging` | [`tags`](Self::tags) |
+/// | `s3:GetObject`, `s3:PutObject` and `s3:DeleteObject` on `<path>.leasehold-claim` | Optional. Without the first two, a busy stale holder can make a claim fail. Without the last, the announcement stays, which is harmless. |
 ///
 /// # Lost replies
 ///
@@ -66,7 +88,8 @@ const MAX_CONFLICTS: u32 = 64;
 #[doc(alias("S3Fence", "BlobFence"))]
 #[derive(Clone)]
 pub struct ObjectFence {
-    store: Arc<dyn ObjectStore>,
+    backend: Backend,
+    probes: Arc<Probes>,
     scope: Scope,
 }
 
@@ -74,7 +97,47 @@ impl ObjectFence {
     /// Creates a fence for tokens in [`scope`](crate#terms).
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>, scope: impl Into<Arc<str>>) -> Self {
-        Self { store, scope: Scope::new(scope) }
+        let backend = Backend { store, tags: TagSet::default(), attributes: Attributes::new() };
+        Self { backend, probes: Arc::default(), scope: Scope::new(scope) }
+    }
+
+    /// Sets the tags that every claim and put writes. By default, they remove the object's tags, because
+    /// `object_store` cannot read them.
+    ///
+    /// For objects that need different tags, call this on clones of the fence.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+    /// let mut tags = object_store::TagSet::default();
+    /// tags.push("team", "sales");
+    /// let fence = leasehold_fencing::ObjectFence::new(store, "reports").tags(tags);
+    /// ```
+    #[must_use]
+    pub fn tags(mut self, tags: TagSet) -> Self {
+        self.backend.tags = tags;
+        self
+    }
+
+    /// Sets attributes that every claim and put writes. The object keeps its other attributes.
+    ///
+    /// Use this for the storage class, which `object_store` cannot read and a put would otherwise reset.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+    /// use object_store::{Attribute, Attributes};
+    ///
+    /// let class = Attributes::from_iter([(Attribute::StorageClass, "STANDARD_IA")]);
+    /// let fence = leasehold_fencing::ObjectFence::new(store, "reports").attributes(class);
+    /// ```
+    #[must_use]
+    #[doc(alias = "storage_class")]
+    pub fn attributes(mut self, attributes: Attributes) -> Self {
+        self.backend.attributes = attributes;
+        self
     }
 
     /// Raises the object's mark and reads its content. Creates the object without content if it does not
@@ -86,7 +149,8 @@ impl ObjectFence {
     /// - [`WrongResource`](FenceError::WrongResource) if the token is outside the scope, or the object's
     ///   mark belongs to another resource.
     /// - [`NameTooLong`](FenceError::NameTooLong) if the resource name exceeds 1,024 bytes.
-    /// - [`Store`](FenceError::Store) if the store fails.
+    /// - [`Store`](FenceError::Store) if the store fails, in which case the mark may have been raised.
+    ///   The error is [`Error::NotSupported`] if the store [ignores conditions](Self#stores-that-ignore-conditions).
     ///
     /// # Cancel safety
     ///
@@ -110,224 +174,12 @@ impl ObjectFence {
         if length > MAX_NAME_BYTES {
             return Err(FenceError::NameTooLong { length, limit: MAX_NAME_BYTES });
         }
-        let mut object = FencedObject {
-            store: Arc::clone(&self.store),
-            path: path.clone(),
-            token: token.clone(),
-            claim_id: random_id(token),
-            handle_id: random_id(token),
-            put_count: 0,
-            version: None,
-            attributes: Attributes::default(),
-            content: None,
-        };
-        for _ in 0..MAX_CONFLICTS {
-            let snapshot = object.fetch().await.map_err(FenceError::Store)?;
-            let verdict = object.compare(snapshot.mark.as_ref())?;
-            if verdict == Verdict::Same {
-                object.claim_id = snapshot.claim_id().to_owned();
-                object.update_from(snapshot);
-                return Ok(object);
-            }
-            object.update_from(snapshot);
-            match object.try_put(object.content.clone()).await {
-                Ok(()) => return Ok(object),
-                Err(error) if is_conflict(&error) => {}
-                Err(error) => return Err(FenceError::Store(error)),
-            }
-        }
-        Err(too_many_conflicts(path))
+        FencedObject::claim(self.backend.clone(), Arc::clone(&self.probes), token, path).await
     }
-}
-
-/// A claimed object, returned by [`ObjectFence::claim`]. See [`ObjectFence`] and [`put`](Self::put) for examples.
-pub struct FencedObject {
-    store: Arc<dyn ObjectStore>,
-    path: Path,
-    token: Token,
-    /// The ID of the claim that raised the mark. It comes from another task if that task claimed first
-    /// with the same token.
-    claim_id: String,
-    /// Distinguishes this handle's puts from those of other tasks with the same claim.
-    handle_id: String,
-    put_count: u64,
-    /// The version that the next put replaces, or `None` if the object does not exist.
-    version: Option<UpdateVersion>,
-    /// The content type, metadata and other attributes, which every put preserves.
-    attributes: Attributes,
-    content: Option<Bytes>,
-}
-
-/// The current state of an object. `version` is `None` if it does not exist, and `mark` is `None` if it is
-/// not fenced.
-#[derive(Default)]
-struct Snapshot {
-    version: Option<UpdateVersion>,
-    mark: Option<Token>,
-    put_id: Option<String>,
-    attributes: Attributes,
-    content: Option<Bytes>,
-}
-
-impl Snapshot {
-    /// Returns the ID of the claim under which the object was last written.
-    fn claim_id(&self) -> &str {
-        self.put_id.as_deref().and_then(|put_id| put_id.split('-').next()).unwrap_or_default()
-    }
-}
-
-impl FencedObject {
-    /// Returns the token of this claim.
-    #[must_use]
-    pub fn token(&self) -> &Token {
-        &self.token
-    }
-
-    /// Returns the content as of the claim or the last put, or `None` if the object has never been
-    /// written.
-    #[must_use]
-    pub fn content(&self) -> Option<&Bytes> {
-        self.content.as_ref()
-    }
-
-    /// Replaces the content.
-    ///
-    /// # Errors
-    ///
-    /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
-    /// - [`NoClaim`](FenceError::NoClaim) if the object was deleted or overwritten without the fence.
-    ///   Earlier reads are then invalid.
-    /// - [`Store`](FenceError::Store) if the store fails. The put may have been applied, and it is safe to
-    ///   retry.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the put may have been applied.
-    ///
-    /// # Examples
-    ///
-    /// ```
-    /// # use leasehold_fencing::*;
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let fence = ObjectFence::new(std::sync::Arc::new(object_store::memory::InMemory::new()), "reports");
-    /// # let token = Token::new("reports", 7, [1; 16])?;
-    /// let mut report = fence.claim(&token, &"reports/today".into()).await?;
-    /// report.put("42 orders").await?;
-    /// assert_eq!(report.content().unwrap(), "42 orders");
-    /// # Ok(()) }
-    /// ```
-    #[doc(alias = "write")]
-    pub async fn put(&mut self, content: impl Into<Bytes>) -> Result<(), FenceError<Error>> {
-        let content = content.into();
-        for _ in 0..MAX_CONFLICTS {
-            let Err(error) = self.try_put(Some(content.clone())).await else { return Ok(()) };
-            // The error does not show whether the put was applied, so read the object.
-            let Ok(snapshot) = self.fetch().await else { return Err(FenceError::Store(error)) };
-            match self.compare(snapshot.mark.as_ref())? {
-                // The claim ID differs if another task noticed a lost claim and claimed again.
-                Verdict::Same if snapshot.claim_id() == self.claim_id => {}
-                _ => return Err(FenceError::NoClaim { ours: self.token.clone() }),
-            }
-            let applied = snapshot.put_id.as_deref() == Some(&*self.last_put_id());
-            let conflicted = is_conflict(&error);
-            // A conflicting put under the same claim is allowed. Retry and replace it.
-            if applied || conflicted {
-                self.update_from(snapshot);
-            }
-            match (applied, conflicted) {
-                (true, _) => return Ok(()),
-                (false, true) => {}
-                (false, false) => return Err(FenceError::Store(error)),
-            }
-        }
-        Err(too_many_conflicts(&self.path))
-    }
-
-    fn compare(&self, stored: Option<&Token>) -> Result<Verdict, FenceError<Error>> {
-        if let Some(other) = stored.filter(|stored| stored.resource() != self.token.resource()) {
-            let scope = other.resource_arc();
-            return Err(FenceError::WrongResource { ours: self.token.clone(), scope });
-        }
-        FenceError::unless_accepted(&self.token, stored.map(Mark::from))
-    }
-
-    /// Makes `snapshot` the version that the next put replaces. Call this only after the token was
-    /// accepted, or a stale holder could overwrite a newer holder's put.
-    fn update_from(&mut self, snapshot: Snapshot) {
-        self.version = snapshot.version;
-        self.attributes = snapshot.attributes;
-        self.content = snapshot.content;
-    }
-
-    async fn fetch(&self) -> Result<Snapshot, Error> {
-        let object = match self.store.get_opts(&self.path, GetOptions::default()).await {
-            Ok(object) => object,
-            Err(Error::NotFound { .. }) => return Ok(Snapshot::default()),
-            Err(error) => return Err(error),
-        };
-        let version =
-            UpdateVersion { e_tag: object.meta.e_tag.clone(), version: object.meta.version.clone() };
-        let mut attributes = object.attributes.clone();
-        // Once the header line is added, the content encoding no longer describes the body.
-        attributes.remove(&Attribute::ContentEncoding);
-        let body = object.bytes().await?;
-        Ok(match Envelope::parse(&body) {
-            Some(Envelope { token, put_id, content }) => Snapshot {
-                version: Some(version),
-                mark: Some(token),
-                put_id: Some(put_id),
-                attributes,
-                content,
-            },
-            None => {
-                Snapshot { version: Some(version), attributes, content: Some(body), ..Snapshot::default() }
-            }
-        })
-    }
-
-    /// Sends one put, conditional on the last known version.
-    async fn try_put(&mut self, content: Option<Bytes>) -> Result<(), Error> {
-        self.put_count += 1;
-        let envelope = Envelope { token: self.token.clone(), put_id: self.last_put_id(), content };
-        let content = envelope.content.clone();
-        let payload: PutPayload =
-            [envelope.header(), content.clone().unwrap_or_default()].into_iter().collect();
-        let mode = self.version.clone().map_or(PutMode::Create, PutMode::Update);
-        let options = PutOptions { mode, attributes: self.attributes.clone(), ..PutOptions::default() };
-        let PutResult { e_tag, version, .. } = self.store.put_opts(&self.path, payload, options).await?;
-        self.version = Some(UpdateVersion { e_tag, version });
-        self.content = content;
-        Ok(())
-    }
-
-    fn last_put_id(&self) -> String {
-        format!("{}-{}-{}", self.claim_id, self.handle_id, self.put_count)
-    }
-}
-
-fn is_conflict(error: &Error) -> bool {
-    matches!(error, Error::Precondition { .. } | Error::AlreadyExists { .. })
-}
-
-fn too_many_conflicts(path: &Path) -> FenceError<Error> {
-    FenceError::Store(Error::Precondition {
-        path: path.to_string(),
-        source: "too many conflicting writes".into(),
-    })
 }
 
 impl fmt::Debug for ObjectFence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ObjectFence").field("scope", &self.scope).finish_non_exhaustive()
-    }
-}
-
-impl fmt::Debug for FencedObject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FencedObject")
-            .field("path", &self.path)
-            .field("token", &self.token)
-            .finish_non_exhaustive()
     }
 }

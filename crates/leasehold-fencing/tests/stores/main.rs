@@ -19,5 +19,7 @@ mod issue;
 mod object;
 #[cfg(feature = "redis")]
 mod redis;
+#[cfg(feature = "object-store")]
+mod s3;
 #[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 mod sql;

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
+use futures_util::FutureExt;
 use futures_util::stream::BoxStream;
 use leasehold_fencing::{FenceError, ObjectFence, conformance, content_of};
 use object_store::memory::InMemory;
@@ -261,5 +262,43 @@ async fn paused_holder_loses_no_object_write() {
         }
         let last = fence.claim(&token("reports", 9, 3), &path).await.unwrap();
         assert_eq!(last.content().unwrap().as_ref(), [accepted], "paused before step {pause}");
+    }
+}
+
+/// The stale holder puts between any two requests of the claim, from two handles in turn.
+#[tokio::test]
+async fn announced_claim_stops_a_busy_holder() {
+    for cancel in [false, true] {
+        let (store, fence) = store();
+        let (path, old, new) = (Path::from("today"), token("reports", 7, 1), token("reports", 8, 2));
+        let mut handles = [fence.claim(&old, &path).await.unwrap(), fence.claim(&old, &path).await.unwrap()];
+        let mut claim = Box::pin(fence.claim(&new, &path));
+        let (mut last, mut refusals, mut turn) = (0, 0, 0);
+        while refusals < handles.len() {
+            turn = 1 - turn;
+            match handles[turn].put(vec![last + 1]).await {
+                Ok(()) => {
+                    (last, refusals) = (last + 1, 0);
+                    let outcome = (&mut claim).now_or_never();
+                    assert!(outcome.is_none(), "the claim gave up: {outcome:?}");
+                }
+                Err(error) => {
+                    assert_eq!(error.stored(), Some(new.mark()));
+                    refusals += 1;
+                }
+            }
+        }
+        if cancel {
+            claim = Box::pin(fence.claim(&new, &path));
+        }
+        assert_eq!(claim.await.unwrap().content().unwrap().as_ref(), [last]);
+        assert_eq!(store.get(&Path::from("today.leasehold-claim")).await.is_ok(), cancel);
+
+        // An announcement that was left behind does not affect a later claim, even with a lower token.
+        store.delete(&path).await.unwrap();
+        let mut object = fence.claim(&old, &path).await.unwrap();
+        for value in 0..20 {
+            object.put(vec![value]).await.unwrap();
+        }
     }
 }

@@ -11,6 +11,10 @@ pub(crate) mod object_store;
 pub(crate) mod redis;
 #[cfg(feature = "redis")]
 pub(crate) mod redis_store;
+#[cfg(feature = "object-store")]
+pub(crate) mod s3_client;
+#[cfg(feature = "object-store")]
+pub(crate) mod s3_server;
 pub(crate) mod server;
 #[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 pub(crate) mod sql_store;

@@ -20,8 +20,9 @@ impl FencedObjectStore {
     }
 }
 
+/// Splits long names, because some servers limit a path segment to 255 bytes.
 fn path(resource: &str) -> Path {
-    Path::from(key(resource))
+    key(resource).as_bytes().chunks(200).collect()
 }
 
 impl FencedStore for FencedObjectStore {

@@ -1,0 +1,273 @@
+//! Claims and conditional puts.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use object_store::path::Path;
+use object_store::{Attribute, Attributes, Error, PutMode, UpdateVersion};
+
+use super::announcement::{self, CHECK_INTERVAL};
+use super::backend::{Backend, Snapshot, is_conflict};
+use super::envelope::Envelope;
+use super::probe::Probes;
+use crate::claim_id::random_id;
+use crate::error::FenceError;
+use crate::token::Token;
+use crate::verdict::{Mark, Verdict};
+
+/// The limit on consecutive conflicts. Each means that another put succeeded, so this many indicate a
+/// persistent problem.
+const MAX_CONFLICTS: u32 = 64;
+
+/// A claimed object, returned by [`ObjectFence::claim`](crate::ObjectFence::claim). See [`put`](Self::put)
+/// for an example.
+pub struct FencedObject {
+    backend: Backend,
+    probes: Arc<Probes>,
+    path: Path,
+    token: Token,
+    /// The ID of the claim that raised the mark. It comes from another task if that task claimed first
+    /// with the same token.
+    claim_id: String,
+    /// Distinguishes this handle's puts from those of other tasks with the same claim.
+    handle_id: String,
+    put_count: u64,
+    /// The version that the next put replaces, or `None` if the object does not exist.
+    version: Option<UpdateVersion>,
+    /// The number of puts between the claim and `version`, by all handles.
+    generation: u64,
+    /// The content type, metadata and other attributes, which every put preserves.
+    attributes: Attributes,
+    content: Option<Bytes>,
+}
+
+impl FencedObject {
+    pub(super) async fn claim(
+        backend: Backend,
+        probes: Arc<Probes>,
+        token: &Token,
+        path: &Path,
+    ) -> Result<Self, FenceError<Error>> {
+        probes.check().map_err(FenceError::Store)?;
+        let mut object = Self {
+            backend,
+            probes,
+            path: path.clone(),
+            token: token.clone(),
+            claim_id: random_id(token),
+            handle_id: random_id(token),
+            put_count: 0,
+            version: None,
+            generation: 0,
+            attributes: Attributes::default(),
+            content: None,
+        };
+        let mut announced = false;
+        let claimed = object.raise_mark(&mut announced).await;
+        if announced {
+            announcement::delete(&*object.backend.store, path).await;
+        }
+        claimed.map(|()| object)
+    }
+
+    /// Returns the token of this claim.
+    #[must_use]
+    pub fn token(&self) -> &Token {
+        &self.token
+    }
+
+    /// Returns the content as of the claim or the last put, or `None` if the object has never been
+    /// written.
+    #[must_use]
+    pub fn content(&self) -> Option<&Bytes> {
+        self.content.as_ref()
+    }
+
+    /// Replaces the content.
+    ///
+    /// # Errors
+    ///
+    /// - [`Stale`](FenceError::Stale) or [`Duplicate`](FenceError::Duplicate) if the token is rejected.
+    /// - [`NoClaim`](FenceError::NoClaim) if the object was deleted or overwritten without the fence.
+    ///   Earlier reads are then invalid.
+    /// - [`Store`](FenceError::Store) if the store fails. The put may have been applied, or may still be.
+    ///   Putting the same content again is safe, but claiming again and repeating a change can apply it
+    ///   twice.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the put may have been applied.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let fence = ObjectFence::new(std::sync::Arc::new(object_store::memory::InMemory::new()), "reports");
+    /// # let token = Token::new("reports", 7, [1; 16])?;
+    /// let mut report = fence.claim(&token, &"reports/today".into()).await?;
+    /// report.put("42 orders").await?;
+    /// assert_eq!(report.content().unwrap(), "42 orders");
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias = "write")]
+    pub async fn put(&mut self, content: impl Into<Bytes>) -> Result<(), FenceError<Error>> {
+        let content = content.into();
+        self.ensure_probed().await?;
+        for _ in 0..MAX_CONFLICTS {
+            let generation = self.generation.wrapping_add(1);
+            if generation.is_multiple_of(CHECK_INTERVAL) {
+                let waiting = announcement::read(&*self.backend.store, &self.path, &self.claim_id).await;
+                self.compare(waiting.as_ref())?;
+            }
+            let envelope = self.next_envelope(Some(content.clone()), generation);
+            let Err(error) = self.try_put(&envelope).await else { return Ok(()) };
+            // The error does not show whether the put was applied, so read the object.
+            let Ok(snapshot) = self.backend.get(&self.path).await else {
+                return Err(FenceError::Store(error));
+            };
+            let snapshot = self.require_claim(snapshot)?;
+            let applied = snapshot.envelope.as_ref().is_some_and(|stored| stored.put_id == envelope.put_id);
+            if !applied && !is_conflict(&error) {
+                return Err(FenceError::Store(error));
+            }
+            self.update_from(Some(snapshot));
+            if applied {
+                return Ok(());
+            }
+            // A conflicting put under the same claim is allowed. Retry and replace it.
+        }
+        Err(too_many_conflicts(&self.path))
+    }
+
+    async fn raise_mark(&mut self, announced: &mut bool) -> Result<(), FenceError<Error>> {
+        for attempt in 1..=MAX_CONFLICTS {
+            let snapshot = self.backend.get(&self.path).await.map_err(FenceError::Store)?;
+            let stored = snapshot.as_ref().and_then(|snapshot| snapshot.envelope.as_ref());
+            let verdict = self.compare(stored.map(|stored| &stored.token))?;
+            let stored_claim = stored.map(|stored| stored.claim_id().to_owned());
+            if let Some(snapshot) = &snapshot {
+                match self.probes.update(&self.backend, &self.path, snapshot).await {
+                    // A repeated claim writes nothing, so it works with read-only credentials.
+                    Err(Error::PermissionDenied { .. }) if verdict == Verdict::Same => {}
+                    probed => probed.map_err(FenceError::Store)?,
+                }
+            }
+            self.update_from(snapshot);
+            if verdict == Verdict::Same {
+                self.claim_id = stored_claim.unwrap_or_default();
+                return Ok(());
+            }
+            // A holder with fewer puts cannot cause many conflicts.
+            let busy_claim = stored_claim.filter(|_| self.generation >= CHECK_INTERVAL);
+            let will_conflict = match (&busy_claim, &self.version) {
+                (Some(_), Some(version)) if attempt == 1 => {
+                    announcement::is_changing(&*self.backend.store, &self.path, version).await
+                }
+                _ => false,
+            };
+            if !will_conflict && self.try_claim().await.map_err(FenceError::Store)? {
+                return Ok(());
+            }
+            // Repeat the announcement each time, because another claim may have replaced or deleted it.
+            if let Some(claim_id) = busy_claim {
+                *announced = true;
+                announcement::write(&*self.backend.store, &self.path, &claim_id, &self.token).await;
+            }
+        }
+        Err(too_many_conflicts(&self.path))
+    }
+
+    /// Writes the mark with the last known content. Returns `false` after a conflict.
+    async fn try_claim(&mut self) -> Result<bool, Error> {
+        let creates = self.version.is_none();
+        let envelope = self.next_envelope(self.content.clone(), 0);
+        let version = match self.try_put(&envelope).await {
+            Err(error) if is_conflict(&error) => return Ok(false),
+            result => result?,
+        };
+        if creates {
+            let body = envelope.header();
+            let created = Snapshot { version, attributes: Attributes::new(), body, envelope: Some(envelope) };
+            self.probes.update(&self.backend, &self.path, &created).await?;
+            self.probes.create(&self.backend, &self.path, &created).await?;
+        }
+        Ok(true)
+    }
+
+    /// Fails if the store ignores conditions. Probes it if the claim was not permitted to.
+    async fn ensure_probed(&self) -> Result<(), FenceError<Error>> {
+        if self.probes.has_probed_update() {
+            return self.probes.check().map_err(FenceError::Store);
+        }
+        let snapshot = self.require_claim(self.backend.get(&self.path).await.map_err(FenceError::Store)?)?;
+        self.probes.update(&self.backend, &self.path, &snapshot).await.map_err(FenceError::Store)
+    }
+
+    fn compare(&self, stored: Option<&Token>) -> Result<Verdict, FenceError<Error>> {
+        if let Some(other) = stored.filter(|stored| stored.resource() != self.token.resource()) {
+            let scope = other.resource_arc();
+            return Err(FenceError::WrongResource { ours: self.token.clone(), scope });
+        }
+        FenceError::unless_accepted(&self.token, stored.map(Mark::from))
+    }
+
+    /// Returns `snapshot` if it was written under this claim.
+    fn require_claim(&self, snapshot: Option<Snapshot>) -> Result<Snapshot, FenceError<Error>> {
+        let stored = snapshot.as_ref().and_then(|snapshot| snapshot.envelope.as_ref());
+        // The claim ID differs if another task noticed a lost claim and claimed again.
+        let is_ours = self.compare(stored.map(|stored| &stored.token))? == Verdict::Same
+            && stored.is_some_and(|stored| stored.claim_id() == self.claim_id);
+        snapshot.filter(|_| is_ours).ok_or_else(|| FenceError::NoClaim { ours: self.token.clone() })
+    }
+
+    /// Makes `snapshot` the version that the next put replaces. Call this only after the token was
+    /// accepted, or a stale holder could overwrite a newer holder's put.
+    fn update_from(&mut self, snapshot: Option<Snapshot>) {
+        let Some(Snapshot { version, mut attributes, body, envelope }) = snapshot else {
+            (self.version, self.attributes, self.content) = (None, Attributes::new(), None);
+            return;
+        };
+        // Once the header line is added, the content encoding no longer describes the body.
+        attributes.remove(&Attribute::ContentEncoding);
+        self.version = Some(version);
+        self.attributes = attributes;
+        self.generation = envelope.as_ref().map_or(0, Envelope::generation);
+        self.content = envelope.map_or(Some(body), |envelope| envelope.content);
+    }
+
+    fn next_envelope(&mut self, content: Option<Bytes>, generation: u64) -> Envelope {
+        self.put_count += 1;
+        let put_id = format!("{}-{}-{}-{generation}", self.claim_id, self.handle_id, self.put_count);
+        Envelope { token: self.token.clone(), put_id, content }
+    }
+
+    /// Sends one put, conditional on the last known version.
+    async fn try_put(&mut self, envelope: &Envelope) -> Result<UpdateVersion, Error> {
+        let payload = [envelope.header(), envelope.content.clone().unwrap_or_default()].into_iter().collect();
+        let mode = self.version.clone().map_or(PutMode::Create, PutMode::Update);
+        let version = self.backend.put(&self.path, payload, mode, &self.attributes).await?;
+        self.version = Some(version.clone());
+        self.generation = envelope.generation();
+        self.content.clone_from(&envelope.content);
+        Ok(version)
+    }
+}
+
+fn too_many_conflicts(path: &Path) -> FenceError<Error> {
+    FenceError::Store(Error::Precondition {
+        path: path.to_string(),
+        source: "too many conflicting writes".into(),
+    })
+}
+
+impl fmt::Debug for FencedObject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FencedObject")
+            .field("path", &self.path)
+            .field("token", &self.token)
+            .finish_non_exhaustive()
+    }
+}

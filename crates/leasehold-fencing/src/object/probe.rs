@@ -1,0 +1,86 @@
+//! Detects stores that ignore the conditions of a put.
+//!
+//! A probe writes the fenced object's own body back with a condition that cannot hold. A working store
+//! rejects it, so a probe needs no further permissions and leaves nothing to clean up.
+
+use std::sync::OnceLock;
+
+use object_store::path::Path;
+use object_store::{Attributes, Error, PutMode, UpdateVersion};
+
+use super::backend::{Backend, Snapshot, is_conflict};
+
+/// Whether the store enforces each condition. A probe that fails or is cancelled records nothing.
+///
+/// Claims that start before there is a result each send their own probe. With a lock, a newer holder could
+/// have to wait for a paused one.
+#[derive(Default)]
+pub(super) struct Probes {
+    update: OnceLock<bool>,
+    create: OnceLock<bool>,
+}
+
+impl Probes {
+    /// Fails if a probe has shown that the store ignores a condition.
+    pub(super) fn check(&self) -> Result<(), Error> {
+        let header = match (self.update.get(), self.create.get()) {
+            (Some(false), _) => "If-Match",
+            (_, Some(false)) => "If-None-Match",
+            _ => return Ok(()),
+        };
+        let message =
+            format!("the object store ignores {header} on puts, so it cannot reject a stale holder");
+        Err(Error::NotSupported { source: message.into() })
+    }
+
+    pub(super) fn has_probed_update(&self) -> bool {
+        self.update.get().is_some()
+    }
+
+    /// Checks that the store rejects an update of another version.
+    pub(super) async fn update(
+        &self,
+        backend: &Backend,
+        path: &Path,
+        object: &Snapshot,
+    ) -> Result<(), Error> {
+        if !self.has_probed_update() {
+            // Both values are well-formed: an MD5 digest for S3, and a generation for Google Cloud Storage.
+            let mode = PutMode::Update(UpdateVersion {
+                e_tag: object.version.e_tag.as_ref().map(|_| format!("\"{:x}\"", u128::MAX)),
+                version: object.version.version.as_ref().map(|_| i64::MAX.to_string()),
+            });
+            let put = backend.put(path, object.body.clone().into(), mode, &object.attributes);
+            let _ = self.update.set(is_rejected(put.await)?);
+        }
+        self.check()
+    }
+
+    /// Checks that the store refuses to create an object twice.
+    ///
+    /// Call this only for an object that was just created without content. With any other object, the probe
+    /// could bring back content that was deleted in the meantime.
+    pub(super) async fn create(
+        &self,
+        backend: &Backend,
+        path: &Path,
+        object: &Snapshot,
+    ) -> Result<(), Error> {
+        if self.create.get().is_none() {
+            let attributes = Attributes::new();
+            let put = || backend.put(path, object.body.clone().into(), PutMode::Create, &attributes);
+            // A working store accepts the first put if the object was deleted.
+            let enforced = is_rejected(put().await)? || is_rejected(put().await)?;
+            let _ = self.create.set(enforced);
+        }
+        self.check()
+    }
+}
+
+fn is_rejected(result: Result<UpdateVersion, Error>) -> Result<bool, Error> {
+    match result {
+        Ok(_) => Ok(false),
+        Err(error) if is_conflict(&error) => Ok(true),
+        Err(error) => Err(error),
+    }
+}

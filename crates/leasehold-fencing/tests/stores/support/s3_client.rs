@@ -1,0 +1,101 @@
+//! S3 clients for the test server, and a proxy that changes or rejects their requests.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::Request;
+use axum::http::{Method, StatusCode};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector as TcpConnector;
+use hyper_util::rt::TokioExecutor;
+use object_store::aws::AmazonS3Builder;
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
+use object_store::{ClientOptions, ObjectStore, RetryConfig};
+use tokio::net::TcpListener;
+use tokio::sync::Mutex;
+
+pub(crate) const BUCKET: &str = "tests";
+
+/// Plain HTTP for `object_store`, which is built without its own client.
+#[derive(Debug, Clone)]
+struct Transport(Client<TcpConnector, Body>);
+
+impl Transport {
+    fn new() -> Self {
+        let mut connector = TcpConnector::new();
+        connector.set_nodelay(true);
+        Self(Client::builder(TokioExecutor::new()).build(connector))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Transport {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let response = self.0.request(request.map(Body::new)).await;
+        let (head, body) =
+            response.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?.into_parts();
+        let body = to_bytes(Body::new(body), usize::MAX).await;
+        let body = body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
+        Ok(HttpResponse::from_parts(head, body.into()))
+    }
+}
+
+impl HttpConnector for Transport {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+/// Sends a request, for operations that `object_store` does not have.
+pub(crate) async fn send(method: Method, url: &str, body: &str) -> Result<HttpResponse, HttpError> {
+    let request = Request::builder().method(method).uri(url).body(body.to_owned().into());
+    Transport::new().call(request.unwrap()).await
+}
+
+/// The endpoint and the credentials are explicit, so the client never looks for them elsewhere.
+/// Requests are not signed, because the proxy changes their headers.
+pub(crate) fn direct(endpoint: &str) -> Arc<dyn ObjectStore> {
+    let builder = AmazonS3Builder::new()
+        .with_endpoint(endpoint)
+        .with_bucket_name(BUCKET)
+        .with_access_key_id("tests")
+        .with_secret_access_key("unused")
+        .with_skip_signature(true)
+        // A bulk delete needs a crypto provider.
+        .with_disable_bulk_delete(true)
+        .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
+        .with_http_connector(Transport::new());
+    Arc::new(builder.build().unwrap())
+}
+
+/// Returns a client whose requests pass through `filter`, which can change them or reply with a status.
+///
+/// The proxy forwards one put at a time, because the server delays a put that overlaps another by a second.
+pub(crate) async fn proxied(
+    endpoint: &'static str,
+    filter: impl Fn(&mut Request) -> Option<StatusCode> + Send + Sync + 'static,
+) -> Arc<dyn ObjectStore> {
+    let (filter, Transport(client)) = (Arc::new(filter), Transport::new());
+    let puts = Arc::new(Mutex::new(()));
+    let forward = move |mut request: Request| async move {
+        let rejection = filter(&mut request);
+        let (mut head, body) = request.into_parts();
+        let body = to_bytes(body, usize::MAX).await.map_err(|_| StatusCode::BAD_REQUEST)?;
+        rejection.map_or(Ok(()), Err)?;
+        head.uri = format!("{endpoint}{}", head.uri).parse().unwrap();
+        // Finish the request even if the client disconnects. When a put is cancelled, the server also fails
+        // the puts of other tests.
+        let response = tokio::spawn(async move {
+            let _turn = if head.method == Method::PUT { Some(puts.lock().await) } else { None };
+            client.request(Request::from_parts(head, body.into())).await
+        });
+        response.await.ok().and_then(Result::ok).ok_or(StatusCode::BAD_GATEWAY)
+    };
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let proxy = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, Router::new().fallback(forward)).await });
+    direct(&proxy)
+}

@@ -1,0 +1,91 @@
+//! A `SeaweedFS` server that starts on first use and stops when the test process exits.
+
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use axum::http::Method;
+use tokio::sync::OnceCell;
+
+use super::s3_client::{BUCKET, send};
+use super::tokens::unique_name;
+
+/// Runs a command in the directory `$1` until standard input closes, then kills it and removes its files.
+/// The server always creates its gRPC sockets, `$2`, in `/tmp`.
+const SUPERVISOR: &str = r#"
+directory=$1 sockets=$2; shift 2
+cd "$directory" || exit
+trap '' INT
+"$@" >log 2>&1 &
+read -r _
+kill -9 $!; wait
+rm -rf "$directory" $sockets
+"#;
+
+struct Server {
+    endpoint: String,
+    /// Keeps the supervisor's standard input open.
+    _supervisor: Child,
+}
+
+/// Returns the URL of the shared server, or prints a notice and returns `None` if it is not installed.
+pub(crate) async fn endpoint() -> Option<&'static str> {
+    static SERVER: OnceCell<Server> = OnceCell::const_new();
+    let Some(program) = program() else {
+        assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "SeaweedFS is missing");
+        eprintln!("SKIPPED: SeaweedFS is not installed; set LEASEHOLD_TEST_WEED or add `weed` to PATH");
+        return None;
+    };
+    Some(&SERVER.get_or_init(|| start(program)).await.endpoint)
+}
+
+fn program() -> Option<PathBuf> {
+    if let Some(program) = std::env::var_os("LEASEHOLD_TEST_WEED") {
+        return std::fs::canonicalize(program).ok();
+    }
+    let path = std::env::var_os("PATH")?;
+    std::env::split_paths(&path).map(|directory| directory.join("weed")).find(|file| file.is_file())
+}
+
+async fn start(program: PathBuf) -> Server {
+    let directory = std::env::temp_dir().join(unique_name("leasehold-s3"));
+    std::fs::create_dir_all(&directory).unwrap();
+    let identities = r#"{"identities": [{"name": "anonymous", "actions": ["Admin"]}]}"#;
+    std::fs::write(directory.join("s3.json"), identities).unwrap();
+
+    // These ports are below the ephemeral range, so other tests cannot take them while the server starts.
+    let first = 10_000 + u16::try_from(std::process::id() % 1000).unwrap() * 8;
+    let mut ports = (first..32_768).filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
+    let (mut port_options, mut sockets, mut endpoint) = (Vec::new(), Vec::new(), String::new());
+    for service in ["master", "volume", "filer", "s3"] {
+        let (http, grpc) = (ports.next().unwrap(), ports.next().unwrap());
+        port_options.extend([format!("-{service}.port={http}"), format!("-{service}.port.grpc={grpc}")]);
+        sockets.push(format!("/tmp/seaweedfs-{service}-grpc-{grpc}.sock"));
+        endpoint = format!("http://127.0.0.1:{http}");
+    }
+
+    let mut command = Command::new("sh");
+    // The server reads credentials, proxies and configuration from the environment.
+    command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", &directory);
+    // Creating a second volume would block puts for the first 15 seconds.
+    command.env("WEED_MASTER_VOLUME_GROWTH_COPY_1", "1");
+    command.args(["-c", SUPERVISOR, "sh"]).arg(&directory).arg(sockets.join(" ")).arg(program);
+    command.args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false"]);
+    command.args(["-master.peers=none", "-master.volumeSizeLimitMB=64", "-volume.minFreeSpace=0"]);
+    command.args(["-s3", "-s3.config=s3.json", "-s3.iam=false", "-s3.port.iceberg=0"]);
+    command.args(["-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]).args(port_options);
+    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+    let server = Server { endpoint, _supervisor: command.spawn().unwrap() };
+
+    let deadline = Instant::now() + Duration::from_secs(60);
+    for (path, body) in [(BUCKET.to_owned(), ""), (format!("{BUCKET}/ready"), "ready")] {
+        let url = format!("{}/{path}", server.endpoint);
+        while !send(Method::PUT, &url, body).await.is_ok_and(|reply| reply.status().is_success()) {
+            let log = || std::fs::read_to_string(directory.join("log")).unwrap_or_default();
+            assert!(Instant::now() < deadline, "SeaweedFS did not start:\n{}", log());
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+    server
+}
