@@ -3,15 +3,18 @@
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
-use sqlx::{Error, Pool, SqlSafeStr};
+use sqlx::{AssertSqlSafe, Error, Pool, SqlSafeStr};
 
-use super::dialect::{Dialect, TxOptions};
+use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
-use super::transaction::{FenceContext, FencedTx, SqlClaim};
+use super::mark_table::MarkTable;
+use super::prune::prune;
+use super::transaction::{FenceContext, FencedTx, MAX_ATTEMPTS, SqlClaim};
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::token::Token;
@@ -19,8 +22,6 @@ use crate::verdict::Verdict;
 
 /// The maximum length of a resource name, set by the `resource` column in MySQL.
 const MAX_NAME_BYTES: usize = 1024;
-
-const MAX_CLAIM_ATTEMPTS: u32 = 16;
 
 /// A fence for data in a SQL database. It opens a [`FencedTx`] only for the newest token of a resource.
 ///
@@ -58,7 +59,7 @@ const MAX_CLAIM_ATTEMPTS: u32 = 16;
 ///    separate transaction.
 /// 2. Each transaction starts with a *mark check*, which requires the mark to equal the token and locks it
 ///    until the transaction ends. A newer holder's claim waits for that, so its reads see everything that
-///    was committed.
+///    was committed. Transactions that begin later wait for the claim.
 ///
 /// Statements outside a `FencedTx` are not fenced, and neither are effects outside the database.
 #[doc(alias = "DatabaseFence")]
@@ -85,7 +86,39 @@ impl<DB: Dialect> SqlFence<DB> {
         self
     }
 
-    /// Creates the `fence_mark` table if it does not exist, by running [`Dialect::MIGRATION`].
+    /// Keeps the marks in the `fence_mark` table of `schema`, which must exist. In MySQL this names a
+    /// database, and in SQLite an attached one. The name is quoted, so pass it as the catalog spells it.
+    ///
+    /// Services fence each other only if they use the same table. By default, PostgreSQL finds the table
+    /// through `search_path`, which can differ between roles. The fence logs a warning if it may.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")] {
+    /// let fence = PgFence::new("orders").schema("shop");
+    /// assert!(fence.migration().contains(r#"CREATE TABLE IF NOT EXISTS "shop".fence_mark"#));
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn schema(mut self, schema: &str) -> Self {
+        self.context.table = MarkTable::in_schema(schema, DB::SYNTAX.quote);
+        // The claims that a clone has made are in another table.
+        self.context.cache = Arc::default();
+        self
+    }
+
+    /// Returns [`Dialect::MIGRATION`] for this fence's [`schema`](Self::schema).
+    #[must_use]
+    pub fn migration(&self) -> String {
+        self.context.table.qualify(DB::MIGRATION)
+    }
+
+    /// Creates the `fence_mark` table if it does not exist.
+    ///
+    /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
+    /// call needs no right to create tables and waits for no transaction.
     ///
     /// # Errors
     ///
@@ -103,8 +136,62 @@ impl<DB: Dialect> SqlFence<DB> {
     /// ```
     #[doc(alias = "create_table")]
     pub async fn migrate(&self, pool: &Pool<DB>) -> Result<(), Error> {
-        let mut connection = pool.acquire().await?;
-        DB::execute(&mut connection, DB::MIGRATION.into_sql_str(), DB::Arguments::default()).await.map(drop)
+        let (mut connection, fence) = (pool.acquire().await?, self.clone());
+        let migrate = FinishOnDrop::new(async move {
+            let table = &fence.context.table;
+            if !DB::table_exists(&mut connection, table).await? {
+                let created =
+                    DB::execute_text(&mut connection, AssertSqlSafe(fence.migration()).into_sql_str());
+                // Despite IF NOT EXISTS, PostgreSQL fails if another session creates the table meanwhile.
+                if let Err(error) = created.await
+                    && !DB::table_exists(&mut connection, table).await.unwrap_or(false)
+                {
+                    return Err(error);
+                }
+            }
+            fence.check_table(&mut connection).await;
+            Ok(())
+        });
+        migrate.await
+    }
+
+    /// Deletes the marks of all tokens that were issued more than `age` ago, and returns their number.
+    ///
+    /// It applies to the whole table, not only to this fence's scope. It keeps the marks of plain tokens
+    /// (1, 2, 3, …), which have no age, and marks that an open transaction has locked.
+    ///
+    /// Fencing stays safe with any `age`: the table records the highest sequence that was deleted, and rejects
+    /// all clock-based tokens up to it as [`Stale`](FenceError::Stale). That includes a hold that is still
+    /// valid, so choose an `age` well above your longest hold. Version 0.1.0 ignores this record, so prune only
+    /// after every service that uses the table is upgraded.
+    ///
+    /// It works in transactions of 500 marks, and needs MySQL 8.0 or MariaDB 10.6 on those databases.
+    ///
+    /// # Errors
+    ///
+    /// Returns the database's error.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, some marks may have been deleted.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # use std::time::Duration;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, _) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// let fence = SqliteFence::new("orders");
+    /// let issued_in_2020 = Token::new("orders:42", 1_600_000_000_000_000, [1; 16])?;
+    /// fence.claim(&pool, &issued_in_2020).await?;
+    /// assert_eq!(fence.prune(&pool, Duration::from_secs(30 * 86_400)).await?, 1);
+    /// # } Ok(()) }
+    /// ```
+    #[doc(alias("cleanup", "delete_old_marks"))]
+    pub async fn prune(&self, pool: &Pool<DB>, age: Duration) -> Result<u64, Error> {
+        prune(pool, &self.context.table, age).await
     }
 
     /// Claims the token's resource, unless this fence already has, and begins a transaction.
@@ -171,7 +258,7 @@ impl<DB: Dialect> SqlFence<DB> {
         self.validate(token)?;
         if !self.is_confirmed(token) {
             let connection = pool.acquire().await.map_err(FenceError::Store)?;
-            self.claim_on(connection, token, None).await?;
+            self.claim_on(connection, &self.context.request(pool, token, None)).await?;
         }
         Ok(SqlClaim::new(&self.context, token))
     }
@@ -183,9 +270,14 @@ impl<DB: Dialect> SqlFence<DB> {
         timeout: Option<Duration>,
     ) -> Result<FencedTx<DB>, FenceError<Error>> {
         self.validate(token)?;
-        let options = TxOptions { isolation: self.context.isolation, timeout };
+        let request = self.context.request(pool, token, timeout);
         if self.context.sequential && !self.is_confirmed(token) {
-            let tx = DB::begin_with_claim(pool, token, options).await.map_err(FenceError::Store)?;
+            if self.needs_table_check() {
+                let (mut connection, fence) =
+                    (pool.acquire().await.map_err(FenceError::Store)?, self.clone());
+                FinishOnDrop::new(async move { fence.check_table(&mut connection).await }).await;
+            }
+            let tx = DB::begin_with_claim(&request).await.map_err(FenceError::Store)?;
             if let Some(tx) = tx {
                 // The claim is not committed yet. If it never is, the next mark check reports it as lost.
                 self.context.cache.record(token);
@@ -195,26 +287,36 @@ impl<DB: Dialect> SqlFence<DB> {
         // Use one connection for the claim and the transaction, because the pool spends a round trip on
         // testing each connection that it hands out or takes back.
         let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        let connection = self.claim_on(connection, token, timeout).await?;
-        SqlClaim::new(&self.context, token).begin_on(pool, connection, options).await
+        let connection = self.claim_on(connection, &request).await?;
+        SqlClaim::new(&self.context, token).begin_on(connection, &request).await
     }
 
     /// Raises the mark, unless this fence already has, and returns the connection.
     async fn claim_on(
         &self,
         mut connection: PoolConnection<DB>,
-        token: &Token,
-        timeout: Option<Duration>,
+        request: &Request<DB>,
     ) -> Result<PoolConnection<DB>, FenceError<Error>> {
-        if self.is_confirmed(token) {
+        if self.is_confirmed(&request.token) {
             return Ok(connection);
         }
-        let (fence, token) = (self.clone(), token.clone());
+        let (fence, request) = (self.clone(), request.clone());
         let claim = FinishOnDrop::new(async move {
-            fence.raise_mark(&mut connection, &token, timeout).await?;
+            fence.check_table(&mut connection).await;
+            fence.raise_mark(&mut connection, &request).await?;
             Ok(connection)
         });
         claim.await
+    }
+
+    fn needs_table_check(&self) -> bool {
+        !self.context.table.has_schema() && !self.context.table_checked.load(Ordering::Relaxed)
+    }
+
+    async fn check_table(&self, connection: &mut DB::Connection) {
+        if self.needs_table_check() && !self.context.table_checked.swap(true, Ordering::Relaxed) {
+            DB::warn_if_table_is_ambiguous(connection).await;
+        }
     }
 
     fn validate(&self, token: &Token) -> Result<(), FenceError<Error>> {
@@ -237,18 +339,18 @@ impl<DB: Dialect> SqlFence<DB> {
     async fn raise_mark(
         &self,
         connection: &mut DB::Connection,
-        token: &Token,
-        timeout: Option<Duration>,
+        request: &Request<DB>,
     ) -> Result<(), FenceError<Error>> {
+        let token = &request.token;
         for attempt in 1.. {
-            match DB::claim(connection, token, timeout).await {
+            match DB::claim(connection, request).await {
                 Ok(true) => break,
                 Ok(false) => {
-                    let mark = DB::fetch_mark(connection, DB::READ_MARK, token.resource()).await;
+                    let mark = DB::read_mark(connection, request).await;
                     FenceError::unless_claimed(token, mark.map_err(FenceError::Store)?)?;
                     break;
                 }
-                Err(error) if DB::is_conflict(&error) && attempt < MAX_CLAIM_ATTEMPTS => {}
+                Err(error) if DB::is_conflict(&error) && attempt < MAX_ATTEMPTS => {}
                 Err(error) => return Err(FenceError::Store(error)),
             }
         }
@@ -334,6 +436,7 @@ impl<DB: Dialect> fmt::Debug for SqlFence<DB> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SqlFence")
             .field("scope", &self.scope)
+            .field("table", &self.context.table.to_string())
             .field("isolation", &self.context.isolation)
             .finish_non_exhaustive()
     }

@@ -33,3 +33,16 @@ pub enum Isolation {
     /// SERIALIZABLE.
     Serializable,
 }
+
+impl Isolation {
+    /// Returns the level's name in SQL, or `None` for the default level.
+    #[cfg(any(feature = "postgres", feature = "mysql"))]
+    pub(super) const fn sql(self) -> Option<&'static str> {
+        match self {
+            Self::Inherited => None,
+            Self::ReadCommitted => Some("READ COMMITTED"),
+            Self::RepeatableRead => Some("REPEATABLE READ"),
+            Self::Serializable => Some("SERIALIZABLE"),
+        }
+    }
+}

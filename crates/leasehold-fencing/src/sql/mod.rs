@@ -6,7 +6,10 @@ mod dialect;
 mod fence;
 mod finish_on_drop;
 mod isolation;
+mod mark_table;
+mod prune;
 mod rows;
+mod statement;
 mod transaction;
 
 #[cfg(feature = "mysql")]

@@ -4,16 +4,22 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
 use sqlx::{Error, Pool, Transaction};
 
 use super::claim_cache::{ClaimCache, LostFlag};
-use super::dialect::{Dialect, TxOptions};
+use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
+use super::mark_table::MarkTable;
 use crate::error::FenceError;
 use crate::token::Token;
+
+/// How often a claim or a mark check is repeated after a conflict with another claim.
+pub(super) const MAX_ATTEMPTS: u32 = 16;
 
 /// The settings and state that a fence shares with its claims.
 #[derive(Clone, Default)]
@@ -21,7 +27,28 @@ pub(super) struct FenceContext {
     pub(super) isolation: Isolation,
     /// Whether the first transaction of a hold may contain the claim.
     pub(super) sequential: bool,
+    pub(super) table: MarkTable,
+    /// Whether the fence has checked that all roles find the same table.
+    pub(super) table_checked: Arc<AtomicBool>,
     pub(super) cache: Arc<ClaimCache>,
+}
+
+impl FenceContext {
+    pub(super) fn request<DB: Dialect>(
+        &self,
+        pool: &Pool<DB>,
+        token: &Token,
+        timeout: Option<Duration>,
+    ) -> Request<DB> {
+        Request {
+            pool: pool.clone(),
+            table: self.table.clone(),
+            token: token.clone(),
+            isolation: self.isolation,
+            sequential: self.sequential,
+            timeout,
+        }
+    }
 }
 
 /// A claim on a resource in a SQL database, used to open fenced transactions. It is cheap to clone.
@@ -86,25 +113,15 @@ impl<DB: Dialect> SqlClaim<DB> {
     /// ```
     pub async fn begin(&self, pool: &Pool<DB>) -> Result<FencedTx<DB>, FenceError<Error>> {
         let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        self.begin_on(pool, connection, TxOptions { isolation: self.context.isolation, timeout: None }).await
+        self.begin_on(connection, &self.context.request(pool, &self.token, None)).await
     }
 
     pub(super) async fn begin_on(
         &self,
-        pool: &Pool<DB>,
         connection: PoolConnection<DB>,
-        options: TxOptions,
+        request: &Request<DB>,
     ) -> Result<FencedTx<DB>, FenceError<Error>> {
-        let mut result = self.begin_and_check_mark(pool, connection, options).await;
-        if self.context.sequential && matches!(result, Err(FenceError::NoClaim { .. })) {
-            // The hold's first transaction may have just been dropped and still be committing its claim in
-            // the background. A mark that it inserted is not visible until then.
-            let connection = pool.acquire().await.map_err(FenceError::Store)?;
-            let wait = FinishOnDrop::new(DB::wait_for_first_mark(connection, self.token.resource().into()));
-            wait.await.map_err(FenceError::Store)?;
-            let connection = pool.acquire().await.map_err(FenceError::Store)?;
-            result = self.begin_and_check_mark(pool, connection, options).await;
-        }
+        let result = self.begin_and_check_mark(connection, request).await;
         if matches!(result, Err(FenceError::NoClaim { .. })) {
             // This must follow the last await. A caller that drops the future never sees the error, so its
             // next call has to report the loss again.
@@ -115,38 +132,50 @@ impl<DB: Dialect> SqlClaim<DB> {
 
     async fn begin_and_check_mark(
         &self,
-        pool: &Pool<DB>,
-        connection: PoolConnection<DB>,
-        options: TxOptions,
+        mut connection: PoolConnection<DB>,
+        request: &Request<DB>,
     ) -> Result<FencedTx<DB>, FenceError<Error>> {
-        let resource = self.token.resource().to_owned();
-        let begin = FinishOnDrop::new(async move {
-            let mut tx = DB::begin(connection, options).await?;
-            let mark = DB::fetch_mark(&mut tx, DB::LOCK_MARK, &resource).await;
-            Ok((tx, mark))
-        });
-        let (tx, mark) = begin.await.map_err(FenceError::Store)?;
-        match mark {
-            Ok(mark) => {
-                FenceError::unless_claimed(&self.token, mark)?;
-                // Check this after locking the mark: it may match only because another task noticed the
-                // loss and claimed again.
-                if self.lost.is_set() {
-                    return Err(FenceError::NoClaim { ours: self.token.clone() });
+        let no_claim = || FenceError::NoClaim { ours: self.token.clone() };
+        let mut failure = no_claim();
+        for _ in 0..MAX_ATTEMPTS {
+            DB::yield_to_claims(request).await;
+            let owned = request.clone();
+            let begin = FinishOnDrop::new(async move {
+                let mut tx = DB::begin(connection, owned.isolation, owned.timeout).await?;
+                let mark = DB::lock_mark(&mut tx, &owned).await;
+                Ok((tx, mark))
+            });
+            let (tx, mark) = begin.await.map_err(FenceError::Store)?;
+            failure = match mark {
+                Ok(Some(mark)) => {
+                    FenceError::unless_claimed(&self.token, Some(mark))?;
+                    // Check this after locking the mark: it may match only because another task noticed the
+                    // loss and claimed again.
+                    return if self.lost.is_set() {
+                        Err(no_claim())
+                    } else {
+                        Ok(FencedTx::new(tx, self.clone(), false))
+                    };
                 }
-                Ok(FencedTx::new(tx, self.clone(), false))
-            }
-            Err(error) if DB::is_conflict(&error) => {
-                // The mark changed after the snapshot was taken. Only claims change it, and this claim
-                // came before the snapshot, so the token is probably stale.
-                drop(tx);
-                let mut connection = pool.acquire().await.map_err(FenceError::Store)?;
-                let mark = DB::fetch_mark(&mut connection, DB::READ_MARK, self.token.resource()).await;
-                FenceError::unless_claimed(&self.token, mark.map_err(FenceError::Store)?)?;
-                Err(FenceError::Store(error))
-            }
-            Err(error) => Err(FenceError::Store(error)),
+                Ok(None) => no_claim(),
+                // The mark changed after the snapshot was taken.
+                Err(error) if DB::is_conflict(&error) => FenceError::Store(error),
+                Err(error) => return Err(FenceError::Store(error)),
+            };
+            // The mark is missing, or another claim interfered. That claim may yet fail, or may be this hold's
+            // own, so try again if the mark turns out to be the token's.
+            drop(tx);
+            let (mut next, owned) =
+                (request.pool.acquire().await.map_err(FenceError::Store)?, request.clone());
+            let read = FinishOnDrop::new(async move {
+                DB::wait_for_claims(&mut next, &owned).await?;
+                Ok((DB::read_mark(&mut next, &owned).await?, next))
+            });
+            let (mark, next) = read.await.map_err(FenceError::Store)?;
+            FenceError::unless_claimed(&self.token, mark)?;
+            connection = next;
         }
+        Err(failure)
     }
 }
 
@@ -347,7 +376,7 @@ impl FencedTx<sqlx::Postgres> {
     /// # Ok(()) }
     /// ```
     #[doc(alias("set_timeout", "statement_timeout"))]
-    pub async fn limit(&mut self, remaining: std::time::Duration) -> Result<(), Error> {
+    pub async fn limit(&mut self, remaining: Duration) -> Result<(), Error> {
         let has_only_claim = self.contains_claim && !self.used;
         super::dialect::postgres::set_timeouts(self.connection(), remaining, has_only_claim).await
     }

@@ -1,5 +1,6 @@
 //! The sqlx calls that are the same for every database.
 
+use sqlx::database::HasStatementCache;
 use sqlx::{
     Arguments, ColumnIndex, Database, Decode, Encode, Error, Executor, IntoArguments, Row, SqlStr, Type,
     query_with,
@@ -14,19 +15,28 @@ use crate::verdict::Mark;
 /// blanket implementation has them in one place. The trait is `pub` only because it is a supertrait of
 /// [`Dialect`](crate::Dialect); other crates cannot name it.
 pub trait Driver: Database {
-    /// Runs a statement that returns no rows.
+    /// Runs statements without preparing them.
+    fn execute_text(
+        connection: &mut Self::Connection,
+        sql: SqlStr,
+    ) -> impl Future<Output = Result<Self::QueryResult, Error>> + Send;
+
+    /// Runs a statement that returns no rows. If `cache` is set, the connection keeps it prepared.
     fn execute(
         connection: &mut Self::Connection,
         sql: SqlStr,
         arguments: Self::Arguments,
+        cache: bool,
     ) -> impl Future<Output = Result<Self::QueryResult, Error>> + Send;
 
-    /// Runs a query and returns its first row.
-    fn fetch_optional(
+    /// Like `execute`, but returns the rows. It reads all of them, because SQLite commits an `UPDATE …
+    /// RETURNING` only after the last one.
+    fn fetch_all(
         connection: &mut Self::Connection,
         sql: SqlStr,
         arguments: Self::Arguments,
-    ) -> impl Future<Output = Result<Option<Self::Row>, Error>> + Send;
+        cache: bool,
+    ) -> impl Future<Output = Result<Vec<Self::Row>, Error>> + Send;
 
     /// Appends the token's sequence to `arguments`.
     fn add_sequence(arguments: &mut Self::Arguments, token: &Token) -> Result<(), Error>;
@@ -36,30 +46,43 @@ pub trait Driver: Database {
 
     /// Decodes a row whose columns are the sequence and the holder. A negative sequence means that the row was never claimed.
     fn decode_mark(row: &Self::Row) -> Result<Option<Mark>, Error>;
+
+    /// Decodes a row whose columns are the resource and the sequence.
+    fn decode_resource(row: &Self::Row) -> Result<(String, i64), Error>;
 }
 
-impl<DB: Database> Driver for DB
+impl<DB: Database + HasStatementCache> Driver for DB
 where
     for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
     DB::Arguments: IntoArguments<DB>,
     i64: for<'a> Encode<'a, DB> + for<'a> Decode<'a, DB> + Type<DB>,
     Vec<u8>: for<'a> Encode<'a, DB> + for<'a> Decode<'a, DB> + Type<DB>,
+    String: for<'a> Decode<'a, DB>,
     usize: ColumnIndex<DB::Row>,
 {
+    fn execute_text(
+        connection: &mut DB::Connection,
+        sql: SqlStr,
+    ) -> impl Future<Output = Result<DB::QueryResult, Error>> + Send {
+        connection.execute(sql)
+    }
+
     fn execute(
         connection: &mut DB::Connection,
         sql: SqlStr,
         arguments: DB::Arguments,
+        cache: bool,
     ) -> impl Future<Output = Result<DB::QueryResult, Error>> + Send {
-        connection.execute(query_with(sql, arguments))
+        connection.execute(query_with(sql, arguments).persistent(cache))
     }
 
-    fn fetch_optional(
+    fn fetch_all(
         connection: &mut DB::Connection,
         sql: SqlStr,
         arguments: DB::Arguments,
-    ) -> impl Future<Output = Result<Option<DB::Row>, Error>> + Send {
-        connection.fetch_optional(query_with(sql, arguments))
+        cache: bool,
+    ) -> impl Future<Output = Result<Vec<DB::Row>, Error>> + Send {
+        connection.fetch_all(query_with(sql, arguments).persistent(cache))
     }
 
     fn add_sequence(arguments: &mut DB::Arguments, token: &Token) -> Result<(), Error> {
@@ -76,6 +99,11 @@ where
         let holder =
             holder.try_into().map_err(|_| Error::Decode("the stored holder is not 16 bytes long".into()))?;
         Ok(Some(Mark::new(sequence, holder)))
+    }
+
+    fn decode_resource(row: &DB::Row) -> Result<(String, i64), Error> {
+        // Unchecked, because MySQL stores the name in a binary column.
+        Ok((row.try_get_unchecked(0_usize)?, row.try_get(1_usize)?))
     }
 }
 

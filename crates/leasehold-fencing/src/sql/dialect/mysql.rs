@@ -1,24 +1,18 @@
 //! The statements for MySQL and MariaDB.
 
+use std::fmt::Write as _;
 use std::time::Duration;
 
+use futures_util::TryStreamExt as _;
 use sqlx::mysql::MySqlDatabaseError;
 use sqlx::pool::PoolConnection;
-use sqlx::{Error, MySql, MySqlConnection, SqlSafeStr, Transaction, query, raw_sql};
+use sqlx::{AssertSqlSafe, Either, Error, MySql, MySqlConnection, SqlSafeStr, Transaction, query, raw_sql};
 
-use super::driver::signed_sequence;
-use super::traits::{Dialect, RowSyntax, Statements, TxOptions, ended_early};
+use super::driver::Driver as _;
+use super::traits::{Dialect, Request, Statements, Syntax, ended_early};
 use crate::sql::isolation::Isolation;
-use crate::token::Token;
-
-/// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`
-/// clause, and `IF()` in its assignments depends on their order. A token equal to the mark does not match
-/// the condition, so it does not matter how the server counts unchanged rows.
-const RAISE_MARK: &str = "UPDATE fence_mark SET seq = ?, holder = ? WHERE resource = ? AND seq < ?";
-
-/// `IGNORE` tolerates a row that was inserted concurrently. It would also truncate a long name, so the
-/// fence checks the length first.
-const INSERT_MARK: &str = "INSERT IGNORE INTO fence_mark (resource, seq, holder) VALUES (?, ?, ?)";
+use crate::sql::mark_table::MarkTable;
+use crate::verdict::Mark;
 
 /// Some errors roll back the whole transaction, and the session then continues without the lock on the
 /// mark. The savepoint disappears too, which lets the commit detect this.
@@ -37,6 +31,33 @@ fn error_number(error: &Error) -> Option<u16> {
     error.as_database_error()?.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number)
 }
 
+fn literal(bytes: &[u8]) -> String {
+    let hex = bytes.iter().fold(String::new(), |mut hex, byte| {
+        let _infallible = write!(hex, "{byte:02x}");
+        hex
+    });
+    format!("X'{hex}'")
+}
+
+/// Runs `sql` in a transaction of its own, in one round trip. Returns the mark that it selects, if any, and
+/// the number of rows that it changes.
+///
+/// With `autocommit = 0`, a bare statement would use the snapshot that the connection's previous user left
+/// open, and would keep its locks while the connection is in the pool.
+async fn run_and_commit(connection: &mut MySqlConnection, sql: &str) -> Result<(Option<Mark>, u64), Error> {
+    let results = raw_sql(AssertSqlSafe(format!("BEGIN; {sql}; COMMIT"))).fetch_many(&mut *connection);
+    let outcome = results.try_fold((None, 0), async |(mark, changed), result| match result {
+        Either::Left(result) => Ok((mark, changed + result.rows_affected())),
+        Either::Right(row) => Ok((MySql::decode_mark(&row)?, changed)),
+    });
+    let outcome = outcome.await;
+    if outcome.is_err() {
+        // If this fails too, the connection is broken and the pool discards it.
+        let _ = raw_sql("ROLLBACK").execute(connection).await;
+    }
+    outcome
+}
+
 impl Dialect for MySql {
     const MIGRATION: &'static str = include_str!("../../../migrations/mysql.sql");
 }
@@ -45,64 +66,99 @@ impl Statements for MySql {
     /// Binary, because MySQL's text collations ignore case and trailing spaces.
     type ResourceColumn = Vec<u8>;
 
-    const READ_MARK: &'static str = "SELECT seq, holder FROM fence_mark WHERE resource = ?";
-
-    /// Uses the syntax that both MySQL and MariaDB accept. A locking read sees the latest commit at every
-    /// isolation level, and the transaction's snapshot starts at the first plain read after it.
-    const LOCK_MARK: &'static str =
-        "SELECT seq, holder FROM fence_mark WHERE resource = ? LOCK IN SHARE MODE";
-
-    const ROW_SYNTAX: RowSyntax = RowSyntax {
+    const SYNTAX: Syntax = Syntax {
+        quote: "`",
+        skip_locked: " FOR UPDATE SKIP LOCKED",
         numbered_placeholders: false,
+        question_mark_placeholders: true,
         has_returning: false,
         lock_clause: " LOCK IN SHARE MODE",
         column_types: ["BIGINT NOT NULL DEFAULT -1", "BINARY(16) NOT NULL DEFAULT ''"],
     };
 
-    async fn claim(
-        connection: &mut MySqlConnection,
-        token: &Token,
-        _: Option<Duration>,
-    ) -> Result<bool, Error> {
-        let (sequence, holder) = (signed_sequence(token), token.holder());
-        // Another claim can insert the row between the read and the INSERT. Marks are never deleted, so
-        // the second attempt then finds a row to update.
+    /// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`
+    /// clause, and `IF()` in its assignments depends on their order. `InnoDB` grants row locks in order, so
+    /// later transactions wait behind the `UPDATE`.
+    async fn claim(connection: &mut MySqlConnection, request: &Request<Self>) -> Result<bool, Error> {
+        let Request { table, token, .. } = request;
+        let (resource, holder) = (literal(token.resource().as_bytes()), literal(&token.holder()));
+        let sequence = token.sequence();
+        // Another claim can insert the row between the read and the INSERT. The second attempt then finds a
+        // row to update.
         for _ in 0..2 {
             // Read first, because an UPDATE locks the row before it compares and would wait for other
             // transactions of the same hold.
-            let changed = match Self::fetch_mark(connection, Self::READ_MARK, token.resource()).await? {
-                Some(mark) if mark.sequence() >= token.sequence() => return Ok(false),
-                Some(_) => {
-                    let raise = query(RAISE_MARK).bind(sequence).bind(holder.as_slice());
-                    raise.bind(token.resource().as_bytes()).bind(sequence).execute(&mut *connection).await?
-                }
-                None => {
-                    let insert = query(INSERT_MARK).bind(token.resource().as_bytes()).bind(sequence);
-                    insert.bind(holder.as_slice()).execute(&mut *connection).await?
-                }
+            let mark = Self::read_mark(connection, request).await?;
+            let write = match mark {
+                Some(mark) if mark.sequence() >= sequence => return Ok(mark == token.mark()),
+                Some(_) => format!(
+                    "UPDATE {table} SET seq = {sequence}, holder = {holder} \
+                     WHERE resource = {resource} AND seq < {sequence}"
+                ),
+                // IGNORE would also truncate a long name, so the fence checks the length first.
+                None => format!(
+                    "INSERT IGNORE INTO {table} (resource, seq, holder) VALUES ({resource}, {sequence}, {holder})"
+                ),
             };
-            if changed.rows_affected() > 0 {
+            let (_, changed) = run_and_commit(connection, &write).await?;
+            // After an INSERT, read again: a newer mark may have been written and pruned since the first read.
+            if changed > 0 && mark.is_some() {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
+    async fn read_mark(
+        connection: &mut MySqlConnection,
+        request: &Request<Self>,
+    ) -> Result<Option<Mark>, Error> {
+        let Request { table, token, .. } = request;
+        let read = table.read_mark(&literal(token.resource().as_bytes()), &token.sequence().to_string());
+        Ok(run_and_commit(connection, &read).await?.0)
+    }
+
     async fn begin(
-        mut connection: PoolConnection<Self>,
-        options: TxOptions,
+        connection: PoolConnection<Self>,
+        isolation: Isolation,
+        _: Option<Duration>,
     ) -> Result<Transaction<'static, Self>, Error> {
-        let begin = Some(BEGIN.into_sql_str());
-        let level = match options.isolation {
-            Isolation::Inherited => return Transaction::begin(connection, begin).await,
-            Isolation::ReadCommitted => "SET TRANSACTION ISOLATION LEVEL READ COMMITTED",
-            Isolation::RepeatableRead => "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
-            Isolation::Serializable => "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE",
-        };
         // Without SESSION, the level applies only to the next transaction, so the pooled connection is
-        // unaffected.
-        query(level).execute(&mut *connection).await?;
-        Transaction::begin(connection, begin).await
+        // unaffected. It cannot be set in a transaction, and with `autocommit = 0` one may be open. BEGIN
+        // would commit that too.
+        let begin = isolation.sql().map_or_else(
+            || BEGIN.into_sql_str(),
+            |level| {
+                AssertSqlSafe(format!("COMMIT; SET TRANSACTION ISOLATION LEVEL {level}; {BEGIN}"))
+                    .into_sql_str()
+            },
+        );
+        Transaction::begin(connection, Some(begin)).await
+    }
+
+    /// Uses the syntax that both MySQL and MariaDB accept. A locking read sees the latest commit at every
+    /// isolation level, and the transaction's snapshot starts at the first plain read after it.
+    async fn lock_mark(
+        connection: &mut MySqlConnection,
+        request: &Request<Self>,
+    ) -> Result<Option<Mark>, Error> {
+        let Request { table, token, .. } = request;
+        let lock = format!("SELECT seq, holder FROM {table} WHERE resource = ? LOCK IN SHARE MODE");
+        let row =
+            query(AssertSqlSafe(lock)).bind(token.resource().as_bytes()).fetch_optional(connection).await?;
+        row.map_or(Ok(None), |row| Self::decode_mark(&row))
+    }
+
+    fn raise_floor(table: &MarkTable, sequence: i64) -> String {
+        format!(
+            "INSERT INTO {table} (resource, seq, holder) VALUES ('', {sequence}, '') \
+             ON DUPLICATE KEY UPDATE seq = GREATEST(seq, {sequence})"
+        )
+    }
+
+    /// Without the hint, the server may scan the table and wait for each locked row.
+    fn delete_by_key(table: &MarkTable) -> String {
+        format!("DELETE {table} FROM {table} FORCE INDEX (PRIMARY)")
     }
 
     async fn commit(mut tx: Transaction<'static, Self>) -> Result<(), Error> {

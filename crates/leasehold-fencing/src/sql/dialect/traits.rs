@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
-use sqlx::{Arguments, Database, Encode, Error, Pool, SqlSafeStr, SqlStr, Transaction, Type};
+use sqlx::{AssertSqlSafe, Database, Encode, Error, Pool, SqlSafeStr, Transaction, Type};
 
 use super::driver::Driver;
 use crate::sql::isolation::Isolation;
+use crate::sql::mark_table::MarkTable;
 use crate::token::Token;
 use crate::verdict::Mark;
 
@@ -36,43 +37,83 @@ pub trait Statements: Driver {
     /// The type of the `resource` column.
     type ResourceColumn: From<String> + for<'q> Encode<'q, Self> + Type<Self>;
 
-    /// Selects the sequence and holder of one resource.
-    const READ_MARK: &'static str;
+    /// The syntax of the statements that all databases share.
+    const SYNTAX: Syntax;
 
-    /// Like `READ_MARK`, but reads the latest mark and takes a shared lock until the transaction ends.
-    /// Other transactions of the same hold can take the same lock, but no claim can raise the mark.
-    const LOCK_MARK: &'static str;
+    /// Returns whether the table exists, without needing the right to create it.
+    fn table_exists(
+        connection: &mut Self::Connection,
+        table: &MarkTable,
+    ) -> impl Future<Output = Result<bool, Error>> + Send {
+        async move {
+            let probe = AssertSqlSafe(format!("SELECT 1 FROM {table} WHERE 1 = 0")).into_sql_str();
+            match Self::execute_text(connection, probe).await {
+                Ok(_) => Ok(true),
+                // If the cause is not a missing table, the attempt to create it reports the cause.
+                Err(Error::Database(_)) => Ok(false),
+                Err(error) => Err(error),
+            }
+        }
+    }
 
-    /// The syntax used by row-level fences.
-    const ROW_SYNTAX: RowSyntax;
+    /// Logs a warning if another role could resolve the unqualified table name to another table.
+    fn warn_if_table_is_ambiguous(_: &mut Self::Connection) -> impl Future<Output = ()> + Send {
+        async {}
+    }
 
-    /// Atomically records the token if it is newer than the mark, and commits. Returns whether it was
-    /// recorded. If not, the caller reads the mark to find out why.
+    /// Atomically records the token if it is newer than the mark, and commits. Returns `true` if the token
+    /// is known to be accepted. Otherwise the caller reads the mark.
     ///
-    /// Waits at most `timeout` for a lock, if the database can apply that without another round trip.
-    ///
-    /// Must not wait if the mark already equals the token. Another transaction of the same hold may have
-    /// locked the mark, and may be waiting for this call.
+    /// Waits for the transactions that have locked the mark, but not for those that begin later. Must not
+    /// wait if the mark already equals the token. Another transaction of the same hold may have locked the
+    /// mark, and may be waiting for this call.
     fn claim(
         connection: &mut Self::Connection,
-        token: &Token,
-        timeout: Option<Duration>,
+        request: &Request<Self>,
     ) -> impl Future<Output = Result<bool, Error>> + Send;
+
+    /// Runs [`MarkTable::read_mark`] in a transaction of its own.
+    fn read_mark(
+        connection: &mut Self::Connection,
+        request: &Request<Self>,
+    ) -> impl Future<Output = Result<Option<Mark>, Error>> + Send;
 
     /// Begins a transaction.
     fn begin(
         connection: PoolConnection<Self>,
-        options: TxOptions,
+        isolation: Isolation,
+        timeout: Option<Duration>,
     ) -> impl Future<Output = Result<Transaction<'static, Self>, Error>> + Send + 'static;
 
     /// Begins a transaction that contains the claim. Returns `None` if that would be unsafe or the token
     /// is not newer than the mark. The caller then claims in a separate transaction.
     fn begin_with_claim(
-        _: &Pool<Self>,
-        _: &Token,
-        _: TxOptions,
+        _: &Request<Self>,
     ) -> impl Future<Output = Result<Option<Transaction<'static, Self>>, Error>> + Send {
         async { Ok(None) }
+    }
+
+    /// Called before each fenced transaction, for a database whose own locks would let it overtake a claim.
+    fn yield_to_claims(_: &Request<Self>) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// Reads the latest mark and takes a shared lock until the transaction ends. Other transactions of the
+    /// same hold can take the same lock, but no claim can raise the mark.
+    ///
+    /// Returns `None` if there is no mark. It may also do so if a claim is in progress, and
+    /// [`wait_for_claims`](Self::wait_for_claims) then waits for that claim.
+    fn lock_mark(
+        connection: &mut Self::Connection,
+        request: &Request<Self>,
+    ) -> impl Future<Output = Result<Option<Mark>, Error>> + Send;
+
+    /// Waits, outside a transaction, for the claims that made `lock_mark` return `None`.
+    fn wait_for_claims(
+        _: &mut Self::Connection,
+        _: &Request<Self>,
+    ) -> impl Future<Output = Result<(), Error>> + Send {
+        async { Ok(()) }
     }
 
     /// Commits, and fails if an earlier error has aborted the transaction. A plain commit in sqlx can
@@ -86,12 +127,12 @@ pub trait Statements: Driver {
         tx.rollback()
     }
 
-    /// Waits for any open transaction that is inserting the resource's first mark.
-    fn wait_for_first_mark(
-        _: PoolConnection<Self>,
-        _: String,
-    ) -> impl Future<Output = Result<(), Error>> + Send + 'static {
-        async { Ok(()) }
+    /// Returns a statement that sets the floor of `table` to at least `sequence`.
+    fn raise_floor(table: &MarkTable, sequence: i64) -> String;
+
+    /// Returns the start of a `DELETE` that visits only the rows which its `WHERE` clause names by key.
+    fn delete_by_key(table: &MarkTable) -> String {
+        format!("DELETE FROM {table}")
     }
 
     /// Returns how many rows a statement matched, whether or not it changed them.
@@ -101,27 +142,9 @@ pub trait Statements: Driver {
     /// failure.
     fn is_conflict(error: &Error) -> bool;
 
-    /// Runs a row-level statement that returns at most one row.
-    fn fetch_row(
-        connection: &mut Self::Connection,
-        sql: SqlStr,
-        arguments: Self::Arguments,
-    ) -> impl Future<Output = Result<Option<Self::Row>, Error>> + Send {
-        Self::fetch_optional(connection, sql, arguments)
-    }
-
-    /// Runs `READ_MARK` or `LOCK_MARK`.
-    fn fetch_mark(
-        connection: &mut Self::Connection,
-        sql: &'static str,
-        resource: &str,
-    ) -> impl Future<Output = Result<Option<Mark>, Error>> + Send {
-        async move {
-            let mut arguments = Self::Arguments::default();
-            arguments.add(Self::ResourceColumn::from(resource.to_owned())).map_err(Error::Encode)?;
-            let row = Self::fetch_optional(connection, sql.into_sql_str(), arguments).await?;
-            row.map_or(Ok(None), |row| Self::decode_mark(&row))
-        }
+    /// Returns whether a statement may be prepared under a name and kept for later transactions.
+    fn may_cache_statements(_: &Self::Connection) -> bool {
+        true
     }
 }
 
@@ -134,20 +157,35 @@ pub(super) fn ended_early() -> Error {
     )
 }
 
-/// The options for beginning a transaction.
-#[derive(Debug, Clone, Copy)]
+/// A token and the settings of the fence that uses it.
 #[cfg_attr(not(feature = "postgres"), allow(dead_code, reason = "only PostgreSQL reads every field"))]
-pub struct TxOptions {
+pub struct Request<DB: Database> {
+    pub(in crate::sql) pool: Pool<DB>,
+    pub(in crate::sql) table: MarkTable,
+    pub(in crate::sql) token: Token,
     pub(in crate::sql) isolation: Isolation,
-    /// The limit for each statement and each idle period. PostgreSQL only.
+    pub(in crate::sql) sequential: bool,
+    /// The limit for each statement, lock wait and idle period. PostgreSQL only.
     pub(in crate::sql) timeout: Option<Duration>,
 }
 
-/// The syntax in which the row-level statements differ between databases.
+impl<DB: Database> Clone for Request<DB> {
+    fn clone(&self) -> Self {
+        Self { pool: self.pool.clone(), table: self.table.clone(), token: self.token.clone(), ..*self }
+    }
+}
+
+/// The syntax in which shared statements differ between databases.
 #[derive(Debug, Clone, Copy)]
-pub struct RowSyntax {
+pub struct Syntax {
+    /// The character that delimits an identifier.
+    pub(in crate::sql) quote: &'static str,
+    /// The clause that makes a `SELECT` lock its rows for deletion, and skip rows that are locked.
+    pub(in crate::sql) skip_locked: &'static str,
     /// Whether placeholders are written `$3` rather than `?`.
     pub(in crate::sql) numbered_placeholders: bool,
+    /// Whether a statement can also use `?` and `?3`.
+    pub(in crate::sql) question_mark_placeholders: bool,
     /// Whether `UPDATE … RETURNING` is supported.
     pub(in crate::sql) has_returning: bool,
     /// The clause that makes a `SELECT` see the latest commit instead of the transaction's snapshot.

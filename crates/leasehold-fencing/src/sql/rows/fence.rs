@@ -80,7 +80,7 @@ impl<DB: Dialect> RowFence<DB> {
     /// ```
     #[must_use]
     pub fn migration(&self) -> [String; 2] {
-        let [sequence, holder] = DB::ROW_SYNTAX.column_types;
+        let [sequence, holder] = DB::SYNTAX.column_types;
         let table = self.table.name;
         [
             format!("ALTER TABLE {table} ADD COLUMN fence_seq {sequence}"),
@@ -124,7 +124,8 @@ impl<DB: Dialect> RowFence<DB> {
     where
         K: for<'q> Encode<'q, DB> + Type<DB> + Clone + Send + Sync,
     {
-        if !self.table.claim::<DB, K>(token, key.clone())?.execute(connection).await? {
+        let claim = self.table.claim::<DB, K>(token, key.clone())?;
+        if claim.execute(connection).await.map_err(FenceError::Store)? == 0 {
             self.table.check_mark::<DB, K>(connection, token, key.clone()).await?;
         }
         Ok(RowClaim::new(self.table.clone(), token, key))
@@ -166,7 +167,7 @@ impl<DB: Dialect> RowFence<DB> {
         K: for<'q> Encode<'q, DB> + Type<DB> + Clone + Send + Sync,
         T: for<'r> FromRow<'r, DB::Row>,
     {
-        let statement = if DB::ROW_SYNTAX.has_returning {
+        let statement = if DB::SYNTAX.has_returning {
             let mut claim = self.table.claim::<DB, K>(token, key.clone())?;
             claim.push(&format!(" RETURNING {columns}"));
             claim
@@ -174,7 +175,7 @@ impl<DB: Dialect> RowFence<DB> {
             self.claim(connection, token, key.clone()).await?;
             self.table.select(columns, key.clone())?
         };
-        let Some(row) = statement.fetch(connection).await? else {
+        let Some(row) = statement.fetch(connection).await.map_err(FenceError::Store)?.pop() else {
             self.table.check_mark::<DB, K>(connection, token, key).await?;
             return Err(FenceError::NoSuchRow { ours: token.clone() });
         };

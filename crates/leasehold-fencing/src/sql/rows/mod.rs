@@ -1,7 +1,7 @@
 //! Row-level fencing: each row stores its own mark.
 
 mod fence;
-mod statement;
+mod placeholders;
 mod table;
 mod update;
 

@@ -2,10 +2,10 @@
 
 use sqlx::{Encode, Error, Type};
 
-use super::statement::Statement;
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::sql::dialect::Dialect;
+use crate::sql::statement::Statement;
 use crate::token::Token;
 
 #[derive(Clone)]
@@ -43,9 +43,10 @@ impl Table {
     where
         K: for<'q> Encode<'q, DB> + Type<DB>,
     {
-        let mut statement = Statement::new(format!("SELECT {columns} FROM {}", self.name));
+        // The line break ends any comment in `columns`.
+        let mut statement = Statement::new(format!("SELECT {columns}\nFROM {}", self.name));
         statement.where_key(self.key_column, key)?;
-        statement.push(DB::ROW_SYNTAX.lock_clause);
+        statement.push(DB::SYNTAX.lock_clause);
         Ok(statement)
     }
 
@@ -60,7 +61,8 @@ impl Table {
     where
         K: for<'q> Encode<'q, DB> + Type<DB>,
     {
-        let row = self.select::<DB, K>("fence_seq, fence_holder", key)?.fetch(connection).await?;
+        let select = self.select::<DB, K>("fence_seq, fence_holder", key)?;
+        let row = select.fetch(connection).await.map_err(FenceError::Store)?.pop();
         let Some(row) = row else { return Err(FenceError::NoSuchRow { ours: token.clone() }) };
         FenceError::unless_claimed(token, DB::decode_mark(&row).map_err(FenceError::Store)?)
     }

@@ -5,10 +5,11 @@ use std::marker::PhantomData;
 
 use sqlx::{Arguments, Encode, Error, Type};
 
-use super::statement::Statement;
+use super::placeholders;
 use super::table::Table;
 use crate::error::FenceError;
 use crate::sql::dialect::Dialect;
+use crate::sql::statement::Statement;
 use crate::token::Token;
 
 /// A claim on one row, returned by [`RowFence::claim`](crate::RowFence::claim).
@@ -90,7 +91,9 @@ impl<DB: Dialect, K> RowUpdate<DB, K> {
         Self { table, token: token.clone(), key, assignments, raises_mark, arguments, bind_error: None }
     }
 
-    /// Binds the value of the next placeholder, like sqlx's `Query::bind`.
+    /// Binds the next value, like sqlx's `Query::bind`.
+    ///
+    /// Placeholders are `$1` in PostgreSQL, `?` in MySQL, and `?`, `?1` or `$1` in SQLite.
     pub fn bind<'q, T: Encode<'q, DB> + Type<DB>>(mut self, value: T) -> Self {
         if let Err(error) = self.arguments.add(value) {
             self.bind_error.get_or_insert(Error::Encode(error));
@@ -103,7 +106,8 @@ impl<DB: Dialect, K> RowUpdate<DB, K> {
     /// # Errors
     ///
     /// Returns the errors of [`RowFence::claim`](crate::RowFence::claim), or
-    /// [`NoClaim`](FenceError::NoClaim) if the claim was rolled back.
+    /// [`NoClaim`](FenceError::NoClaim) if the claim was rolled back. A placeholder without a value is a
+    /// [`Store`](FenceError::Store) error.
     ///
     /// # Cancel safety
     ///
@@ -116,7 +120,9 @@ impl<DB: Dialect, K> RowUpdate<DB, K> {
             return Err(FenceError::Store(error));
         }
         self.table.scope.check(&self.token)?;
-        let update = format!("UPDATE {} SET {}", self.table.name, self.assignments);
+        placeholders::check::<DB>(self.assignments, self.arguments.len()).map_err(FenceError::Store)?;
+        // The line break ends any comment in the assignments.
+        let update = format!("UPDATE {} SET {}\n", self.table.name, self.assignments);
         let mut statement = Statement::<DB>::with_arguments(update, self.arguments);
         if self.raises_mark {
             statement.push(", ");
@@ -128,7 +134,7 @@ impl<DB: Dialect, K> RowUpdate<DB, K> {
         } else {
             statement.and_mark_equals(&self.token)?;
         }
-        if statement.execute(connection).await? {
+        if statement.execute(connection).await.map_err(FenceError::Store)? > 0 {
             return Ok(());
         }
         self.table.check_mark::<DB, K>(connection, &self.token, self.key).await?;

@@ -1,9 +1,17 @@
-//! Tests the SQL fences on PostgreSQL, MariaDB and SQLite.
+//! Tests the SQL fences on PostgreSQL, MariaDB, MySQL and SQLite.
 
 mod claims;
 mod commit;
 mod conformance;
 mod crashes;
+mod migrate;
+mod mysql;
 mod paused_holder;
+mod pgbouncer;
+mod plain_sql;
+mod prune;
 mod rows;
+mod schema;
 mod sequential;
+mod starvation;
+mod upgrade;

@@ -102,3 +102,63 @@ async fn runs_in_a_spawned_task() {
     });
     assert_eq!(task.await.unwrap(), (9,));
 }
+
+#[tokio::test]
+async fn binds_every_placeholder_style_in_sqlite() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    query("INSERT INTO register (name, value) VALUES ('1', 0), ('2', 0)").execute(&pool).await.unwrap();
+    let (stock, ours) = (SqliteRowFence::new("orders", "register", "name"), token("orders:1", 7, 1));
+    let mut connection = pool.acquire().await.unwrap();
+    let claim = stock.claim(&mut connection, &ours, "1").await.unwrap();
+    let styles = [
+        "value = ? - ?",
+        "value = $1 - $2",
+        "value = ?1 - ?2",
+        "value = -$2 + $1",
+        "value = -?2 + ?1",
+        "value = $1 - $2 + $2 - $2",
+        "value = ? - ? -- isn't this $9?",
+        "value = ? - ? /* ? */ + length('?''$9') - 4",
+    ];
+    for (round, assignments) in (1..).zip(styles) {
+        for update in [claim.set(assignments), stock.set(&ours, "1", assignments)] {
+            query("UPDATE register SET value = 0").execute(&pool).await.unwrap();
+            let result = update.bind(100).bind(round).execute(&mut connection).await;
+            assert!(result.is_ok(), "{assignments}: {result:?}");
+            let values = query_scalar::<_, i32>("SELECT value FROM register ORDER BY name").fetch_all(&pool);
+            assert_eq!(values.await.unwrap(), [100 - round, 0], "{assignments}");
+        }
+    }
+}
+
+/// The placeholder would otherwise take the value of the key or the mark.
+#[tokio::test]
+async fn rejects_a_placeholder_without_a_value() {
+    let (ours, insert) = (token("orders:1", 7, 1), "INSERT INTO register (name, value) VALUES ('1', 0)");
+    let check = |result: Result<(), FenceError<sqlx::Error>>| {
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains("need 2 values, but 1 were bound"), "{error}");
+    };
+    if let Some((pool, _database)) = databases::sqlite().await {
+        query(insert).execute(&pool).await.unwrap();
+        for assignments in ["value = ? + ?", "value = $1 + $2", "value = ?2"] {
+            let update = SqliteRowFence::new("orders", "register", "name").set(&ours, "1", assignments);
+            check(update.bind(1).execute(&mut pool.acquire().await.unwrap()).await);
+        }
+    }
+    if let Some((pool, _database)) = databases::postgres().await {
+        query(insert).execute(&pool).await.unwrap();
+        let stock = PgRowFence::new("orders", "register", "name");
+        let mut connection = pool.acquire().await.unwrap();
+        check(stock.set(&ours, "1", "value = $1 + $2").bind(1).execute(&mut connection).await);
+        // None of these is a placeholder.
+        for assignments in [
+            "value = $1 + ('{}'::jsonb ? 'a')::int",
+            "value = $1 + length($$ $2 $$)",
+            r"value = $1 + length(E'\' $2')",
+            "value = $1 + (SELECT a$2 FROM (SELECT 1 AS a$2) b) -- $3",
+        ] {
+            stock.set(&ours, "1", assignments).bind(1).execute(&mut connection).await.unwrap();
+        }
+    }
+}

@@ -207,16 +207,16 @@ async fn sees_writes_committed_while_the_claim_waited() {
     }
 }
 
-/// Names that would need escaping are claimed in a separate transaction.
+/// The name is a literal in the statement.
 #[tokio::test]
 async fn handles_special_characters_in_names() {
     let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders").sequential();
     let names = ["$1 é\n;--", "it's", "\\", "\\'); DROP TABLE fence_mark; --"];
-    for (name, committed_mark) in names.into_iter().zip([None, Some(7), Some(7), Some(7)]) {
+    for name in names {
         let ours = token(&format!("orders/{name}"), 7, 1);
         let tx = fence.begin(&pool, &ours).await.unwrap();
-        assert_eq!(mark(&pool, ours.resource()).await, committed_mark, "{name}");
+        assert_eq!(mark(&pool, ours.resource()).await, None, "{name}");
         tx.commit().await.unwrap();
         assert_eq!(mark(&pool, ours.resource()).await, Some(7), "{name}");
         fence.begin(&pool, &ours).await.unwrap().commit().await.unwrap();

@@ -62,8 +62,12 @@ async fn postgres_on(server: Arc<Server>) -> (PgPool, DatabaseGuard) {
     (pool, DatabaseGuard { _server: Some(server), file: None })
 }
 
+/// Creates a database in MariaDB.
 pub(crate) async fn mysql() -> Option<(MySqlPool, DatabaseGuard)> {
-    let server = MARIADB.get()?;
+    Some(mysql_on(MARIADB.get()?).await)
+}
+
+pub(crate) async fn mysql_on(server: Arc<Server>) -> (MySqlPool, DatabaseGuard) {
     let options = MySqlPoolOptions::new().max_connections(12).acquire_timeout(Duration::from_secs(20));
     let admin = options.clone().connect(&server.url).await.unwrap();
     let name = unique_name("db").replace('-', "_");
@@ -80,7 +84,7 @@ pub(crate) async fn mysql() -> Option<(MySqlPool, DatabaseGuard)> {
     for statement in MySqlRowFence::new("", "register", "name").migration() {
         query(AssertSqlSafe(statement)).execute(&pool).await.unwrap();
     }
-    Some((pool, DatabaseGuard { _server: Some(server), file: None }))
+    (pool, DatabaseGuard { _server: Some(server), file: None })
 }
 
 pub(crate) async fn sqlite() -> Option<(SqlitePool, DatabaseGuard)> {

@@ -49,6 +49,7 @@ pub(crate) struct SharedServer {
 
 pub(crate) static POSTGRES: SharedServer = SharedServer::new("PostgreSQL", "LEASEHOLD_POSTGRES", postgres);
 pub(crate) static MARIADB: SharedServer = SharedServer::new("MariaDB", "LEASEHOLD_MYSQL", mariadb);
+pub(crate) static MYSQL: SharedServer = SharedServer::new("MySQL", "LEASEHOLD_ORACLE_MYSQL", mysql);
 
 impl SharedServer {
     const fn new(name: &'static str, variable: &'static str, start: fn(PathBuf) -> Option<Server>) -> Self {
@@ -73,11 +74,38 @@ impl SharedServer {
     pub(crate) fn start(&self) -> Option<Arc<Server>> {
         let server = (self.start)(std::env::temp_dir().join(unique_name("leasehold")));
         if server.is_none() {
-            assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "{} is missing", self.name);
-            eprintln!("SKIPPED: {} is not installed, and {} is not set", self.name, self.variable);
+            skip(&format!("{} is not installed, and {} is not set", self.name, self.variable));
         }
         server.map(Arc::new)
     }
+}
+
+fn skip(reason: &str) {
+    assert!(std::env::var_os("LEASEHOLD_REQUIRE_ALL").is_none(), "{reason}");
+    eprintln!("SKIPPED: {reason}");
+}
+
+/// Starts `PgBouncer` in transaction mode in front of the server at `host` and `port`. It uses its idle
+/// sessions in rotation, so consecutive transactions of a client run in different sessions.
+pub(crate) fn pgbouncer(host: &str, port: u16) -> Option<Server> {
+    let Some(program) = which("pgbouncer") else {
+        skip("PgBouncer is not installed");
+        return None;
+    };
+    let directory = std::env::temp_dir().join(unique_name("leasehold"));
+    let account = Account::unprivileged("postgres");
+    run(account.command(Path::new("mkdir")).arg(&directory));
+    let path = directory.display();
+    let config = format!(
+        "[databases]\n* = host={host} port={port} user=postgres\n\
+         [pgbouncer]\nunix_socket_dir = {path}\nlisten_port = 5432\nauth_type = any\n\
+         pool_mode = transaction\nserver_round_robin = 1\nignore_startup_parameters = extra_float_digits\n"
+    );
+    std::fs::write(directory.join("pgbouncer.ini"), config).unwrap();
+    let mut pgbouncer = account.command(&program);
+    let child = pgbouncer.arg("--quiet").arg(directory.join("pgbouncer.ini")).spawn().unwrap();
+    wait_for(&directory.join(".s.PGSQL.5432"));
+    Some(Server::spawned(format!("postgres://postgres@localhost/postgres?host={path}"), child, directory))
 }
 
 fn postgres(directory: PathBuf) -> Option<Server> {
@@ -116,6 +144,28 @@ fn mariadb(directory: PathBuf) -> Option<Server> {
     mariadbd.arg(format!("--user={}", account.name)).arg(format!("--datadir={}", directory.display()));
     mariadbd.arg(format!("--socket={}", socket.display()));
     let child = mariadbd.stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
+    wait_for(&socket);
+    let url = format!("mysql://root@localhost/mysql?socket={}", socket.display());
+    Some(Server::spawned(url, child, directory))
+}
+
+/// Debian's `mysqld` is MariaDB, so `LEASEHOLD_TEST_MYSQLD` must name the program.
+fn mysql(directory: PathBuf) -> Option<Server> {
+    let program = PathBuf::from(std::env::var_os("LEASEHOLD_TEST_MYSQLD")?);
+    let mysqld = || {
+        let mut mysqld = Command::new(&program);
+        mysqld.args(["--no-defaults", "--skip-log-bin", "--performance-schema=OFF"]);
+        mysqld.args(["--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=OFF"]);
+        mysqld.args(["--innodb-redo-log-capacity=8M", "--auto-generate-certs=OFF"]);
+        mysqld.arg(format!("--user={}", Account::current().name));
+        mysqld.arg(format!("--datadir={}", directory.display()));
+        mysqld
+    };
+    run(mysqld().arg("--initialize-insecure"));
+    let socket = directory.join("sock");
+    let mut mysqld = mysqld();
+    mysqld.args(["--skip-networking", "--mysqlx=OFF"]).arg(format!("--socket={}", socket.display()));
+    let child = mysqld.stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
     wait_for(&socket);
     let url = format!("mysql://root@localhost/mysql?socket={}", socket.display());
     Some(Server::spawned(url, child, directory))

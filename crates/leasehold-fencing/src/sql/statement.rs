@@ -1,4 +1,4 @@
-//! Builds and runs row-level statements.
+//! Builds and runs the statements that differ between databases only in their placeholders.
 
 use sqlx::{Arguments, AssertSqlSafe, Encode, Error, SqlSafeStr, Type};
 
@@ -10,6 +10,7 @@ use crate::token::Token;
 pub(super) struct Statement<DB: Dialect> {
     text: String,
     arguments: DB::Arguments,
+    cache: bool,
 }
 
 impl<DB: Dialect> Statement<DB> {
@@ -18,11 +19,26 @@ impl<DB: Dialect> Statement<DB> {
     }
 
     pub(super) fn with_arguments(text: String, arguments: DB::Arguments) -> Self {
-        Self { text, arguments }
+        Self { text, arguments, cache: true }
+    }
+
+    /// Creates a statement whose text varies, so that it would only displace others from the cache.
+    pub(super) fn uncached(text: String) -> Self {
+        Self { cache: false, ..Self::new(text) }
     }
 
     pub(super) fn push(&mut self, sql: &str) {
         self.text.push_str(sql);
+    }
+
+    /// Appends `prefix` and a placeholder for `value`.
+    pub(super) fn push_value<T>(&mut self, prefix: &str, value: T) -> Result<(), Error>
+    where
+        T: for<'q> Encode<'q, DB> + Type<DB>,
+    {
+        self.arguments.add(value).map_err(Error::Encode)?;
+        self.push_placeholder(prefix);
+        Ok(())
     }
 
     /// Appends a `WHERE` clause that selects the row by its key.
@@ -30,9 +46,7 @@ impl<DB: Dialect> Statement<DB> {
     where
         K: for<'q> Encode<'q, DB> + Type<DB>,
     {
-        self.arguments.add(key).map_err(|error| FenceError::Store(Error::Encode(error)))?;
-        self.push_placeholder(&format!(" WHERE {column} = "));
-        Ok(())
+        self.push_value(&format!(" WHERE {column} = "), key).map_err(FenceError::Store)
     }
 
     /// Appends the assignments that set the mark to `token`.
@@ -59,18 +73,16 @@ impl<DB: Dialect> Statement<DB> {
         Ok(())
     }
 
-    /// Runs the statement and returns whether it matched a row.
-    pub(super) async fn execute(self, connection: &mut DB::Connection) -> Result<bool, FenceError<Error>> {
-        let result = DB::execute(connection, AssertSqlSafe(self.text).into_sql_str(), self.arguments).await;
-        Ok(DB::rows_matched(&result.map_err(FenceError::Store)?) > 0)
+    /// Runs the statement and returns how many rows it matched.
+    pub(super) async fn execute(self, connection: &mut DB::Connection) -> Result<u64, Error> {
+        let cache = self.cache && DB::may_cache_statements(connection);
+        let sql = AssertSqlSafe(self.text).into_sql_str();
+        Ok(DB::rows_matched(&DB::execute(connection, sql, self.arguments, cache).await?))
     }
 
-    pub(super) async fn fetch(
-        self,
-        connection: &mut DB::Connection,
-    ) -> Result<Option<DB::Row>, FenceError<Error>> {
-        let sql = AssertSqlSafe(self.text).into_sql_str();
-        DB::fetch_row(connection, sql, self.arguments).await.map_err(FenceError::Store)
+    pub(super) async fn fetch(self, connection: &mut DB::Connection) -> Result<Vec<DB::Row>, Error> {
+        let cache = self.cache && DB::may_cache_statements(connection);
+        DB::fetch_all(connection, AssertSqlSafe(self.text).into_sql_str(), self.arguments, cache).await
     }
 
     fn push_sequence(&mut self, prefix: &str, token: &Token) -> Result<(), FenceError<Error>> {
@@ -88,7 +100,7 @@ impl<DB: Dialect> Statement<DB> {
     /// Appends `prefix` and the placeholder of the last argument.
     fn push_placeholder(&mut self, prefix: &str) {
         self.push(prefix);
-        if DB::ROW_SYNTAX.numbered_placeholders {
+        if DB::SYNTAX.numbered_placeholders {
             self.push(&format!("${}", self.arguments.len()));
         } else {
             self.push("?");

@@ -1,0 +1,7 @@
+//! Fencing for PostgreSQL.
+
+mod sequential;
+mod sql;
+mod statements;
+
+pub(in crate::sql) use statements::set_timeouts;

@@ -1,0 +1,171 @@
+//! The text of the statements for PostgreSQL.
+//!
+//! # Advisory locks
+//!
+//! The lock on the mark's row is what makes fencing safe, but PostgreSQL grants a shared row lock even if an
+//! exclusive one is waiting. Overlapping transactions of a stale holder could then keep a claim waiting
+//! indefinitely. Advisory locks are granted in order, so each transaction also takes a shared advisory
+//! lock, and a claim takes the exclusive one first.
+
+use std::time::Duration;
+
+use sqlx::Error;
+use sqlx::error::DatabaseError;
+
+use crate::sql::isolation::Isolation;
+use crate::sql::mark_table::MarkTable;
+use crate::token::Token;
+
+/// Selects the schema of `fence_mark` if another role could find a different table under that name: the
+/// schema comes from `$user` or from the role's own `search_path`, or the database has a second table.
+pub(super) const AMBIGUOUS_SCHEMA: &str = "
+    SELECT nspname::text FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace, pg_settings
+    WHERE pg_class.oid = to_regclass('fence_mark') AND name = 'search_path' AND (
+        nspname = current_user AND setting LIKE '%$user%'
+        OR nspname <> 'public' AND source IN ('user', 'database user')
+        OR (SELECT count(*) FROM pg_class WHERE relname = 'fence_mark' AND relkind IN ('r', 'p')) > 1)";
+
+/// The SQL expressions for a token and a lock timeout: either placeholders or literals.
+pub(super) struct Values {
+    pub(super) resource: String,
+    pub(super) sequence: String,
+    pub(super) holder: String,
+    lock_timeout: String,
+}
+
+impl Values {
+    /// A statement must use a prefix of these, so that it has no gap in its placeholders.
+    pub(super) fn placeholders() -> Self {
+        let [resource, sequence, holder, lock_timeout] = ["$1", "$2", "$3", "$4"].map(String::from);
+        Self { resource, sequence, holder, lock_timeout }
+    }
+
+    pub(super) fn literals(token: &Token, lock_timeout: Option<Duration>) -> Self {
+        Self {
+            resource: literal(token.resource()),
+            sequence: token.sequence().to_string(),
+            holder: format!(r"E'\\x{:032x}'::bytea", u128::from_be_bytes(token.holder())),
+            lock_timeout: lock_timeout
+                .map_or_else(|| "NULL".into(), |limit| format!("'{}'", milliseconds(limit))),
+        }
+    }
+}
+
+/// An `E` string has the same meaning with any `standard_conforming_strings`. The server rejects an escaped
+/// NUL as it does one in a parameter, whereas a raw NUL would end the message.
+pub(super) fn literal(text: &str) -> String {
+    format!("E'{}'", text.replace('\\', r"\\").replace('\'', "''").replace('\0', r"\000"))
+}
+
+/// Includes the table's ID, so that the same name in another schema has another lock.
+fn advisory_key(table: &MarkTable, resource: &str) -> String {
+    format!("hashtextextended({resource}, {}::regclass::oid::bigint)", literal(&table.to_string()))
+}
+
+/// The condition that the mark or the floor already accepts or rejects the token. Such a claim must not
+/// take the locks, because it would wait for the transactions of the current hold.
+fn needs_no_claim(table: &MarkTable, Values { resource, sequence, .. }: &Values) -> String {
+    format!(
+        "EXISTS (SELECT FROM {table} WHERE resource = {resource} AND seq >= {sequence})
+         OR EXISTS (SELECT FROM {table} WHERE {})",
+        MarkTable::floor_rejects(sequence)
+    )
+}
+
+/// Claims in one statement, which takes one round trip and is its own transaction. The settings apply only
+/// to this statement, and `CASE` fixes the order of evaluation.
+///
+/// `synchronous_commit = off` skips the flush to disk. The claim must be visible before the data is read,
+/// but only has to be durable once the data is. The WAL is written in order, so any later commit also
+/// flushes the claim, and a crash that loses the claim also loses every write made under it. Reads made
+/// under it are then invalid, which the next transaction's mark check detects.
+pub(super) fn claim(table: &MarkTable, values: &Values) -> String {
+    let Values { resource, sequence, holder, lock_timeout } = values;
+    format!(
+        "INSERT INTO {table} AS mark (resource, seq, holder)
+         SELECT {resource}, {sequence}, {holder} WHERE CASE
+             WHEN {} THEN false
+             WHEN set_config('synchronous_commit', 'off', true)
+                 || set_config('lock_timeout', COALESCE({lock_timeout}, current_setting('lock_timeout')), true)
+                 IS NOT NULL
+             THEN pg_advisory_xact_lock({}) IS NOT NULL END
+         ON CONFLICT (resource) DO UPDATE SET seq = excluded.seq, holder = excluded.holder
+         WHERE mark.seq < excluded.seq
+         RETURNING 1",
+        needs_no_claim(table, values),
+        advisory_key(table, resource),
+    )
+}
+
+/// The claim for [`SqlFence::sequential`](crate::SqlFence::sequential), which runs inside the data
+/// transaction.
+///
+/// It writes NULL to violate the table's constraint and abort the transaction in two cases: the token is
+/// not newer, or the isolation level uses one snapshot for the whole transaction. That snapshot would miss
+/// the previous holder's last commit if the claim had to wait for it.
+pub(super) fn claim_or_abort(table: &MarkTable, values: &Values) -> String {
+    let Values { resource, sequence, holder, .. } = values;
+    format!(
+        "INSERT INTO {table} AS mark (resource, seq, holder)
+         VALUES ({resource}, CASE
+             WHEN current_setting('transaction_isolation') <> 'read committed' OR {} THEN NULL
+             WHEN pg_advisory_xact_lock({}) IS NOT NULL THEN {sequence} END, {holder})
+         ON CONFLICT (resource) DO UPDATE SET holder = excluded.holder,
+         seq = CASE WHEN mark.seq < excluded.seq THEN excluded.seq END",
+        needs_no_claim(table, values),
+        advisory_key(table, resource),
+    )
+}
+
+/// `FOR SHARE` lets the transactions of one hold run concurrently, while a claim waits for all of them.
+/// `FOR UPDATE` would serialize them, and `FOR KEY SHARE` would not block a claim.
+///
+/// It selects nothing if a claim has or awaits the advisory lock. Waiting is left to [`wait_for_claims`],
+/// which can limit the wait without changing the timeouts of the caller's transaction.
+pub(super) fn lock_mark(table: &MarkTable, Values { resource, .. }: &Values) -> String {
+    format!(
+        "SELECT seq, holder FROM {table}
+         WHERE resource = {resource} AND pg_try_advisory_xact_lock_shared({}) FOR SHARE",
+        advisory_key(table, resource)
+    )
+}
+
+/// Returns a simple query, whose statements form one implicit transaction. `limit` applies unless the
+/// session has a shorter `lock_timeout`.
+pub(super) fn wait_for_claims(table: &MarkTable, resource: &str, limit: Option<Duration>) -> String {
+    let wait = format!("SELECT pg_advisory_xact_lock_shared({})", advisory_key(table, &literal(resource)));
+    let Some(millis) = limit.map(milliseconds) else { return wait };
+    format!(
+        "SELECT set_config('lock_timeout', '{millis}', true)
+         WHERE current_setting('lock_timeout')::interval NOT BETWEEN '1 ms' AND '{millis} ms'; {wait}"
+    )
+}
+
+/// Returns one simple query. It takes no snapshot, so the next statement does.
+pub(super) fn begin(isolation: Isolation, timeout: Option<Duration>) -> String {
+    let begin =
+        isolation.sql().map_or_else(|| "BEGIN".into(), |level| format!("BEGIN ISOLATION LEVEL {level}"));
+    match timeout {
+        Some(timeout) => format!("{begin}; {}", timeouts(timeout)),
+        None => begin,
+    }
+}
+
+/// `SET` takes no parameters. `LOCAL` settings end with the transaction, so the pooled connection is
+/// unaffected.
+pub(super) fn timeouts(timeout: Duration) -> String {
+    let millis = milliseconds(timeout);
+    format!(
+        "SET LOCAL statement_timeout = {millis}; SET LOCAL lock_timeout = {millis}; \
+         SET LOCAL idle_in_transaction_session_timeout = {millis}"
+    )
+}
+
+/// Returns at least 1, because 0 disables a timeout.
+pub(super) fn milliseconds(timeout: Duration) -> u128 {
+    timeout.as_millis().clamp(1, 2_147_483_647)
+}
+
+pub(super) fn has_code(error: &Error, code: &str) -> bool {
+    error.as_database_error().and_then(DatabaseError::code).is_some_and(|actual| actual == code)
+}

@@ -1,0 +1,204 @@
+//! Runs the statements for PostgreSQL.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use sqlx::pool::PoolConnection;
+use sqlx::{
+    AssertSqlSafe, Connection as _, Error, PgConnection, Postgres, Row as _, SqlSafeStr, Transaction, query,
+    raw_sql,
+};
+
+use super::sequential::{self, uses_prepared_statements};
+use super::sql::{self, Values, has_code};
+use crate::sql::dialect::driver::{Driver as _, signed_sequence};
+use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early};
+use crate::sql::isolation::Isolation;
+use crate::sql::mark_table::MarkTable;
+use crate::verdict::Mark;
+
+/// After a failed statement, PostgreSQL turns `COMMIT` into a rollback without an error, but rejects any
+/// other statement. The savepoint therefore exposes the failure. A `SELECT` would too, but is slower. `SET
+/// CONSTRAINTS ALL IMMEDIATE` would reject valid transactions whose deferred triggers are only consistent
+/// once all of them have run.
+///
+/// sqlx does not know about this commit, so it adds a `ROLLBACK` to the message that it sends when the
+/// connection returns to the pool. The `BEGIN` prevents a warning about that in the server's log.
+const COMMIT: &str = "SAVEPOINT leasehold_end; COMMIT; BEGIN";
+
+const SERIALIZATION_FAILURE: &str = "40001";
+
+/// How many errors from cancelled statements a rollback skips.
+const MAX_DEFERRED_ERRORS: u32 = 3;
+
+/// How long a transaction waits behind a claim. The claim may be waiting for another transaction whose task
+/// is waiting for this one, and PostgreSQL cannot detect that deadlock.
+const MAX_WAIT_FOR_CLAIM: Duration = Duration::from_secs(5);
+
+/// Sets the timeouts of an open transaction.
+///
+/// If `has_only_claim`, they are set before the claim's savepoint. Settings made after it are undone by
+/// the first failed statement while the claim stays locked, so nothing would end the transaction of a
+/// holder that froze at that point.
+pub(in crate::sql) async fn set_timeouts(
+    connection: &mut PgConnection,
+    timeout: Duration,
+    has_only_claim: bool,
+) -> Result<(), Error> {
+    let mut sql = sql::timeouts(timeout);
+    if has_only_claim {
+        sql = format!("RELEASE SAVEPOINT leasehold_claimed; {sql}; SAVEPOINT leasehold_claimed");
+    }
+    raw_sql(AssertSqlSafe(sql)).execute(connection).await.map(drop)
+}
+
+impl Dialect for Postgres {
+    const MIGRATION: &'static str = include_str!("../../../../migrations/postgres.sql");
+}
+
+impl Statements for Postgres {
+    type ResourceColumn = String;
+
+    const SYNTAX: Syntax = Syntax {
+        quote: "\"",
+        skip_locked: " FOR UPDATE SKIP LOCKED",
+        numbered_placeholders: true,
+        question_mark_placeholders: false,
+        has_returning: true,
+        lock_clause: " FOR SHARE",
+        column_types: ["BIGINT NOT NULL DEFAULT -1", "BYTEA NOT NULL DEFAULT ''"],
+    };
+
+    async fn table_exists(connection: &mut PgConnection, table: &MarkTable) -> Result<bool, Error> {
+        let exists = format!("SELECT to_regclass({}) IS NOT NULL", sql::literal(&table.to_string()));
+        raw_sql(AssertSqlSafe(exists)).fetch_one(connection).await?.try_get(0)
+    }
+
+    async fn warn_if_table_is_ambiguous(connection: &mut PgConnection) {
+        match raw_sql(sql::AMBIGUOUS_SCHEMA).fetch_all(connection).await {
+            Ok(rows) => {
+                for schema in rows.iter().filter_map(|row| row.try_get::<&str, _>(0).ok()) {
+                    tracing::warn!(
+                        ?schema,
+                        "other database roles may use a different fence_mark table, and would not be fenced \
+                         against this one; choose the table with `PgFence::schema`"
+                    );
+                }
+            }
+            Err(error) => tracing::debug!(%error, "cannot check the schema of fence_mark"),
+        }
+    }
+
+    async fn claim(connection: &mut PgConnection, request: &Request<Self>) -> Result<bool, Error> {
+        let Request { table, token, timeout, .. } = request;
+        let rows = if uses_prepared_statements(connection) {
+            let holder = token.holder();
+            let claim = query(AssertSqlSafe(sql::claim(table, &Values::placeholders())));
+            let claim = claim.bind(token.resource()).bind(signed_sequence(token)).bind(holder.as_slice());
+            let lock_timeout = timeout.map(|timeout| sql::milliseconds(timeout).to_string());
+            claim.bind(lock_timeout).fetch_all(connection).await?
+        } else {
+            let claim = sql::claim(table, &Values::literals(token, *timeout));
+            raw_sql(AssertSqlSafe(claim)).fetch_all(connection).await?
+        };
+        Ok(!rows.is_empty())
+    }
+
+    async fn read_mark(
+        connection: &mut PgConnection,
+        request: &Request<Self>,
+    ) -> Result<Option<Mark>, Error> {
+        let values = Values::literals(&request.token, None);
+        let read = request.table.read_mark(&values.resource, &values.sequence);
+        raw_sql(AssertSqlSafe(read)).fetch_all(connection).await?.first().map_or(Ok(None), Self::decode_mark)
+    }
+
+    async fn begin(
+        connection: PoolConnection<Self>,
+        isolation: Isolation,
+        timeout: Option<Duration>,
+    ) -> Result<Transaction<'static, Self>, Error> {
+        Transaction::begin(connection, Some(AssertSqlSafe(sql::begin(isolation, timeout)).into_sql_str()))
+            .await
+    }
+
+    async fn begin_with_claim(request: &Request<Self>) -> Result<Option<Transaction<'static, Self>>, Error> {
+        sequential::begin(request).await
+    }
+
+    async fn lock_mark(
+        connection: &mut PgConnection,
+        request: &Request<Self>,
+    ) -> Result<Option<Mark>, Error> {
+        let Request { table, token, .. } = request;
+        let rows = if uses_prepared_statements(connection) {
+            let lock = query(AssertSqlSafe(sql::lock_mark(table, &Values::placeholders())));
+            lock.bind(token.resource()).fetch_all(connection).await?
+        } else {
+            let lock = sql::lock_mark(table, &Values::literals(token, None));
+            raw_sql(AssertSqlSafe(lock)).fetch_all(connection).await?
+        };
+        rows.first().map_or(Ok(None), Self::decode_mark)
+    }
+
+    async fn wait_for_claims(connection: &mut PgConnection, request: &Request<Self>) -> Result<(), Error> {
+        // The claim of a sequential fence may be this hold's first transaction, which can take any time.
+        let max_wait = (!request.sequential).then_some(MAX_WAIT_FOR_CLAIM);
+        let limit = max_wait.into_iter().chain(request.timeout).min();
+        let wait = sql::wait_for_claims(&request.table, request.token.resource(), limit);
+        raw_sql(AssertSqlSafe(wait)).execute(connection).await.map(drop)
+    }
+
+    async fn commit(mut tx: Transaction<'static, Self>) -> Result<(), Error> {
+        if !tx.is_in_transaction() {
+            // A nested transaction was dropped while it was starting, and sqlx rolled back both.
+            return Err(ended_early());
+        }
+        let mut results = raw_sql(COMMIT).execute_many(&mut *tx);
+        let mut completed = 0;
+        while let Some(result) = results.next().await {
+            match result {
+                Ok(_) => completed += 1,
+                // The COMMIT has succeeded, so this error belongs to the trailing BEGIN and does not
+                // matter.
+                Err(_) if completed == 2 => break,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Stays in the same transaction, because the previous holder could write between a full rollback and
+    /// a new claim. Like a separate claim, the commit is not flushed.
+    async fn rollback_keeping_claim(mut tx: Transaction<'static, Self>) -> Result<(), Error> {
+        let undo = "ROLLBACK TO SAVEPOINT leasehold_claimed; SET LOCAL synchronous_commit = off";
+        let mut result = raw_sql(undo).execute(&mut *tx).await;
+        // sqlx 0.9 reports the error of a cancelled statement to the next one, so retry.
+        for _ in 0..MAX_DEFERRED_ERRORS {
+            if matches!(result, Err(Error::Database(_))) {
+                result = raw_sql(undo).execute(&mut *tx).await;
+            }
+        }
+        result?;
+        tx.commit().await
+    }
+
+    fn raise_floor(table: &MarkTable, sequence: i64) -> String {
+        format!(
+            "INSERT INTO {table} AS mark (resource, seq, holder) VALUES ('', {sequence}, decode(repeat('00', 16), 'hex')) \
+             ON CONFLICT (resource) DO UPDATE SET seq = GREATEST(mark.seq, {sequence})"
+        )
+    }
+
+    fn may_cache_statements(connection: &PgConnection) -> bool {
+        uses_prepared_statements(connection)
+    }
+
+    fn rows_matched(result: &Self::QueryResult) -> u64 {
+        result.rows_affected()
+    }
+
+    fn is_conflict(error: &Error) -> bool {
+        has_code(error, SERIALIZATION_FAILURE)
+    }
+}

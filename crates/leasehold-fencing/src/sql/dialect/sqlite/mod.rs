@@ -1,0 +1,4 @@
+//! Fencing for SQLite.
+
+mod claim_file;
+mod statements;

@@ -1,0 +1,107 @@
+//! The statements for SQLite.
+
+use std::time::Duration;
+
+use sqlx::pool::PoolConnection;
+use sqlx::{AssertSqlSafe, Connection, Error, SqlSafeStr, Sqlite, SqliteConnection, Transaction, query};
+
+use super::claim_file::ClaimFile;
+use crate::sql::dialect::driver::{Driver as _, signed_sequence};
+use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early};
+use crate::sql::isolation::Isolation;
+use crate::sql::mark_table::MarkTable;
+use crate::verdict::Mark;
+
+impl Dialect for Sqlite {
+    const MIGRATION: &'static str = include_str!("../../../../migrations/sqlite.sql");
+}
+
+impl Statements for Sqlite {
+    type ResourceColumn = String;
+
+    /// sqlx takes the value of `$3` by its number and counts each `?` separately, so the fence's numbered
+    /// placeholders can follow the caller's in any style.
+    const SYNTAX: Syntax = Syntax {
+        quote: "\"",
+        skip_locked: "",
+        numbered_placeholders: true,
+        question_mark_placeholders: true,
+        has_returning: true,
+        lock_clause: "",
+        column_types: ["INTEGER NOT NULL DEFAULT -1", "BLOB NOT NULL DEFAULT x''"],
+    };
+
+    /// Has no `RETURNING` clause: sqlx would stop at the first row, but SQLite commits only after the last.
+    async fn claim(connection: &mut SqliteConnection, request: &Request<Self>) -> Result<bool, Error> {
+        let Request { pool, table, token, .. } = request;
+        let (holder, floor_rejects) = (token.holder(), MarkTable::floor_rejects("$2"));
+        let claim = query(AssertSqlSafe(format!(
+            "INSERT INTO {table} AS mark (resource, seq, holder)
+             SELECT $1, $2, $3 WHERE NOT EXISTS (SELECT 1 FROM {table} WHERE {floor_rejects})
+             ON CONFLICT (resource) DO UPDATE SET seq = excluded.seq, holder = excluded.holder
+             WHERE mark.seq < excluded.seq"
+        )));
+        let claim = claim.bind(token.resource()).bind(signed_sequence(token)).bind(holder.as_slice());
+        let _priority = ClaimFile::lock(pool.connect_options().get_filename(), token.resource()).await;
+        Ok(claim.execute(connection).await?.rows_affected() > 0)
+    }
+
+    async fn read_mark(
+        connection: &mut SqliteConnection,
+        request: &Request<Self>,
+    ) -> Result<Option<Mark>, Error> {
+        let Request { table, token, .. } = request;
+        let read = query(AssertSqlSafe(table.read_mark("$1", "$2")));
+        let row = read.bind(token.resource()).bind(signed_sequence(token)).fetch_optional(connection).await?;
+        row.map_or(Ok(None), |row| Self::decode_mark(&row))
+    }
+
+    /// Takes the write lock immediately. A transaction that reads first and upgrades later fails with
+    /// `SQLITE_BUSY` if another connection wrote in between, regardless of the busy timeout.
+    async fn begin(
+        connection: PoolConnection<Self>,
+        _: Isolation,
+        _: Option<Duration>,
+    ) -> Result<Transaction<'static, Self>, Error> {
+        Transaction::begin(connection, Some("BEGIN IMMEDIATE".into_sql_str())).await
+    }
+
+    async fn yield_to_claims(request: &Request<Self>) {
+        let options = request.pool.connect_options();
+        ClaimFile::wait_until_unlocked(options.get_filename(), request.token.resource()).await;
+    }
+
+    /// The transaction's write lock already blocks every claim, so a plain read is enough.
+    async fn lock_mark(
+        connection: &mut SqliteConnection,
+        request: &Request<Self>,
+    ) -> Result<Option<Mark>, Error> {
+        let Request { table, token, .. } = request;
+        let read = query(AssertSqlSafe(format!("SELECT seq, holder FROM {table} WHERE resource = $1")));
+        let row = read.bind(token.resource()).fetch_optional(connection).await?;
+        row.map_or(Ok(None), |row| Self::decode_mark(&row))
+    }
+
+    /// SQLite rejects a `COMMIT` after an automatic rollback. But if the caller has begun a nested
+    /// transaction since, sqlx has reset its nesting depth and would report success.
+    async fn commit(mut tx: Transaction<'static, Self>) -> Result<(), Error> {
+        // Wait until sqlx's worker thread has processed any rollback queued by a dropped transaction.
+        tx.ping().await?;
+        if tx.is_in_transaction() { tx.commit().await } else { Err(ended_early()) }
+    }
+
+    fn raise_floor(table: &MarkTable, sequence: i64) -> String {
+        format!(
+            "INSERT INTO {table} (resource, seq, holder) VALUES ('', {sequence}, zeroblob(16)) \
+             ON CONFLICT (resource) DO UPDATE SET seq = max(seq, {sequence})"
+        )
+    }
+
+    fn rows_matched(result: &Self::QueryResult) -> u64 {
+        result.rows_affected()
+    }
+
+    fn is_conflict(_: &Error) -> bool {
+        false
+    }
+}

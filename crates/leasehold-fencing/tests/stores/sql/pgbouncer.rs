@@ -1,0 +1,68 @@
+//! Tests the fences behind `PgBouncer` in transaction mode.
+
+use futures_util::future::join_all;
+use leasehold_fencing::{FenceError, Isolation, PgFence, PgRowFence};
+use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
+use sqlx::{PgPool, query, query_scalar};
+
+use super::{migrate, prune, starvation};
+use crate::support::tokens::{token, unique_name};
+use crate::support::{databases, server};
+
+const INCREMENT: &str = "UPDATE register SET value = value + 1 WHERE name = $1";
+
+/// An application avoids named statements either by disabling the cache or with `persistent(false)`.
+#[tokio::test]
+async fn works_wherever_plain_transactions_work() {
+    let Some((direct, _database)) = databases::postgres().await else { return };
+    let target = direct.connect_options();
+    let host = target.get_socket().map_or(target.get_host(), |socket| socket.to_str().unwrap());
+    let Some(pgbouncer) = server::pgbouncer(host, target.get_port()) else { return };
+    let options = pgbouncer.url.parse::<PgConnectOptions>().unwrap().database(target.get_database().unwrap());
+    for cache_capacity in [0, 100] {
+        let options = options.clone().statement_cache_capacity(cache_capacity);
+        let pool = PgPoolOptions::new().max_connections(8).connect_with(options).await.unwrap();
+        // Makes PgBouncer open several sessions.
+        drop(join_all((0..3).map(|_| pool.begin())).await);
+        check(&direct, &pool).await;
+        migrate::check_concurrent(&pool).await;
+        prune::check(&pool).await;
+        starvation::check(&pool, PgFence::new("orders")).await;
+    }
+}
+
+async fn check(direct: &PgPool, pool: &PgPool) {
+    let name = unique_name("orders/it's \\ $1 ");
+    let sequential_name = unique_name("orders/");
+    let fence = || PgFence::new("orders");
+    let rows = PgRowFence::new("orders", "register", "name");
+    for name in [name, sequential_name] {
+        query("INSERT INTO register (name, value) VALUES ($1, 0)").bind(&name).execute(direct).await.unwrap();
+        let increment = || query(INCREMENT).bind(&name).persistent(false);
+        let mut sequence = 10;
+        for fence in [fence(), fence().sequential(), fence().isolation(Isolation::Serializable)] {
+            for _ in 0..4 {
+                sequence += 1;
+                let ours = token(&name, sequence, 1);
+                let mut plain = pool.begin().await.unwrap();
+                increment().execute(&mut *plain).await.unwrap();
+                rows.set(&ours, name.clone(), "value = value + $1")
+                    .bind(1)
+                    .execute(&mut plain)
+                    .await
+                    .unwrap();
+                rows.claim_and_read::<_, (i32,)>(&mut plain, &ours, name.clone(), "value").await.unwrap();
+                plain.commit().await.unwrap();
+                for _ in 0..2 {
+                    let mut tx = fence.begin(pool, &ours).await.unwrap();
+                    increment().execute(&mut *tx).await.unwrap();
+                    tx.commit().await.unwrap();
+                }
+                let stale = fence.begin(pool, &token(&name, sequence - 1, 1)).await;
+                assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
+            }
+        }
+        let value = query_scalar::<_, i32>("SELECT value FROM register WHERE name = $1").bind(&name);
+        assert_eq!(value.fetch_one(direct).await.unwrap(), 48);
+    }
+}

@@ -1,0 +1,85 @@
+//! Tests the deletion of old marks.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use leasehold_fencing::{Dialect, FenceError, PgFence, SqlFence};
+use sqlx::{AssertSqlSafe, Executor, Pool, raw_sql};
+
+use crate::support::databases;
+use crate::support::tokens::token;
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// Returns the sequence of a token issued `days` ago.
+fn days_ago(days: u32) -> u64 {
+    let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().checked_sub(days * DAY).unwrap();
+    time.as_micros().try_into().unwrap()
+}
+
+pub(super) async fn check<DB: Dialect>(pool: &Pool<DB>)
+where
+    for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
+{
+    raw_sql("DELETE FROM fence_mark").execute(pool).await.unwrap();
+    let fence = || SqlFence::<DB>::new("orders");
+    let (stale, old) = (token("orders/é'", days_ago(50), 1), token("orders/é'", days_ago(40), 2));
+    let (recent, plain) = (token("orders/recent", days_ago(1), 1), token("orders/plain", 8, 1));
+    let stale_claim = fence().claim(pool, &stale).await.unwrap();
+    let old_claim = fence().claim(pool, &old).await.unwrap();
+    let kept = [fence().claim(pool, &recent).await.unwrap(), fence().claim(pool, &plain).await.unwrap()];
+    // Enough for several batches.
+    let holder = if DB::NAME == "SQLite" { "zeroblob(16)" } else { "'0123456789abcdef'" };
+    let rows = (0..1200).map(|number| format!("('other/{number}', {}, {holder})", days_ago(60)));
+    let insert = format!("INSERT INTO fence_mark VALUES {}", rows.collect::<Vec<_>>().join(", "));
+    raw_sql(AssertSqlSafe(insert)).execute(pool).await.unwrap();
+
+    assert_eq!(fence().prune(pool, Duration::MAX).await.unwrap(), 0);
+    assert_eq!(fence().prune(pool, 30 * DAY).await.unwrap(), 1201);
+    assert_eq!(fence().prune(pool, 30 * DAY).await.unwrap(), 0);
+    let remaining = raw_sql("SELECT 1 FROM fence_mark").fetch_all(pool).await.unwrap().len();
+    assert_eq!(remaining, 3, "two marks and the floor");
+
+    for claim in kept {
+        claim.begin(pool).await.unwrap().commit().await.unwrap();
+    }
+    for claim in [stale_claim, old_claim] {
+        for outcome in [claim.begin(pool).await, fence().begin(pool, claim.token()).await] {
+            let rejected_by = outcome.unwrap_err().stored().map(leasehold_fencing::Mark::sequence);
+            assert_eq!(rejected_by, Some(old.sequence() + 1));
+        }
+    }
+    // The floor rejects neither newer nor plain tokens.
+    for accepted in [token("orders/é'", days_ago(35), 3), token("orders/new", 1, 1)] {
+        fence().begin(pool, &accepted).await.unwrap().commit().await.unwrap();
+    }
+    let outcome = fence().begin(pool, &token("orders/plain", 7, 1)).await;
+    assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
+}
+
+pub(super) async fn check_open_transaction<DB: Dialect>(pool: &Pool<DB>) {
+    let fence = SqlFence::<DB>::new("orders");
+    fence.prune(pool, 10 * DAY).await.unwrap();
+    let open = fence.begin(pool, &token("orders/b", days_ago(20), 1)).await.unwrap();
+    for name in ["orders/a", "orders/c", "orders/d", "orders/e"] {
+        fence.claim(pool, &token(name, days_ago(19), 1)).await.unwrap();
+    }
+    assert_eq!(fence.prune(pool, 10 * DAY).await.unwrap(), 4);
+    let claim = open.claim().clone();
+    open.commit().await.unwrap();
+    claim.begin(pool).await.unwrap().commit().await.unwrap();
+}
+
+#[tokio::test]
+async fn pruned_marks_still_reject_stale_tokens_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    check(&pool).await;
+    let outcome = PgFence::new("orders").sequential().begin(&pool, &token("orders/1", days_ago(50), 1)).await;
+    assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
+    check_open_transaction(&pool).await;
+}
+
+#[tokio::test]
+async fn pruned_marks_still_reject_stale_tokens_in_sqlite() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    check(&pool).await;
+}

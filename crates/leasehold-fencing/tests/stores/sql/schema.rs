@@ -1,0 +1,144 @@
+//! Tests which table a fence uses.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use leasehold_fencing::{Dialect, FenceError, MySqlFence, PgFence, SqlFence, SqliteFence};
+use sqlx::{AssertSqlSafe, MySqlPool, PgPool, Pool, raw_sql};
+use tracing::instrument::WithSubscriber as _;
+use tracing::span::{Attributes, Id, Record};
+use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
+
+use crate::support::databases;
+use crate::support::tokens::{token, unique_name};
+
+/// Needs quoting in every database.
+const SCHEMA: &str = "Shop's \"`$1\\";
+
+/// Counts this crate's warnings.
+struct Warnings(Arc<AtomicU32>);
+
+impl Subscriber for Warnings {
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        *metadata.level() == Level::WARN && metadata.target().starts_with("leasehold_fencing")
+    }
+    fn event(&self, _: &Event<'_>) {
+        self.0.fetch_add(1, Ordering::SeqCst);
+    }
+    fn new_span(&self, _: &Attributes<'_>) -> Id {
+        Id::from_u64(1)
+    }
+    fn record(&self, _: &Id, _: &Record<'_>) {}
+    fn record_follows_from(&self, _: &Id, _: &Id) {}
+    fn enter(&self, _: &Id) {}
+    fn exit(&self, _: &Id) {}
+}
+
+async fn count_warnings(work: impl Future<Output = ()>) -> u32 {
+    // With only one subscriber, tracing lets a thread that has none disable a call site for all threads.
+    let _second = Dispatch::new(Warnings(Arc::default()));
+    let count = Arc::new(AtomicU32::new(0));
+    work.with_subscriber(Warnings(Arc::clone(&count))).await;
+    count.load(Ordering::SeqCst)
+}
+
+/// Creates a role, runs `setup` with `{role}` replaced by its name, and connects as that role.
+async fn connect_as_new_role(admin: &PgPool, setup: &str) -> PgPool {
+    let role = unique_name("role").replace('-', "_");
+    let setup = format!("CREATE ROLE {role} LOGIN; {}", setup.replace("{role}", &role));
+    raw_sql(AssertSqlSafe(setup)).execute(admin).await.unwrap();
+    PgPool::connect_with((*admin.connect_options()).clone().username(&role)).await.unwrap()
+}
+
+async fn check_shared<DB: Dialect>(fence: impl Fn() -> SqlFence<DB>, first: &Pool<DB>, second: &Pool<DB>) {
+    let name = unique_name("orders/");
+    fence().migrate(first).await.unwrap();
+    fence().migrate(second).await.unwrap();
+    fence().begin(first, &token(&name, 8, 2)).await.unwrap().commit().await.unwrap();
+    let stale = fence().begin(second, &token(&name, 7, 1)).await;
+    assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
+}
+
+#[tokio::test]
+async fn roles_with_their_own_schemas_fence_each_other() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    let quoted = format!("\"{}\"", SCHEMA.replace('"', "\"\""));
+    raw_sql(AssertSqlSafe(format!("CREATE SCHEMA {quoted}"))).execute(&admin).await.unwrap();
+    let fence = || PgFence::new("orders").schema(SCHEMA);
+    fence().migrate(&admin).await.unwrap();
+    let setup = format!(
+        "CREATE SCHEMA AUTHORIZATION {{role}}; GRANT USAGE ON SCHEMA {quoted} TO {{role}}; \
+         GRANT SELECT, INSERT, UPDATE ON {quoted}.fence_mark TO {{role}}"
+    );
+    let (first, second) =
+        (connect_as_new_role(&admin, &setup).await, connect_as_new_role(&admin, &setup).await);
+    let warnings = count_warnings(async {
+        check_shared(fence, &first, &second).await;
+        check_shared(|| fence().sequential(), &first, &second).await;
+    });
+    assert_eq!(warnings.await, 0);
+}
+
+#[tokio::test]
+async fn fences_for_different_schemas_are_independent() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    raw_sql("CREATE SCHEMA other").execute(&pool).await.unwrap();
+    let default = PgFence::new("orders").sequential();
+    let other = default.clone().schema("other");
+    other.migrate(&pool).await.unwrap();
+    for sequence in 1..=20 {
+        let ours = token("orders/1", sequence, 1);
+        let open = default.begin(&pool, &ours).await.unwrap();
+        other.begin_within(&pool, &ours, Duration::from_secs(10)).await.unwrap().commit().await.unwrap();
+        open.commit().await.unwrap();
+    }
+    let error = PgFence::new("orders").schema("missing").migrate(&pool).await.unwrap_err();
+    assert!(error.to_string().contains(r#"schema "missing" does not exist"#), "{error}");
+}
+
+#[tokio::test]
+async fn warns_once_if_the_table_depends_on_the_role() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    let warnings = async |pool: &PgPool| {
+        let (migrating, other) = (PgFence::new("orders"), PgFence::new("orders").sequential());
+        let use_fences = async {
+            migrating.migrate(pool).await.unwrap();
+            for fence in [&migrating, &other, &other, &PgFence::new("orders")] {
+                drop(fence.begin(pool, &token(&unique_name("orders/"), 7, 1)).await.unwrap());
+            }
+        };
+        count_warnings(use_fences).await
+    };
+    assert_eq!(warnings(&admin).await, 0);
+    raw_sql("DROP TABLE fence_mark").execute(&admin).await.unwrap();
+    for setup in [
+        "CREATE SCHEMA AUTHORIZATION {role}",
+        "CREATE SCHEMA app AUTHORIZATION {role}; ALTER ROLE {role} SET search_path = app",
+    ] {
+        let pool = connect_as_new_role(&admin, setup).await;
+        assert_eq!(warnings(&pool).await, 3, "one for each fence: {setup}");
+        raw_sql("DROP TABLE fence_mark").execute(&pool).await.unwrap();
+    }
+    PgFence::new("orders").schema("app").migrate(&admin).await.unwrap();
+    assert_eq!(warnings(&admin).await, 3, "the database has two tables");
+}
+
+#[tokio::test]
+async fn accepts_a_schema_in_sqlite() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    check_shared(|| SqliteFence::new("orders").schema("main"), &pool, &pool).await;
+    let error = SqliteFence::new("orders").schema(SCHEMA).migrate(&pool).await.unwrap_err();
+    assert!(error.to_string().contains("unknown database"), "{error}");
+}
+
+pub(super) async fn check_in_mysql(pool: &MySqlPool) {
+    let schema = unique_name(SCHEMA);
+    let create = format!("CREATE DATABASE `{}`", schema.replace('`', "``"));
+    raw_sql(AssertSqlSafe(create)).execute(pool).await.unwrap();
+    let other = MySqlPool::connect_with((*pool.connect_options()).clone().database("mysql")).await.unwrap();
+    let fence = || MySqlFence::new("orders").schema(&schema);
+    check_shared(fence, pool, &other).await;
+    fence().claim(pool, &token("orders/old", 1_600_000_000_000_000, 1)).await.unwrap();
+    assert_eq!(fence().prune(&other, Duration::ZERO).await.unwrap(), 1);
+}
