@@ -64,6 +64,9 @@ use crate::token::Token;
 /// A working store rejects these puts. If the store accepts one, that claim and all later calls fail with
 /// [`Error::NotSupported`]. Like any put to such a store, the accepted one can overwrite a concurrent write.
 ///
+/// The probe cannot show that a store checks the condition and writes in one atomic step. Run
+/// [`conformance`](crate::conformance()) against a store that does not guarantee this.
+///
 /// # Cost and permissions
 ///
 /// A claim downloads the whole object and uploads it again, which creates a new version. It keeps the content

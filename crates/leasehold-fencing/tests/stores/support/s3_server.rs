@@ -68,7 +68,7 @@ async fn start(program: PathBuf) -> Server {
     let mut command = Command::new("sh");
     // The server reads credentials, proxies and configuration from the environment.
     command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", &directory);
-    // Creating a second volume would block puts for the first 15 seconds.
+    // One volume is enough. Version 4.18 still delays the second put until 15 seconds after its start.
     command.env("WEED_MASTER_VOLUME_GROWTH_COPY_1", "1");
     command.args(["-c", SUPERVISOR, "sh"]).arg(&directory).arg(sockets.join(" ")).arg(program);
     command.args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false"]);
