@@ -1,11 +1,12 @@
 //! The *container* source: a server in a container, on the engine that testcontainers finds.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use testcontainers::core::IntoContainerPort;
 use testcontainers::runners::AsyncRunner;
-use testcontainers::{ContainerAsync, GenericImage, ImageExt, TestcontainersError};
+use testcontainers::{ContainerAsync, ContainerRequest, GenericImage, ImageExt, TestcontainersError};
 
 use super::endpoint::{Endpoint, wait_until_ready};
 use crate::config::Config;
@@ -118,7 +119,7 @@ impl Image {
                 request = request.with_copy_to(format!("{DIR}/{name}"), pem.as_bytes().to_vec());
             }
         }
-        let handle = runtime::run(async move { request.start().await }).await?;
+        let handle = create(request).await?;
         let watchdog = Watchdog::spawn(r#"docker rm --force --volumes "$1""#, &[handle.id().as_ref()])
             .map_err(TestcontainersError::other)?;
         Ok(Container { handle: Some(Arc::new(handle)), _watchdog: watchdog })
@@ -132,46 +133,68 @@ impl Container {
 
     /// Starts the stopped container and waits until its server is ready.
     pub(super) async fn restart(&self, endpoint: &Endpoint) -> Result<(), Error> {
-        let handle = self.handle()?;
-        runtime::run(async move { handle.start().await }).await.map_err(|error| with_causes(&error))?;
+        apply(self.handle()?, Action::Start).await?;
         self.wait_until_ready(endpoint).await
     }
 
     pub(super) async fn kill(&self) -> Result<(), Error> {
         // The engine does not stop a paused container. Resuming fails harmlessly if it is not paused.
         let _ = self.resume().await;
-        let handle = self.handle()?;
-        let result = runtime::run(async move { handle.stop_with_timeout(Some(0)).await }).await;
-        result.map_err(|error| with_causes(&error))
+        apply(self.handle()?, Action::Kill).await
     }
 
     pub(super) async fn pause(&self) -> Result<(), Error> {
-        let handle = self.handle()?;
-        runtime::run(async move { handle.pause().await }).await.map_err(|error| with_causes(&error))
+        apply(self.handle()?, Action::Pause).await
     }
 
     pub(super) async fn resume(&self) -> Result<(), Error> {
-        let handle = self.handle()?;
-        runtime::run(async move { handle.unpause().await }).await.map_err(|error| with_causes(&error))
+        apply(self.handle()?, Action::Resume).await
     }
 
     async fn wait_until_ready(&self, endpoint: &Endpoint) -> Result<(), Error> {
-        wait_until_ready(&endpoint.address, &endpoint.users.admin, async move || self.exit_error().await)
-            .await
+        let exited = async move || exit_error(self.handle().ok()?).await;
+        wait_until_ready(&endpoint.address, &endpoint.users.admin, exited).await
     }
+}
 
-    /// Returns the end of the server's log as an error if the container has exited.
-    async fn exit_error(&self) -> Option<Error> {
-        let handle = self.handle().ok()?;
-        runtime::run(async move {
-            if handle.is_running().await.ok()? {
-                return None;
-            }
-            let log = handle.stdout_to_vec().await.unwrap_or_default();
-            Some(Error::exited(&String::from_utf8_lossy(&log)))
-        })
-        .await
-    }
+/// The calls to the engine are boxed, so that its large client is compiled once and not into every test binary.
+type EngineCall<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+#[derive(Clone, Copy)]
+enum Action {
+    Start,
+    Kill,
+    Pause,
+    Resume,
+}
+
+fn create(
+    request: ContainerRequest<GenericImage>,
+) -> EngineCall<Result<ContainerAsync<GenericImage>, TestcontainersError>> {
+    Box::pin(runtime::run(async move { request.start().await }))
+}
+
+fn apply(handle: Arc<ContainerAsync<GenericImage>>, action: Action) -> EngineCall<Result<(), Error>> {
+    Box::pin(runtime::run(async move {
+        let result = match action {
+            Action::Start => handle.start().await,
+            Action::Kill => handle.stop_with_timeout(Some(0)).await,
+            Action::Pause => handle.pause().await,
+            Action::Resume => handle.unpause().await,
+        };
+        result.map_err(|error| with_causes(&error))
+    }))
+}
+
+/// Returns the end of the server's log as an error if the container has exited.
+fn exit_error(handle: Arc<ContainerAsync<GenericImage>>) -> EngineCall<Option<Error>> {
+    Box::pin(runtime::run(async move {
+        if handle.is_running().await.ok()? {
+            return None;
+        }
+        let log = handle.stdout_to_vec().await.unwrap_or_default();
+        Some(Error::exited(&String::from_utf8_lossy(&log)))
+    }))
 }
 
 impl Drop for Container {
