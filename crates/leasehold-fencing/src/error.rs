@@ -79,8 +79,8 @@ pub enum FenceError<E = Infallible> {
         /// The store's limit in bytes.
         limit: usize,
     },
-    /// The store failed, and the claim or write may or may not have been applied. It is safe to use the
-    /// same token again.
+    /// The store failed, and the claim or write may or may not have been applied. The token is still
+    /// valid, but repeating a write can apply it twice.
     #[error("the store failed: {0}")]
     Store(#[source] E),
 }
