@@ -160,10 +160,10 @@ impl<DB: Dialect> SqlFence<DB> {
     /// It applies to the whole table, not only to this fence's scope. It keeps the marks of plain tokens
     /// (1, 2, 3, …), which have no age, and marks that an open transaction has locked.
     ///
-    /// Fencing stays safe with any `age`: the table records the highest sequence that was deleted, and rejects
-    /// all clock-based tokens up to it as [`Stale`](FenceError::Stale). That includes a hold that is still
-    /// valid, so choose an `age` well above your longest hold. Version 0.1.0 ignores this record, so prune only
-    /// after every service that uses the table is upgraded.
+    /// The table records the highest sequence that was deleted, and rejects all clock-based tokens up to it as
+    /// [`Stale`](FenceError::Stale). That includes a hold that is still valid, so choose an `age` well above
+    /// your longest hold. Releases without this method ignore that record, so upgrade every service that uses
+    /// the table first.
     ///
     /// It works in transactions of 500 marks, and needs MySQL 8.0 or MariaDB 10.6 on those databases.
     ///

@@ -1,6 +1,7 @@
 //! Claims and the transactions opened under them. Each leads to the other, so they share a module.
 
 use std::fmt;
+use std::io;
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -135,8 +136,7 @@ impl<DB: Dialect> SqlClaim<DB> {
         mut connection: PoolConnection<DB>,
         request: &Request<DB>,
     ) -> Result<FencedTx<DB>, FenceError<Error>> {
-        let no_claim = || FenceError::NoClaim { ours: self.token.clone() };
-        let mut failure = no_claim();
+        let mut conflict = None;
         for _ in 0..MAX_ATTEMPTS {
             DB::yield_to_claims(request).await;
             let owned = request.clone();
@@ -146,22 +146,22 @@ impl<DB: Dialect> SqlClaim<DB> {
                 Ok((tx, mark))
             });
             let (tx, mark) = begin.await.map_err(FenceError::Store)?;
-            failure = match mark {
+            match mark {
                 Ok(Some(mark)) => {
                     FenceError::unless_claimed(&self.token, Some(mark))?;
                     // Check this after locking the mark: it may match only because another task noticed the
                     // loss and claimed again.
                     return if self.lost.is_set() {
-                        Err(no_claim())
+                        Err(FenceError::NoClaim { ours: self.token.clone() })
                     } else {
                         Ok(FencedTx::new(tx, self.clone(), false))
                     };
                 }
-                Ok(None) => no_claim(),
+                Ok(None) => {}
                 // The mark changed after the snapshot was taken.
-                Err(error) if DB::is_conflict(&error) => FenceError::Store(error),
+                Err(error) if DB::is_conflict(&error) => conflict = Some(error),
                 Err(error) => return Err(FenceError::Store(error)),
-            };
+            }
             // The mark is missing, or another claim interfered. That claim may yet fail, or may be this hold's
             // own, so try again if the mark turns out to be the token's.
             drop(tx);
@@ -175,7 +175,8 @@ impl<DB: Dialect> SqlClaim<DB> {
             FenceError::unless_claimed(&self.token, mark)?;
             connection = next;
         }
-        Err(failure)
+        let interrupted = || io::Error::other("other claims kept interrupting the check of the mark").into();
+        Err(FenceError::Store(conflict.unwrap_or_else(interrupted)))
     }
 }
 

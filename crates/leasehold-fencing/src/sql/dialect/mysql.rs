@@ -9,7 +9,7 @@ use sqlx::pool::PoolConnection;
 use sqlx::{AssertSqlSafe, Either, Error, MySql, MySqlConnection, SqlSafeStr, Transaction, query, raw_sql};
 
 use super::driver::Driver as _;
-use super::traits::{Dialect, Request, Statements, Syntax, ended_early};
+use super::traits::{Dialect, Request, Statements, Syntax, ended_early, probe_succeeded};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::verdict::Mark;
@@ -43,9 +43,10 @@ fn literal(bytes: &[u8]) -> String {
 /// the number of rows that it changes.
 ///
 /// With `autocommit = 0`, a bare statement would use the snapshot that the connection's previous user left
-/// open, and would keep its locks while the connection is in the pool.
+/// open, and would keep its locks while the connection is in the pool. At SERIALIZABLE, reads would take locks.
 async fn run_and_commit(connection: &mut MySqlConnection, sql: &str) -> Result<(Option<Mark>, u64), Error> {
-    let results = raw_sql(AssertSqlSafe(format!("BEGIN; {sql}; COMMIT"))).fetch_many(&mut *connection);
+    let sql = format!("COMMIT; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; BEGIN; {sql}; COMMIT");
+    let results = raw_sql(AssertSqlSafe(sql)).fetch_many(&mut *connection);
     let outcome = results.try_fold((None, 0), async |(mark, changed), result| match result {
         Either::Left(result) => Ok((mark, changed + result.rows_affected())),
         Either::Right(row) => Ok((MySql::decode_mark(&row)?, changed)),
@@ -76,6 +77,10 @@ impl Statements for MySql {
         column_types: ["BIGINT NOT NULL DEFAULT -1", "BINARY(16) NOT NULL DEFAULT ''"],
     };
 
+    async fn table_exists(connection: &mut MySqlConnection, table: &MarkTable) -> Result<bool, Error> {
+        probe_succeeded(run_and_commit(connection, &format!("SELECT 1 FROM {table} LIMIT 0")).await)
+    }
+
     /// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`
     /// clause, and `IF()` in its assignments depends on their order. `InnoDB` grants row locks in order, so
     /// later transactions wait behind the `UPDATE`.
@@ -95,14 +100,17 @@ impl Statements for MySql {
                     "UPDATE {table} SET seq = {sequence}, holder = {holder} \
                      WHERE resource = {resource} AND seq < {sequence}"
                 ),
-                // IGNORE would also truncate a long name, so the fence checks the length first.
+                // Check the floor again, because a newer mark may have been written and pruned since the read. A
+                // subquery would lock the floor. IGNORE would truncate a long name, which the fence has rejected.
                 None => format!(
-                    "INSERT IGNORE INTO {table} (resource, seq, holder) VALUES ({resource}, {sequence}, {holder})"
+                    "SELECT COUNT(*) INTO @leasehold_pruned FROM {table} WHERE {}; \
+                     INSERT IGNORE INTO {table} (resource, seq, holder) \
+                     SELECT {resource}, {sequence}, {holder} FROM DUAL WHERE @leasehold_pruned = 0",
+                    MarkTable::floor_rejects(&sequence.to_string())
                 ),
             };
-            let (_, changed) = run_and_commit(connection, &write).await?;
-            // After an INSERT, read again: a newer mark may have been written and pruned since the first read.
-            if changed > 0 && mark.is_some() {
+            // `SELECT … INTO` counts as one changed row.
+            if run_and_commit(connection, &write).await?.1 > u64::from(mark.is_none()) {
                 return Ok(true);
             }
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
-use sqlx::{AssertSqlSafe, Database, Encode, Error, Pool, SqlSafeStr, Transaction, Type};
+use sqlx::{Database, Encode, Error, Pool, Transaction, Type};
 
 use super::driver::Driver;
 use crate::sql::isolation::Isolation;
@@ -44,17 +44,7 @@ pub trait Statements: Driver {
     fn table_exists(
         connection: &mut Self::Connection,
         table: &MarkTable,
-    ) -> impl Future<Output = Result<bool, Error>> + Send {
-        async move {
-            let probe = AssertSqlSafe(format!("SELECT 1 FROM {table} WHERE 1 = 0")).into_sql_str();
-            match Self::execute_text(connection, probe).await {
-                Ok(_) => Ok(true),
-                // If the cause is not a missing table, the attempt to create it reports the cause.
-                Err(Error::Database(_)) => Ok(false),
-                Err(error) => Err(error),
-            }
-        }
-    }
+    ) -> impl Future<Output = Result<bool, Error>> + Send;
 
     /// Logs a warning if another role could resolve the unqualified table name to another table.
     fn warn_if_table_is_ambiguous(_: &mut Self::Connection) -> impl Future<Output = ()> + Send {
@@ -145,6 +135,17 @@ pub trait Statements: Driver {
     /// Returns whether a statement may be prepared under a name and kept for later transactions.
     fn may_cache_statements(_: &Self::Connection) -> bool {
         true
+    }
+}
+
+/// Interprets a query that tests whether a table exists. If the database has another reason to reject it, the
+/// attempt to create the table reports that reason.
+#[cfg(any(feature = "mysql", feature = "sqlite"))]
+pub(super) fn probe_succeeded<T>(result: Result<T, Error>) -> Result<bool, Error> {
+    match result {
+        Ok(_) => Ok(true),
+        Err(Error::Database(_)) => Ok(false),
+        Err(error) => Err(error),
     }
 }
 

@@ -71,6 +71,9 @@ async fn commits_claims_with_autocommit_off(pool: &MySqlPool) {
         assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
         assert_eq!(committed_mark().await, 10);
     }
+    MySqlFence::new("orders").migrate(&manual).await.unwrap();
+    let alter = raw_sql("SET lock_wait_timeout = 5; ALTER TABLE fence_mark COMMENT 'not locked'");
+    alter.execute(pool).await.unwrap();
     manual.close().await;
 }
 

@@ -7,7 +7,7 @@ use sqlx::{AssertSqlSafe, Connection, Error, SqlSafeStr, Sqlite, SqliteConnectio
 
 use super::claim_file::ClaimFile;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
-use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early};
+use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early, probe_succeeded};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::verdict::Mark;
@@ -30,6 +30,11 @@ impl Statements for Sqlite {
         lock_clause: "",
         column_types: ["INTEGER NOT NULL DEFAULT -1", "BLOB NOT NULL DEFAULT x''"],
     };
+
+    async fn table_exists(connection: &mut SqliteConnection, table: &MarkTable) -> Result<bool, Error> {
+        let probe = query(AssertSqlSafe(format!("SELECT 1 FROM {table} LIMIT 0"))).persistent(false);
+        probe_succeeded(probe.execute(connection).await)
+    }
 
     /// Has no `RETURNING` clause: sqlx would stop at the first row, but SQLite commits only after the last.
     async fn claim(connection: &mut SqliteConnection, request: &Request<Self>) -> Result<bool, Error> {
