@@ -35,6 +35,9 @@ pub(crate) struct File {
     #[serde(deserialize_with = "duration")]
     pub(crate) kill_after: Option<Duration>,
     pub(crate) label: Option<String>,
+    /// The file that was read, if any.
+    #[serde(skip)]
+    pub(super) path: Option<PathBuf>,
     /// The path of the file, if it is an empty regular file.
     #[serde(skip)]
     pub(super) empty: Option<PathBuf>,
@@ -87,6 +90,7 @@ impl File {
             let cause = redact::config_error(&error);
             Failure::new(exit::CONFIG, format!("{}: line {}: {cause}{hint}", path.display(), index + 1))
         })?;
+        file.path = Some(path.to_owned());
         file.empty = (text.trim().is_empty() && path.is_file()).then(|| path.to_owned());
         let secret = file.password.is_some() || file.url.as_deref().is_some_and(super::address::has_password);
         if secret && std::fs::metadata(path).is_ok_and(|metadata| metadata.permissions().mode() & 0o044 != 0)

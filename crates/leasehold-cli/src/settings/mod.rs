@@ -8,6 +8,7 @@ mod input;
 mod password;
 
 use std::convert::Infallible;
+use std::path::Path;
 use std::time::Duration;
 
 use clap::ArgMatches;
@@ -154,6 +155,11 @@ impl Settings {
     /// Returns the parsed URL. Its `address` is safe to display.
     pub(crate) fn url(&self) -> &ConnectionInfo {
         &self.address.info
+    }
+
+    /// Returns the path of the configuration file that was read, if any.
+    pub(crate) fn config_path(&self) -> Option<&Path> {
+        self.file.path.as_deref()
     }
 
     /// Returns the lease, given the value of `--ttl`.
