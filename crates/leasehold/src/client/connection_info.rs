@@ -24,7 +24,8 @@ use crate::types::{Error, Topology};
 /// | `/path` | Unix socket. The path is literal: no percent-decoding and no parameters. |
 ///
 /// `valkey` can replace `redis` in every scheme, and `+` can replace `-`. Percent-encode `/`, `?`, `#` and `%` in a user name, password or
-/// socket path.
+/// socket path. The scheme can be in any letter case. White space, a byte order mark and a pair of quotes around the URL
+/// are ignored. A user without a password logs in with an empty one, which a `nopass` user accepts.
 ///
 /// | Parameter | Meaning |
 /// |---|---|

@@ -45,6 +45,8 @@ impl Endpoint {
     /// traffic could delay renewals.
     pub(crate) fn from_client(client: &Client) -> Self {
         let (mut config, mut route) = (client.client_config(), Route::default());
+        // fred ignores a user name without a password.
+        config.username = config.username.filter(|_| config.password.is_some());
         let hosts = config.server.hosts();
         if !config.server.is_unix_socket() {
             route.seeds = hosts.iter().map(|server| Address::new(&server.host, server.port)).collect();
@@ -52,7 +54,7 @@ impl Endpoint {
         if let ServerConfig::Sentinel { service_name, .. } = &config.server {
             (route.topology, route.service) = (Topology::Sentinel, Some(service_name.clone()));
             // fred sends the primary's login to the Sentinels too.
-            route.sentinel_user = config.username.clone().filter(|_| config.password.is_some());
+            route.sentinel_user.clone_from(&config.username);
             route.sentinel_password.clone_from(&config.password);
         } else if config.server.is_clustered() {
             route.topology = Topology::Cluster;
@@ -183,10 +185,14 @@ impl Endpoint {
     /// Returns the configuration for fred, with the latest credentials of the provider.
     #[cfg_attr(not(feature = "tls"), expect(clippy::unnecessary_wraps, reason = "fails only with TLS"))]
     pub(crate) fn config(&self) -> Result<Config, EndpointError> {
-        let config = match self.provider.as_ref().and_then(|provider| provider.latest()) {
+        let mut config = match self.provider.as_ref().and_then(|provider| provider.latest()) {
             Some(issued) => issued.apply(self.config.clone()),
             None => self.config.clone(),
         };
+        // Without a password, fred would skip `AUTH` and run as `default`. A `nopass` user accepts an empty one.
+        if config.username.as_ref().is_some_and(|user| user != "default") {
+            config.password.get_or_insert_default();
+        }
         #[cfg(feature = "tls")]
         if let Some(tls) = &self.tls {
             return Ok(Config { tls: Some(tls.config()?), ..config });

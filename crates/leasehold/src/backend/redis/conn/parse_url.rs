@@ -16,6 +16,7 @@ use crate::types::Topology;
 
 const DEFAULT_PORT: u16 = 6379;
 const SENTINEL_PORT: u16 = 26379;
+const QUOTES: [char; 2] = ['"', '\''];
 
 /// A parsed URL.
 pub(super) struct Parsed {
@@ -26,6 +27,7 @@ pub(super) struct Parsed {
 }
 
 pub(super) fn parse(input: &str) -> Result<Parsed, EndpointError> {
+    let input = clean(input);
     if input.starts_with('/') {
         // A path is literal, so these parameters would become part of the file name.
         if input.split_once('?').is_some_and(|(_, query)| query.contains('=')) {
@@ -34,20 +36,27 @@ pub(super) fn parse(input: &str) -> Result<Parsed, EndpointError> {
         let config = Config { server: socket(input)?, ..Config::default() };
         return Ok(Parsed { config, tls: false, route: Route::default() });
     }
+    // The `url` crate drops these, which would join two lines into one host name or password.
+    if input.contains(['\t', '\r', '\n']) {
+        return Err(Malformed("it contains a line break or a tab"));
+    } else if input.starts_with(QUOTES) {
+        return Err(Malformed("it begins with a quote that is not closed at its end"));
+    }
     let has_scheme = input.contains("://");
     let input = if has_scheme { Cow::from(input) } else { format!("redis://{input}").into() };
     let (first, more_hosts) = split_hosts(&input);
     let url = Url::parse(&first).map_err(|error| match error {
         ParseError::InvalidPort if input.contains('@') => EndpointError::Unescaped,
         ParseError::InvalidPort => Malformed("invalid port"),
-        ParseError::EmptyHost => Malformed("no host; use localhost for a socket with credentials"),
         ParseError::RelativeUrlWithoutBase => Malformed("unknown scheme"),
+        _ if has_cut_login(&input) => EndpointError::Unescaped,
+        ParseError::EmptyHost => Malformed("no host; use localhost for a socket with credentials"),
         _ => Malformed("invalid host"),
     })?;
     // A value without scheme and port may be a password in the wrong variable.
     // As a host name, it would reach DNS and the logs.
     if !has_scheme && url.port().is_none() {
-        return Err(Malformed("no scheme"));
+        return Err(if has_stray_at_sign(&url) { EndpointError::Unescaped } else { Malformed("no scheme") });
     }
     from_url(&url, more_hosts).map_err(|error| match error {
         // An unescaped `&` ends this password early, and its rest is read as the name of a parameter.
@@ -58,6 +67,23 @@ pub(super) fn parse(input: &str) -> Result<Parsed, EndpointError> {
         // An unescaped `/`, `?` or `#` ends a password early, and its rest is read as a path or a parameter name.
         Malformed(_) | Parameter { .. } if has_stray_at_sign(&url) => EndpointError::Unescaped,
         error => error,
+    })
+}
+
+/// Removes what an environment file or an editor leaves around a value: white space, a byte order mark and quotes.
+fn clean(input: &str) -> &str {
+    let is_padding = |c: char| c.is_whitespace() || c == '\u{feff}';
+    let input = input.trim_matches(is_padding);
+    let unquoted = QUOTES.iter().find_map(|quote| input.strip_prefix(*quote)?.strip_suffix(*quote));
+    unquoted.map_or(input, |inner| inner.trim_matches(is_padding))
+}
+
+/// Whether a `/`, `?` or `#` ends the login before its `@`, in a URL that could not be parsed.
+fn has_cut_login(url: &str) -> bool {
+    let (scheme, rest) = url.split_once("://").unwrap_or_default();
+    rest.split_once(['/', '?', '#']).is_some_and(|(authority, rest)| {
+        // A socket's path may contain an `@`.
+        rest.contains('@') && !(scheme.ends_with("unix") && authority.ends_with('@'))
     })
 }
 
@@ -242,7 +268,7 @@ fn tcp(url: &Url, default_port: u16) -> Result<Address, EndpointError> {
 }
 
 fn path_database(url: &Url) -> Result<Option<u8>, EndpointError> {
-    match url.path().strip_prefix('/').unwrap_or_default() {
+    match url.path().trim_matches('/') {
         "" => Ok(None),
         number => number.parse().map(Some).map_err(|_| Malformed("the path must be a database, /0 to /255")),
     }

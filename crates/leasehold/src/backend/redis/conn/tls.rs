@@ -125,7 +125,21 @@ fn client_config(trust: &Trust, identity: Option<&Identity>) -> Result<ClientCon
 
 const NOT_X509: &str = "a CERTIFICATE section is not a valid X.509 v3 certificate; export or issue it again";
 
+/// Removes byte order marks and indentation, and separates files that were joined without a line break. The PEM
+/// parser silently skips a section whose BEGIN marker does not start a line.
+fn normalize(pem: &[u8]) -> Result<Vec<u8>, &'static str> {
+    if pem.starts_with(&[0x30]) && pem.contains(&0x02) && !contains(pem, b"-----") {
+        return Err("it is in binary DER format; convert it to PEM with `openssl`");
+    } else if contains(pem, b"-\0-\0-\0") {
+        return Err("it is UTF-16 text; save it as UTF-8");
+    }
+    let text = String::from_utf8_lossy(pem).replace('\u{feff}', "").replace('\u{a0}', " ");
+    let text = text.replace("----------BEGIN", "-----\n-----BEGIN");
+    Ok(text.split(['\r', '\n']).map(str::trim).collect::<Vec<_>>().join("\n").into_bytes())
+}
+
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str> {
+    let pem = &normalize(pem)?;
     match CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         Ok(_) if PrivateKeyDer::from_pem_slice(pem).is_ok() => {
@@ -137,6 +151,7 @@ fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, &'static str
 }
 
 fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, &'static str> {
+    let pem = &normalize(pem)?;
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
         _ if contains(pem, b"BEGIN ENCRYPTED") || contains(pem, b"4,ENCRYPTED") => {
             "it is encrypted; decrypt it with `openssl pkey`"

@@ -1,4 +1,5 @@
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::*;
 
@@ -109,7 +110,35 @@ fn contradictory_topology_settings_are_refused() {
     assert!(!error("redis-sentinel://a?sentinelPassword=a&s3cret=b").contains("s3cret"));
 }
 
+/// `LEASEHOLD_TEST_SEED=n` generates different cases.
+fn seeded() -> ProptestConfig {
+    let seed = std::env::var("LEASEHOLD_TEST_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
+    ProptestConfig { rng_seed: RngSeed::Fixed(seed), failure_persistence: None, ..ProptestConfig::default() }
+}
+
 proptest! {
+    #![proptest_config(seeded())]
+
+    #[test]
+    fn every_spelling_gives_the_same_server_login_and_database(
+        scheme in "(?i-u:redis://|valkey://|)",
+        password in r"\PC{1,8}",
+        (port, database) in (1_u16.., any::<u8>()),
+        (before, quote, slash, after) in ("\u{feff}?[ \t]?", "[\"']?", "/?", " ?\r?\n?"),
+    ) {
+        let encoded = percent_encoding::utf8_percent_encode(&password, percent_encoding::NON_ALPHANUMERIC);
+        let url = format!("{before}{quote}{scheme}u:{encoded}@h:{port}/{database}{slash}{quote}{after}");
+        let config = parse(&url).unwrap().config;
+        prop_assert_eq!(config.server, ServerConfig::new_centralized("h", port));
+        prop_assert_eq!((config.password, config.database), (Some(password), Some(database)));
+    }
+
+    #[test]
+    fn a_password_with_a_delimiter_is_never_misread(login in "u?:[a1@,:]{0,3}[/?#][a1@,:/?#=]{0,3}") {
+        let error = error(&format!("redis://{login}@h:1"));
+        prop_assert!(error.contains("percent-encode"), "{}", error);
+    }
+
     /// fred's parser is the reference for URLs without parameters.
     #[test]
     fn a_url_without_parameters_means_what_it_means_to_fred(
