@@ -60,7 +60,7 @@ pub(crate) async fn release(settings: &Settings, release: &Release) -> ExitResul
 
 /// Parses a hand-off string and connects. The client has no prefix, because the string has the full key.
 async fn connect_for_hand_off(settings: &Settings, hold: &str) -> Result<(Client, HandOff), Failure> {
-    let hand_off = hold.trim().parse::<HandOff>()?;
+    let hand_off = hold.parse::<HandOff>()?;
     Ok((settings.builder().prefix("").connect().await.map_err(connect::failure)?, hand_off))
 }
 
@@ -91,7 +91,7 @@ pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> 
         }
         _ => {}
     }
-    if let Some(reason) = mismatch(force, &row) {
+    if let Some(reason) = mismatch(force, lock.name(), &row) {
         return refuse(reason);
     }
     match lock.force_release(&seen).await? {
@@ -110,8 +110,12 @@ pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> 
 }
 
 /// Describes how the current hold differs from `--if-token` or `--if-holder`, if it does.
-fn mismatch(force: &ForceRelease, row: &Row) -> Option<String> {
-    match (force.if_token, row.token) {
+fn mismatch(force: &ForceRelease, key: &str, row: &Row) -> Option<String> {
+    let expected = force.if_token.as_ref();
+    if let Some(other) = expected.and_then(|token| token.key.as_deref()).filter(|other| *other != key) {
+        return Some(format!("the token is for {other}, not {key}"));
+    }
+    match (expected.map(|token| token.sequence), row.token) {
         (Some(expected), Some(token)) if token != expected => {
             Some(format!("the token is {token}, not {expected}"))
         }

@@ -8,6 +8,7 @@ mod args;
 mod clock;
 mod connect;
 mod doctor;
+mod duration;
 mod exit;
 mod fence;
 mod generate;
@@ -23,7 +24,6 @@ mod text;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, FromArgMatches as _};
 use tracing::{Level, error};
 
 use crate::args::{Cli, Command};
@@ -33,8 +33,7 @@ use crate::settings::Settings;
 use crate::signals::BlockedSignals;
 
 fn main() -> ExitCode {
-    let matches = Cli::command().try_get_matches();
-    let (cli, matches) = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
+    let (cli, matches) = match args::parse() {
         Ok(parsed) => parsed,
         Err(error) => {
             let error = redact::usage_error(error);
@@ -69,23 +68,27 @@ fn dispatch(cli: &Cli, matches: &clap::ArgMatches) -> ExitResult {
         _ => {}
     }
     let settings = Settings::new(&cli.server, matches)?;
-    match &cli.command {
+    dispatch_with(&settings, &cli.command).map_err(|failure| settings.explain(failure))
+}
+
+fn dispatch_with(settings: &Settings, command: &Command) -> ExitResult {
+    match command {
         // `run` forks first, and creates its runtime afterwards.
-        Command::Run(run) => run::run(&settings, run),
+        Command::Run(run) => run::run(settings, run),
         // Block signals before any thread starts, so that all threads inherit the mask.
         Command::Wait(wait) => {
             let blocked = BlockedSignals::block()?;
-            runtime()?.block_on(inspect::wait(&settings, wait, blocked))
+            runtime()?.block_on(inspect::wait(settings, wait, blocked))
         }
         Command::Acquire(acquire) => {
             let blocked = BlockedSignals::block()?;
-            runtime()?.block_on(hold::acquire(&settings, acquire, blocked))
+            runtime()?.block_on(hold::acquire(settings, acquire, blocked))
         }
         Command::Top(top) => {
             let blocked = BlockedSignals::block()?;
-            runtime()?.block_on(inspect::top(&settings, top, blocked))
+            runtime()?.block_on(inspect::top(settings, top, blocked))
         }
-        command => runtime()?.block_on(dispatch_async(&settings, command)),
+        command => runtime()?.block_on(dispatch_async(settings, command)),
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::duration;
 use crate::exit::{self, Failure};
 
 /// Whether a terminal might interpret `c`: C0 and C1 control characters (C1 has a one-character CSI), Unicode
@@ -72,16 +73,28 @@ pub(crate) fn wall_clock() -> String {
     humantime::format_rfc3339_millis(now).to_string()
 }
 
-/// Parses a duration such as `30s`, `500ms` or `1h 30m`. A number without a unit is in seconds.
+/// Parses a duration from the command line, the environment or the configuration file.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    match text.parse::<f64>() {
-        Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string()),
-        // humantime's error quotes the input, which may be a misplaced secret.
-        Err(_) => humantime::parse_duration(text).map_err(|error| match error {
-            humantime::DurationError::NumberOverflow => "the number is out of range".to_owned(),
-            _ => "expected a number and a unit (ms, s, m, h, d), for example 30s or 500ms".to_owned(),
-        }),
-    }
+    duration::parse(clean(text)).map_err(str::to_owned)
+}
+
+/// Whether `c` is white space or a byte order mark.
+pub(crate) fn is_padding(c: char) -> bool {
+    c.is_whitespace() || c == '\u{feff}'
+}
+
+/// Removes the padding and the pair of quotes that an environment file or an editor leaves around a value.
+pub(crate) fn clean(text: &str) -> &str {
+    let text = text.trim_matches(is_padding);
+    unquote(text).map_or(text, |inner| inner.trim_matches(is_padding))
+}
+
+pub(crate) fn is_quoted(text: &str) -> bool {
+    unquote(text).is_some()
+}
+
+fn unquote(text: &str) -> Option<&str> {
+    ['"', '\''].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote))
 }
 
 #[cfg(test)]

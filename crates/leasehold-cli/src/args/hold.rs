@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use super::value;
 use crate::text::parse_duration;
 
 /// The options that `run` and `acquire` share.
 #[derive(clap::Args)]
 pub(crate) struct LockOptions {
-    /// Wait up to TIME for the lock, as in --wait=10m, and keep retrying if the server is unreachable. A bare
+    /// Wait up to TIME for the lock, as in -w 10m, and keep retrying if the server is unreachable. A bare
     /// --wait does the same without a time limit [default: wait for the lock without a limit, but fail at once
     /// if the server is unreachable]
     #[arg(
@@ -18,8 +19,15 @@ pub(crate) struct LockOptions {
     pub(crate) wait: Option<Duration>,
 
     /// Fail at once if another client holds the lock
-    #[arg(short, long, conflicts_with = "wait", help_heading = "Lock")]
+    #[arg(
+        short, long, visible_alias = "nonblock", aliases = ["nb", "nonblocking"], conflicts_with = "wait",
+        help_heading = "Lock"
+    )]
     pub(crate) no_wait: bool,
+
+    /// Acquire an exclusive lock. This is the default
+    #[arg(short = 'x', long, short_alias = 'e', help_heading = "Lock")]
+    pub(crate) exclusive: bool,
 
     /// Length of the lease, such as 30s or 5m. The server frees the lock if it is not renewed for this long
     /// [default: 30s]
@@ -29,8 +37,12 @@ pub(crate) struct LockOptions {
     )]
     pub(crate) ttl: Option<Duration>,
 
-    /// Description that other clients see while the lock is held [default: none]
-    #[arg(long, value_name = "TEXT", env = "LEASEHOLD_LABEL", hide_env_values = true, help_heading = "Lock")]
+    /// Description that other clients see while the lock is held. The middle of a text longer than 32 bytes is
+    /// left out [default: none]
+    #[arg(
+        long, value_name = "TEXT", value_parser = value::text(value::label), env = "LEASEHOLD_LABEL",
+        hide_env_values = true, help_heading = "Lock"
+    )]
     pub(crate) label: Option<String>,
 }
 
@@ -55,7 +67,7 @@ pub(crate) struct Acquire {
 #[derive(clap::Args)]
 pub(crate) struct Renew {
     /// The hand-off string printed by `acquire` or `renew` [default: $LOCK_HOLD]
-    #[arg(env = "LOCK_HOLD", hide_env = true)]
+    #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true)]
     pub(crate) hold: String,
 
     /// Length of the new lease [default: the same as before]
@@ -69,7 +81,7 @@ pub(crate) struct Renew {
 #[derive(clap::Args)]
 pub(crate) struct Release {
     /// The hand-off string printed by `acquire` or `renew` [default: $LOCK_HOLD]
-    #[arg(env = "LOCK_HOLD", hide_env = true)]
+    #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true)]
     pub(crate) hold: String,
 }
 

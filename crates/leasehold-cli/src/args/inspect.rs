@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::value::{self, TokenArg};
 use crate::text::parse_duration;
 
 #[derive(clap::Args)]
@@ -78,12 +79,12 @@ pub(crate) struct ForceRelease {
     pub(crate) name: String,
 
     /// Release only if the current holder has this owner ID, as printed by `show`
-    #[arg(long, value_name = "ID", group = "which")]
+    #[arg(long, value_name = "ID", value_parser = value::word(), group = "which")]
     pub(crate) if_holder: Option<String>,
 
-    /// Release only if the current holder has this fencing token
-    #[arg(long, value_name = "N", group = "which")]
-    pub(crate) if_token: Option<u64>,
+    /// Release only if the current holder has this fencing token: $LOCK_FENCE_TOKEN, or its number
+    #[arg(long, value_name = "TOKEN", value_parser = value::token, group = "which")]
+    pub(crate) if_token: Option<TokenArg>,
 
     /// Release the lock regardless of its holder. If the key contains something other than a lock, delete that
     #[arg(long, group = "which")]
@@ -111,8 +112,8 @@ pub(crate) enum FenceCommand {
     Raise {
         /// The lock's name
         name: String,
-        /// Make the next token greater than N. A counter that is already higher is not changed
-        #[arg(long, value_name = "N")]
+        /// Make the next token greater than N, a number or a token. A counter that is already higher is not changed
+        #[arg(long, value_name = "N", value_parser = value::sequence)]
         at_least: u64,
     },
 }

@@ -1,23 +1,48 @@
 //! The command-line definition. The doc comments are the `--help` text.
 #![allow(clippy::doc_markdown, reason = "help text is printed verbatim")]
 
+mod argv;
 mod hold;
 mod inspect;
 mod run;
 mod server;
+mod value;
 
 pub(crate) use hold::{Acquire, LockOptions, Release, Renew, UNLIMITED};
 pub(crate) use inspect::{Doctor, Fence, FenceCommand, ForceRelease, List, Show, Top, Wait, Watch};
 pub(crate) use run::{Check, OnLost, Run};
 pub(crate) use server::Server;
+pub(crate) use value::{expand_path, label};
 
-use clap::{Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::log::Format;
+use crate::text::clean;
+
+/// Parses the command line and the environment variables that stand for options.
+pub(crate) fn parse() -> Result<(Cli, ArgMatches), clap::Error> {
+    let command = with_common_rules(Cli::command());
+    let argv = argv::normalize(&command, std::env::args_os().collect())?;
+    let matches = command.try_get_matches_from(argv)?;
+    Ok((Cli::from_arg_matches(&matches)?, matches))
+}
+
+/// In every subcommand, treats an empty variable as not set, and checks lock names and patterns.
+fn with_common_rules(command: clap::Command) -> clap::Command {
+    let is_empty = |name| std::env::var(name).is_ok_and(|value| clean(&value).is_empty());
+    command.mut_subcommands(with_common_rules).mut_args(|arg| match arg.get_id().as_str() {
+        "name" => arg.value_parser(value::name),
+        "pattern" => arg.value_parser(value::key_part),
+        _ if arg.get_env().map(ToOwned::to_owned).is_some_and(is_empty) => arg.env(None),
+        _ => arg,
+    })
+}
 
 /// Run jobs under a distributed lock on Redis or Valkey, and inspect locks.
 ///
-/// The server URL comes from --url, LEASEHOLD_URL, REDIS_URL or the configuration file, in that order.
+/// The server URL comes from --url, LEASEHOLD_URL, REDIS_URL or the configuration file, in that order. An empty
+/// REDIS_URL is an error, and other empty variables count as not set. A TIME is written as 30s, 1h30m, PT30S or a
+/// number of seconds.
 #[derive(Parser)]
 #[command(name = "leasehold", version, max_term_width = 100, propagate_version = true)]
 pub(crate) struct Cli {

@@ -6,6 +6,7 @@ use leasehold::{Client, ClientBuilder, ConnectionInfo};
 
 use super::input::{self, FileOption};
 use crate::exit::{self, Failure};
+use crate::text::clean;
 
 /// Files for TLS.
 pub(super) struct Tls {
@@ -54,6 +55,10 @@ pub(super) fn has_password(url: &str) -> bool {
 /// Parses the URL. Errors never quote it, because it may contain a password.
 pub(super) fn parse(url: &str, tls: &Tls) -> Result<Address, Failure> {
     let config_error = |message: String| Failure::new(exit::CONFIG, message);
+    let url = clean(url);
+    if url.is_empty() {
+        return Err(config_error("the URL is empty".to_owned()));
+    }
     // As for `redis-cli`, a host name alone is enough. The library needs a scheme or a port.
     let scheme = if url.contains("://") || url.starts_with('/') { "" } else { "redis://" };
     let url = format!("{scheme}{url}");
@@ -118,7 +123,7 @@ mod tests {
             ("redis-sentinel://h?sentinelServiceName=m&sentinelPassword=s3cret&pool=1", "%26"),
             ("http://u:s3cret@h", "unknown scheme"),
             ("redis://u:s3cret@h:port", "not understood"),
-            ("", "not understood"),
+            ("", "is empty"),
         ] {
             let failure = parse(url, &NONE).err().unwrap();
             assert!(failure.text.contains(expected), "{}", failure.text);

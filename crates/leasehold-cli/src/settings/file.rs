@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, de};
 
-use super::input::FileOption;
+use super::input::{self, FileOption};
 use crate::exit::{self, Failure};
-use crate::redact;
-use crate::text::parse_duration;
+use crate::text::{clean, is_padding, parse_duration};
+use crate::{args, redact};
 
-/// The contents of the configuration file. Keys are the long option names.
+/// The contents of the configuration file. Keys are the long option names, with `-` or `_`.
 #[expect(clippy::struct_field_names, reason = "fields are named after the options")]
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
@@ -20,19 +20,22 @@ pub(crate) struct File {
     pub(super) url: Option<String>,
     pub(super) user: Option<String>,
     pub(super) password: Option<String>,
+    #[serde(alias = "password_file")]
     pub(super) password_file: Option<PathBuf>,
+    #[serde(alias = "sentinel_password_file")]
     pub(super) sentinel_password_file: Option<PathBuf>,
     #[serde(deserialize_with = "count")]
     pub(super) replicas: Option<u32>,
     pub(super) ca: Option<PathBuf>,
     pub(super) cert: Option<PathBuf>,
     pub(super) key: Option<PathBuf>,
+    #[serde(deserialize_with = "prefix")]
     pub(super) prefix: Option<String>,
     #[serde(deserialize_with = "duration")]
     pub(super) timeout: Option<Duration>,
     #[serde(deserialize_with = "duration")]
     pub(crate) ttl: Option<Duration>,
-    #[serde(deserialize_with = "duration")]
+    #[serde(deserialize_with = "duration", alias = "kill_after")]
     pub(crate) kill_after: Option<Duration>,
     pub(crate) label: Option<String>,
     /// The file that was read, if any.
@@ -47,14 +50,13 @@ impl File {
     /// Reads `explicit`, which must exist, or else the first default file that exists.
     pub(super) fn read(explicit: Option<&Path>) -> Result<Self, Failure> {
         if let Some(path) = explicit {
-            return Self::parse(path, std::fs::read(path));
+            return Self::parse(path, input::read_limited(path));
         }
-        let home = std::env::var_os("XDG_CONFIG_HOME")
-            .map(PathBuf::from)
-            .or_else(|| std::env::var_os("HOME").map(|home| Path::new(&home).join(".config")));
+        let dir = |name| std::env::var_os(name).filter(|dir| !dir.is_empty()).map(PathBuf::from);
+        let home = dir("XDG_CONFIG_HOME").or_else(|| Some(dir("HOME")?.join(".config")));
         let dirs = home.into_iter().chain([PathBuf::from("/etc")]);
         for path in dirs.map(|dir| dir.join("leasehold.toml")) {
-            match std::fs::read(&path) {
+            match input::read_limited(&path) {
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
                 read => return Self::parse(&path, read),
             }
@@ -90,6 +92,12 @@ impl File {
             let cause = redact::config_error(&error);
             Failure::new(exit::CONFIG, format!("{}: line {}: {cause}{hint}", path.display(), index + 1))
         })?;
+        let Self { password_file, sentinel_password_file, ca, cert, key, .. } = &mut file;
+        for value in [password_file, sentinel_password_file, ca, cert, key] {
+            *value = value.take().map(|value| resolve(path, value));
+        }
+        file.user = file.user.map(|user| clean(&user).to_owned());
+        file.label = file.label.as_deref().map(args::label);
         file.path = Some(path.to_owned());
         file.empty = (text.trim().is_empty() && path.is_file()).then(|| path.to_owned());
         let secret = file.password.is_some() || file.url.as_deref().is_some_and(super::address::has_password);
@@ -102,6 +110,26 @@ impl File {
         }
         Ok(file)
     }
+}
+
+/// Resolves a path in the configuration file `config`. A relative path starts at that file's directory, unless it
+/// exists only in the working directory.
+fn resolve(config: &Path, value: PathBuf) -> PathBuf {
+    let value = args::expand_path(value);
+    let beside = config.parent().unwrap_or(config).join(&value);
+    // Joined to a directory, a misplaced secret would look like a path, and errors would show it.
+    if beside.exists() || (!value.exists() && redact::is_path(&value)) { beside } else { value }
+}
+
+/// Deserializes a prefix. A space in a TOML string is visible, so unlike other padding it is taken as meant.
+fn prefix<'de, D: Deserializer<'de>>(value: D) -> Result<Option<String>, D::Error> {
+    let prefix = String::deserialize(value)?;
+    let is_stray = |c| c != ' ' && is_padding(c);
+    if prefix.starts_with(is_stray) || prefix.ends_with(is_stray) {
+        let message = "the prefix begins or ends with a line break or invisible white space; remove it";
+        return Err(de::Error::custom(message));
+    }
+    Ok(Some(prefix))
 }
 
 /// Deserializes a duration in command-line syntax, or a number of seconds.
@@ -128,7 +156,7 @@ fn count<'de, D: Deserializer<'de>>(value: D) -> Result<Option<u32>, D::Error> {
         Number(u32),
     }
     let parsed = Value::deserialize(value).ok().and_then(|value| match value {
-        Value::Text(text) => text.parse().ok(),
+        Value::Text(text) => clean(&text).parse().ok(),
         Value::Number(number) => Some(number),
     });
     parsed.map(Some).ok_or_else(|| de::Error::custom("expected a whole number, for example 1"))

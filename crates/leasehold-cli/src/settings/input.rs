@@ -1,11 +1,15 @@
 //! Reads files and environment variables that may hold secrets, without quoting them in errors.
 
 use std::env::VarError;
-use std::io;
+use std::io::{self, Read as _};
 use std::path::Path;
 
 use crate::exit::{self, Failure};
 use crate::redact;
+use crate::text::clean;
+
+/// The size limit of every file. A bundle of all public CAs is about a tenth of this.
+const MAX_MIB: u64 = 4;
 
 /// An option that names a file.
 #[derive(Clone, Copy)]
@@ -60,13 +64,29 @@ impl FileOption {
 }
 
 pub(super) fn read(option: FileOption, path: &Path) -> Result<Vec<u8>, Failure> {
-    std::fs::read(path).map_err(|error| option.unreadable(path, &error))
+    read_limited(path).map_err(|error| option.unreadable(path, &error))
+}
+
+/// Reads a file, a pipe or a device, up to the size limit.
+pub(super) fn read_limited(path: &Path) -> io::Result<Vec<u8>> {
+    let mut reader = std::fs::File::open(path)?.take((MAX_MIB << 20) + 1);
+    let mut bytes = Vec::new();
+    reader.read_to_end(&mut bytes)?;
+    if reader.limit() == 0 {
+        return Err(io::Error::other(format!("it is larger than the limit of {MAX_MIB} MiB")));
+    }
+    Ok(bytes)
+}
+
+/// Whether an environment variable is set, but has no content.
+pub(super) fn is_empty(name: &str) -> bool {
+    std::env::var(name).is_ok_and(|value| clean(&value).is_empty())
 }
 
 /// Returns an environment variable, or `None` if it is unset or empty.
 pub(super) fn variable(name: &str) -> Result<Option<String>, Failure> {
     match std::env::var(name) {
-        Ok(value) => Ok(Some(value).filter(|value| !value.is_empty())),
+        Ok(value) => Ok(Some(value).filter(|value| !clean(value).is_empty())),
         Err(VarError::NotPresent) => Ok(None),
         // Skipping it would silently select another server or password.
         Err(VarError::NotUnicode(_)) => Err(Failure::new(exit::CONFIG, format!("{name} is not valid UTF-8"))),

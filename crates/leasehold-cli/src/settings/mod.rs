@@ -55,6 +55,7 @@ impl Settings {
         }
         let url = match &server.url {
             Some(url) => Some(url.clone()),
+            None if input::is_empty("REDIS_URL") => return Err(empty_url("REDIS_URL")),
             None => variable("REDIS_URL")?,
         };
         if url.is_some() {
@@ -62,6 +63,9 @@ impl Settings {
             file = file.without_address();
         }
         let url = url.or_else(|| file.url.clone());
+        if url.is_none() && input::is_empty("LEASEHOLD_URL") {
+            return Err(empty_url("LEASEHOLD_URL"));
+        }
         if let (None, Some(path)) = (&url, &file.empty) {
             // A failed deployment can leave an empty file, and a lock on localhost excludes no other machine.
             tracing::warn!("{} is empty, so the server is the default, {DEFAULT_URL}", path.display());
@@ -70,7 +74,11 @@ impl Settings {
         let password_file = |path| PasswordFile::open(FileOption::PASSWORD, path).map(Password::File);
         let password = match (&server.password_file, variable("LEASEHOLD_PASSWORD").transpose()) {
             (Some(path), _) => Some(password_file(path)?),
-            (None, Some(password)) => Some(Password::Fixed(password?)),
+            (None, Some(password)) => {
+                let password = password?;
+                password::warn_if_padded(&password, "LEASEHOLD_PASSWORD");
+                Some(Password::Fixed(password))
+            }
             (None, None) => match &file.password_file {
                 Some(path) => Some(password_file(path)?),
                 None => file.password.clone().map(Password::Fixed),
@@ -99,9 +107,13 @@ impl Settings {
             let message = "--replicas 0 contradicts `replicas` in the URL; remove one of them";
             return Err(Failure::new(exit::CONFIG, message));
         }
+        let user = server.user.clone().or_else(|| file.user.clone()).or(url_user);
+        let user = user.filter(|user| !user.is_empty());
+        // Without a password there would be no login. A `nopass` user accepts an empty one.
+        let no_password = user.as_ref().filter(|user| *user != "default").map(|_| String::new());
         Ok(Self {
-            user: server.user.clone().or_else(|| file.user.clone()).or(url_user),
-            password: password.or(url_password.map(Password::Fixed)),
+            user,
+            password: password.or(url_password.or(no_password).map(Password::Fixed)),
             sentinel_password,
             replicas: server.replicas.or(address.info.replicas()).or(file.replicas).unwrap_or(0),
             address,
@@ -109,6 +121,17 @@ impl Settings {
             timeout: server.timeout.or(file.timeout),
             file,
         })
+    }
+
+    /// Adds the likely cause to a refused login.
+    pub(crate) fn explain(&self, mut failure: Failure) -> Failure {
+        let has_none = matches!(&self.password, Some(Password::Fixed(password)) if password.is_empty());
+        if has_none && failure.code == exit::DENIED && failure.text.contains("password") {
+            failure
+                .text
+                .push_str("; no password was given: give it with --password-file or LEASEHOLD_PASSWORD");
+        }
+        failure
     }
 
     /// Returns a builder for a library client.
@@ -166,4 +189,9 @@ impl Settings {
     pub(crate) fn lease(&self, ttl: Option<Duration>) -> Duration {
         ttl.or(self.file.ttl).unwrap_or(Duration::from_secs(30))
     }
+}
+
+/// An empty URL is usually a missing secret, and a lock on any other server would exclude nobody.
+fn empty_url(variable: &str) -> Failure {
+    Failure::new(exit::CONFIG, format!("{variable} is empty; set it to the server's URL, or unset it"))
 }

@@ -1,5 +1,6 @@
 //! Passwords, and password files that change while the command runs.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -7,6 +8,7 @@ use tracing::warn;
 
 use super::input::{self, FileOption};
 use crate::exit::Failure;
+use crate::text::{is_padding, is_quoted};
 
 #[derive(Clone)]
 pub(super) enum Password {
@@ -42,9 +44,8 @@ impl PasswordFile {
                 option.what,
                 path.display()
             );
-        } else if password.trim() != password {
-            warn!("the password in {} begins or ends with white space, which is part of it", path.display());
         }
+        warn_if_padded(&password, path.display());
         Ok(Self { option, path: path.to_owned(), last: Arc::new(Mutex::new(password)) })
     }
 
@@ -60,6 +61,15 @@ impl PasswordFile {
             }
         }
         last.clone()
+    }
+}
+
+/// Warns about characters that are probably not meant to be part of the password. They are kept, because they can be.
+pub(super) fn warn_if_padded(password: &str, source: impl Display) {
+    if password.trim_matches(is_padding) != password {
+        warn!("the password in {source} begins or ends with white space, which is part of it");
+    } else if is_quoted(password) {
+        warn!("the password in {source} is in quotes, which are part of it");
     }
 }
 

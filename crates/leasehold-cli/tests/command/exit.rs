@@ -131,7 +131,7 @@ async fn usage_errors_exit_64_and_configuration_errors_78() {
         &["run", "a", "--ttl", "1ms", "-k", "0s", "true"],
         &["run", "a", "--ttl", "10s", "-k", "3s", "true"],
         &["run", "a", "--ttl", "soon", "true"],
-        &["run", "--wait", "5s", "a", "true"],
+        &["run", "--wait", "5s", "--", "true"],
         &["run", "a", "--chdir", "/nonexistent", "true"],
         &["run", "a", "--summary-fd", "77", "true"],
         &["run", "a", "--label", "a\u{1b}b", "true"],

@@ -75,3 +75,25 @@ async fn ca_accepts_the_self_signed_certificate_of_the_server() {
         assert_eq!(output.code, Some(0), "{output:?}");
     }
 }
+
+#[tokio::test]
+async fn a_user_without_a_password_never_runs_as_default() {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    for rule in ["default on nopass ~* +@all", "open on nopass ~* +@all", "closed on >s3cret ~* +@all"] {
+        let command: Vec<_> = ["ACL", "SETUSER"].into_iter().chain(rule.split(' ')).collect();
+        assert_eq!(admin.call(&command).await.error(), None);
+    }
+    let url = |user: &str| format!("redis://{user}@{}", server.address());
+    for (user, code) in [("default", 0), ("open", 0), ("closed", 77)] {
+        for mut command in [
+            leasehold_at(server.address(), "", &["list", "--user", user]),
+            leasehold_at(&url(user), "", &["list"]),
+        ] {
+            let output = execute(&mut command).await;
+            assert_eq!(output.code, Some(code), "{user}: {output:?}");
+            assert_eq!(output.err.contains("no password was given"), code == 77, "{user}: {output:?}");
+        }
+        assert_eq!(leasehold::Client::connect(&url(user)).await.is_ok(), code == 0, "{user}");
+    }
+}

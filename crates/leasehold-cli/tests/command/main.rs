@@ -1,6 +1,7 @@
 //! End-to-end tests that run the command against a real server.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
+mod arguments;
 mod cluster;
 mod doctor;
 mod exit;
@@ -21,3 +22,4 @@ mod signals;
 mod slow_server;
 mod support;
 mod url;
+mod variables;

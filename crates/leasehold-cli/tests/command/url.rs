@@ -130,3 +130,36 @@ async fn a_variable_that_is_not_utf8_is_refused_and_not_skipped() {
         assert!(output.err.contains(name) && !output.err.contains("s3cret"), "{output:?}");
     }
 }
+
+#[tokio::test]
+async fn an_address_from_an_environment_file_means_the_same_in_both() {
+    let server = Server::dedicated().await;
+    let url = format!("{}/1", server.url());
+    let bare = url.replacen("redis://", "", 1);
+    for written in [
+        url.replacen("redis", "REDIS", 1),
+        format!("\u{feff} {url} \r\n"),
+        format!("\"{url}\"\r"),
+        format!(" '{bare}'"),
+        format!("{url}/"),
+    ] {
+        assert_same_lock(&server, &written, &url).await;
+        assert_same_lock(&server, &url, &written).await;
+    }
+}
+
+#[tokio::test]
+async fn an_unescaped_password_and_a_broken_line_are_explained() {
+    let server = Server::start().await;
+    for (login, cause) in [
+        (":a/s3cret", "percent-encode"),
+        (":a#s3cret", "percent-encode"),
+        (":a?s3cret", "percent-encode"),
+        ("user:a/s3cret", "percent-encode"),
+        ("user:a\ns3cret", "line break"),
+    ] {
+        let output = try_lock(&server, &format!("redis://{login}@{}", server.address())).await;
+        assert_eq!(output.code, Some(78), "{login}: {output:?}");
+        assert!(output.err.contains(cause) && !output.err.contains("s3cret"), "{login}: {output:?}");
+    }
+}

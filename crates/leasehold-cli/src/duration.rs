@@ -1,0 +1,71 @@
+//! The duration parser. Its errors never quote the input, which may be a misplaced secret.
+
+use std::time::Duration;
+
+const MALFORMED: &str = "expected a number and a unit (ms, s, m, h, d), for example 30s or 500ms";
+const OUT_OF_RANGE: &str = "the number is out of range";
+pub(crate) const AMBIGUOUS: &str = "M can mean minutes or months; write m for minutes, or PT5M in ISO 8601";
+
+/// Parses a duration such as `30s`, `1H`, `1h 30m` or `PT30S`. A number without a unit is in seconds.
+pub(crate) fn parse(text: &str) -> Result<Duration, &'static str> {
+    let text = text.trim();
+    if let Ok(seconds) = text.parse::<f64>() {
+        let cause = if seconds.is_finite() { OUT_OF_RANGE } else { MALFORMED };
+        return Duration::try_from_secs_f64(seconds).map_err(|_| cause);
+    }
+    match text.strip_prefix(['P', 'p']) {
+        Some(rest) => iso_8601(&rest.to_ascii_lowercase().replace(',', ".")),
+        None => sum(text, |unit| if unit == "M" { Err(AMBIGUOUS) } else { Ok(()) }),
+    }
+}
+
+/// Parses what follows the `P`, in lower case.
+fn iso_8601(text: &str) -> Result<Duration, &'static str> {
+    let date = |text| {
+        sum(text, |unit| match unit {
+            "w" | "d" => Ok(()),
+            "y" | "m" => Err("years and months have no fixed length; minutes follow a T, as in PT5M"),
+            _ => Err(MALFORMED),
+        })
+    };
+    let time = |text| sum(text, |unit| matches!(unit, "h" | "m" | "s").then_some(()).ok_or(MALFORMED));
+    match text.split_once('t') {
+        None => date(text),
+        Some(("", clock)) => time(clock),
+        Some((days, clock)) => date(days)?.checked_add(time(clock)?).ok_or(OUT_OF_RANGE),
+    }
+}
+
+/// Adds up one or more pairs of a number and a unit that passes `check`.
+///
+/// humantime gets one pair at a time, because it reads `1 5s` as 15 s and can panic when a sum overflows.
+fn sum(mut text: &str, check: impl Fn(&str) -> Result<(), &'static str>) -> Result<Duration, &'static str> {
+    let mut total = Duration::ZERO;
+    loop {
+        let (number, rest) = split_while(text, |c| c.is_ascii_digit() || c == '.');
+        let (unit, rest) = split_while(rest, char::is_alphabetic);
+        if !number.contains(|c: char| c.is_ascii_digit()) || unit.is_empty() {
+            return Err(MALFORMED);
+        }
+        check(unit)?;
+        let pair = format!("0{number}{}", unit.to_ascii_lowercase());
+        let part = humantime::parse_duration(&pair).map_err(|error| match error {
+            humantime::DurationError::NumberOverflow => OUT_OF_RANGE,
+            _ => MALFORMED,
+        })?;
+        total = total.checked_add(part).ok_or(OUT_OF_RANGE)?;
+        if rest.is_empty() {
+            return Ok(total);
+        }
+        text = rest;
+    }
+}
+
+/// Splits off the leading characters that match, and drops the white space after them.
+fn split_while(text: &str, matches: impl Fn(char) -> bool) -> (&str, &str) {
+    let (head, rest) = text.split_at(text.find(|c| !matches(c)).unwrap_or(text.len()));
+    (head, rest.trim_start())
+}
+
+#[cfg(test)]
+mod tests;

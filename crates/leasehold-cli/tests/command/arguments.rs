@@ -1,0 +1,149 @@
+//! Arguments are read as they were meant, or refused with the cause.
+
+use leasehold_testkit::Server;
+
+use crate::support::{Output, client, execute, leasehold};
+
+/// Runs the command with the arguments in `line`, which are separated by single spaces.
+async fn call(server: &Server, line: &str) -> Output {
+    execute(&mut leasehold(server, &line.split(' ').collect::<Vec<_>>())).await
+}
+
+async fn assert_usage_error(server: &Server, line: &str, cause: &str) {
+    let output = call(server, line).await;
+    assert!(output.code == Some(64) && output.err.contains(cause), "{line:?}: {output:?}");
+}
+
+#[tokio::test]
+async fn the_options_of_flock_limit_the_wait() {
+    let server = Server::start().await;
+    let _guard = client(&server).await.lock("job").unwrap().acquire().await.unwrap();
+    for line in [
+        "run -w 0 job true",
+        "run job -w 0 -- true",
+        "run job --wait 0m true",
+        "-q run --ttl 1m -xw 0.0 job -c true",
+        "run job -w0 true",
+        "run -x --nonblock job true",
+        "acquire job --wait 0MS",
+        "acquire -w 0 job",
+        "wait job -w PT0S",
+    ] {
+        let output = call(&server, line).await;
+        assert_eq!(output.code, Some(75), "{line}: {output:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_bare_wait_takes_neither_the_name_nor_the_job() {
+    let server = Server::start().await;
+    for (line, printed) in [
+        ("run job -w -- echo 5", "5\n"),
+        ("run -w job echo 5", "5\n"),
+        ("run job --wait echo -w 5 -w5", "-w 5 -w5\n"),
+        ("run job -w 5 -- echo -w 5", "-w 5\n"),
+        ("run -w 2fa -- printenv LOCK_NAME", "2fa\n"),
+        ("run -- -job printenv LOCK_NAME", "-job\n"),
+        ("run -c echo -- job", "\n"),
+    ] {
+        let output = call(&server, line).await;
+        assert_eq!((output.code, &*output.out), (Some(0), printed), "{line}: {output:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_malformed_time_is_not_taken_for_the_job() {
+    let server = Server::start().await;
+    for (line, cause) in [
+        ("run job -w 5x -- true", "a number and a unit"),
+        ("run job -w  -- true", "a number and a unit"),
+        ("run job -w 1:30 true", "a number and a unit"),
+        ("run job -w 5M true", "minutes or months"),
+    ] {
+        assert_usage_error(&server, line, cause).await;
+    }
+}
+
+#[tokio::test]
+async fn a_missing_name_is_not_taken_from_the_job() {
+    let server = Server::start().await;
+    for line in ["run -- nice true", "run -n --ttl 1m -- nice true", "run -w 5 -- nice true"] {
+        assert_usage_error(&server, line, "name is missing").await;
+    }
+    assert_usage_error(&server, "run  -- nice true", "name is empty").await;
+}
+
+#[tokio::test]
+async fn a_name_with_invisible_padding_is_refused_by_every_subcommand() {
+    let server = Server::start().await;
+    for line in [
+        "run job\r true",
+        "acquire job\r",
+        "show job\r",
+        "wait job\r",
+        "watch job\r",
+        "list job*\r",
+        "top job*\r",
+        "force-release job\r --seen",
+        "fence show job\r",
+        "fence raise job\r --at-least 1",
+        "show job --prefix cron:\r",
+    ] {
+        assert_usage_error(&server, line, "carriage return").await;
+    }
+    assert_usage_error(&server, "show \u{feff}job", "byte order mark").await;
+    assert_usage_error(&server, "show job\t", "white space").await;
+    assert_usage_error(&server, "show job --prefix \"cron:\"", "quotes").await;
+}
+
+#[tokio::test]
+async fn no_unit_of_time_is_taken_for_another() {
+    let server = Server::start().await;
+    for (ttl, millis) in [("30S", "30000"), ("1H", "3600000"), ("PT30S", "30000"), ("PT5M", "300000")] {
+        let output = call(&server, &format!("run job --ttl {ttl} printenv LOCK_TTL_MS")).await;
+        assert_eq!(output.out.trim(), millis, "{ttl}: {output:?}");
+    }
+    assert_usage_error(&server, "run job --max-hold 5M true", "minutes or months").await;
+    assert_usage_error(&server, "run job --max-hold P5M true", "no fixed length").await;
+}
+
+#[tokio::test]
+async fn a_long_label_keeps_both_ends() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    for (name, label, stored) in [
+        ("pod", "nightly-report-29384756-x7k2p-abcd", "nightly-report-..4756-x7k2p-abcd"),
+        ("wide", &"é".repeat(20), "ééééééé..ééééééé"),
+        ("crlf", "web-1\r", "web-1"),
+    ] {
+        let output = call(&server, &format!("acquire {name} --label {label}")).await;
+        assert_eq!(output.code, Some(0), "{output:?}");
+        let seen = client.lock(name).unwrap().inspect().await.unwrap();
+        assert_eq!(seen.held().unwrap().holder().label(), Some(stored));
+    }
+}
+
+#[tokio::test]
+async fn tokens_and_hand_off_strings_are_accepted_as_printed() {
+    let server = Server::start().await;
+    let hold = call(&server, "acquire job").await.out;
+    let (token, _) = hold.split_once('+').unwrap();
+    let sequence = token.rsplit(['@', ':']).nth(1).unwrap();
+    let raised = call(&server, &format!("fence raise job --at-least {token}")).await;
+    assert_eq!(raised.out.trim(), sequence, "{raised:?}");
+
+    let foreign = token.replace("job@", "other@");
+    let refused = call(&server, &format!("force-release job --if-token {foreign}")).await;
+    assert!(refused.code == Some(1) && refused.err.contains("the token is for"), "{refused:?}");
+    assert_usage_error(&server, "force-release job --if-token job@", "expected a fencing token").await;
+    let released = call(&server, &format!("force-release job --if-token {token}\r")).await;
+    assert_eq!(released.code, Some(0), "{released:?}");
+
+    let hold = call(&server, "acquire job").await.out;
+    let renewed = call(&server, &format!("renew \u{feff}\"{}\"\r\n", hold.trim())).await;
+    assert_eq!(renewed.code, Some(0), "{renewed:?}");
+    for (hold, code) in [(hold, 1), (renewed.out, 0)] {
+        let output = call(&server, &format!("force-release job --if-token {hold}")).await;
+        assert_eq!(output.code, Some(code), "{output:?}");
+    }
+}
