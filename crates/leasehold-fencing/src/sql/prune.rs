@@ -21,6 +21,7 @@ pub(super) async fn prune<DB: Dialect>(
 ) -> Result<u64, Error> {
     // The clock only selects the marks. The floor comes from the marks themselves, so a wrong clock can
     // neither admit a stale token nor reject a future one.
+    #[expect(clippy::disallowed_methods, reason = "sequences are wall-clock times")]
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let cutoff = i64::try_from(now.saturating_sub(age).as_micros()).unwrap_or(i64::MAX);
     let (mut total, mut last) = (0, String::new());

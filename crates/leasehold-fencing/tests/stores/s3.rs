@@ -43,7 +43,7 @@ async fn ignoring(endpoint: &'static str, header: &'static str) -> Arc<dyn Objec
 
 #[track_caller]
 fn assert_refused(outcome: Result<FencedObject, FenceError<Error>>, header: &str) {
-    let error = outcome.expect_err("the store should be refused");
+    let error = outcome.unwrap_err();
     assert!(matches!(error, FenceError::Store(Error::NotSupported { .. })), "{error:?}");
     assert!(error.to_string().contains(&format!("ignores {header}")), "{error}");
 }
@@ -261,13 +261,13 @@ async fn busy_stale_holder_does_not_starve_a_claim() {
             handles.push(fence().claim(&holder(7), &path).await.unwrap());
         }
         let done = AtomicBool::new(false);
-        let writers = join_all(
-            handles.iter_mut().map(
-                async |object| {
-                    while !done.load(SeqCst) && object.put("stale").await.is_ok() {}
-                },
-            ),
-        );
+        let writers = join_all(handles.iter_mut().map(async |object| {
+            while !done.load(SeqCst) {
+                if object.put("stale").await.is_err() {
+                    break;
+                }
+            }
+        }));
         let successor = async {
             let claimed = fence().claim(&holder(8), &path).await;
             done.store(true, SeqCst);

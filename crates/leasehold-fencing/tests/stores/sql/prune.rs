@@ -11,6 +11,7 @@ use crate::support::tokens::token;
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// Returns the sequence of a token issued `days` ago.
+#[expect(clippy::disallowed_methods, reason = "sequences are wall-clock times")]
 fn days_ago(days: u32) -> u64 {
     let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().checked_sub(days * DAY).unwrap();
     time.as_micros().try_into().unwrap()
