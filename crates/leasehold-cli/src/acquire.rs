@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Busy, Client, ErrorKind, Guard, Lock};
+use leasehold::{Attempt, Busy, Client, ErrorKind, Guard};
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{debug, info, warn};
 
@@ -13,6 +13,12 @@ use crate::settings::Settings;
 use crate::signals::{Signals, next_fatal};
 
 const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(250);
+
+/// The interval between attempts on a name that is held as another kind of lock, whose queue cannot be joined.
+const OTHER_KIND_RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// A wait that may be too short for a working server to reply.
+const SHORT_WAIT: Duration = Duration::from_secs(1);
 
 /// Connects, and returns the client and the remainder of `wait`. [`UNLIMITED`] means no limit.
 ///
@@ -45,26 +51,25 @@ pub(crate) async fn connect(
     }
 }
 
-/// Creates the lock with the user's options.
-fn lock(
-    client: &Client,
-    settings: &Settings,
-    name: &str,
-    lock_options: &LockOptions,
-) -> Result<Lock, Failure> {
-    // The job must be stopped before the lease expires, so it needs a confirmed lease when it starts.
-    let lock = client.lock(name)?.renewed(settings.lease(lock_options.ttl))?.confirm_first();
-    let lock = match lock_options.label.as_ref().or(settings.file.label.as_ref()) {
-        Some(label) => lock.label(label)?,
-        None => lock,
-    };
-    let name = name.to_owned();
-    Ok(lock.on_wait(move |busy| info!(lock = name, "waiting for {name}: {busy}")))
+/// What to acquire. On the server, a name is an exclusive lock or a read-write lock, but never both at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// The exclusive lock. Only this kind has a minimum hold time and can be handed off.
+    Lock {
+        min_hold: Duration,
+    },
+    /// The exclusive lock, or write access if the name is in use as a read-write lock.
+    LockOrWrite,
+    Read,
+    Write,
+    /// One permit of a semaphore of this size.
+    Permit(u32),
 }
 
 pub(crate) enum AcquireOutcome {
     Guard(Client, Guard),
-    Busy(Busy),
+    /// Contains a description of the holder.
+    Busy(String),
     /// A signal interrupted the wait. Contains the exit code.
     Signal(u8),
 }
@@ -74,7 +79,7 @@ pub(crate) async fn acquire(
     settings: &Settings,
     name: &str,
     lock_options: &LockOptions,
-    min_hold: Duration,
+    mode: Mode,
     signals: &Signals,
 ) -> Result<AcquireOutcome, Failure> {
     let wait = if lock_options.no_wait { Some(Duration::ZERO) } else { lock_options.wait };
@@ -82,12 +87,12 @@ pub(crate) async fn acquire(
         connected = connect(settings, wait) => connected?,
         signal = next_fatal(signals) => return signal.map(AcquireOutcome::Signal),
     };
-    let lock = lock(&client, settings, name, lock_options)?.min_hold(min_hold)?;
+    let request = Request { client: &client, settings, name, lock_options };
     let outcome = tokio::select! {
-        attempt = acquire_within(&lock, remaining) => match attempt {
-            Ok(Attempt::Acquired(guard)) => return Ok(AcquireOutcome::Guard(client, guard)),
-            Ok(Attempt::Busy(busy)) if remaining.is_zero() => return Ok(AcquireOutcome::Busy(busy)),
-            Ok(Attempt::Busy(busy)) => Ok(AcquireOutcome::Busy(busy)),
+        attempt = request.acquire(mode, remaining) => match attempt {
+            Ok(Ok(guard)) => return Ok(AcquireOutcome::Guard(client.clone(), guard)),
+            Ok(Err(busy)) if remaining.is_zero() => return Ok(AcquireOutcome::Busy(busy)),
+            Ok(Err(busy)) => Ok(AcquireOutcome::Busy(busy)),
             Err(error) => Err(error.into()),
         },
         // Dropping the acquire future cancels the queue entry.
@@ -97,11 +102,105 @@ pub(crate) async fn acquire(
     outcome
 }
 
-async fn acquire_within(lock: &Lock, wait: Duration) -> Result<Attempt, leasehold::Error> {
-    if wait == UNLIMITED {
-        lock.acquire().await.map(Attempt::Acquired)
-    } else {
-        lock.acquire_within(wait).await
+struct Request<'a> {
+    client: &'a Client,
+    settings: &'a Settings,
+    name: &'a str,
+    lock_options: &'a LockOptions,
+}
+
+impl Request<'_> {
+    /// Waits for at most `wait`, also while the name is held as the other kind of lock. Returns the guard, or a
+    /// description of the holder.
+    async fn acquire(&self, mode: Mode, wait: Duration) -> Result<Result<Guard, String>, leasehold::Error> {
+        let started = Instant::now();
+        let remaining = || if wait == UNLIMITED { wait } else { wait.saturating_sub(started.elapsed()) };
+        let (mut current, mut reported) = (mode, false);
+        loop {
+            let limit = remaining();
+            let attempt = match self.attempt(current, limit).await {
+                // A short wait can end before the first reply, which does not make the server unavailable.
+                Err(error)
+                    if error.kind() == ErrorKind::TimedOut && !limit.is_zero() && limit < SHORT_WAIT =>
+                {
+                    self.attempt(current, Duration::ZERO).await
+                }
+                attempt => attempt,
+            };
+            let error = match attempt {
+                Ok(Attempt::Acquired(guard)) => return Ok(Ok(guard)),
+                Ok(Attempt::Busy(busy)) => return Ok(Err(busy.to_string())),
+                Err(error) => error,
+            };
+            let holder = match (mode, OtherKind::of(&error)) {
+                (Mode::Permit(_), _) | (_, None) => return Err(error),
+                (Mode::LockOrWrite, Some(kind)) => {
+                    current = if kind == OtherKind::RwLock { Mode::Write } else { mode };
+                    continue;
+                }
+                (_, Some(OtherKind::Lock)) => "held as an exclusive lock",
+                (_, Some(OtherKind::RwLock)) => "held as a read-write lock",
+            };
+            if remaining().is_zero() {
+                return Ok(Err(holder.to_owned()));
+            }
+            if !std::mem::replace(&mut reported, true) {
+                info!(lock = self.name, "waiting for {}: {holder}", self.name);
+            }
+            sleep(remaining().min(OTHER_KIND_RETRY_DELAY)).await;
+        }
+    }
+
+    async fn attempt(&self, mode: Mode, wait: Duration) -> Result<Attempt, leasehold::Error> {
+        let Self { client, settings, name, lock_options } = *self;
+        let label = lock_options.label.as_ref().or(settings.file.label.as_ref());
+        let owned_name = name.to_owned();
+        let report = move |busy: &Busy| info!(lock = owned_name, "waiting for {owned_name}: {busy}");
+        // The primitives have the same options, but no common trait.
+        macro_rules! acquire {
+            ($primitive:expr, $unlimited:ident, $limited:ident) => {{
+                let mut primitive = $primitive.renewed(settings.lease(lock_options.ttl))?.on_wait(report);
+                if let Some(label) = label {
+                    primitive = primitive.label(label)?;
+                }
+                if wait == UNLIMITED {
+                    Box::pin(primitive.$unlimited()).await.map(Attempt::Acquired)
+                } else {
+                    Box::pin(primitive.$limited(wait)).await
+                }
+            }};
+        }
+        match mode {
+            Mode::Lock { .. } | Mode::LockOrWrite => {
+                let min_hold = if let Mode::Lock { min_hold } = mode { min_hold } else { Duration::ZERO };
+                // The job must be stopped before the lease expires, so it needs a confirmed lease when it
+                // starts. The other primitives always confirm first.
+                acquire!(client.lock(name)?.confirm_first().min_hold(min_hold)?, acquire, acquire_within)
+            }
+            Mode::Read => acquire!(client.rw_lock(name)?, read, read_within),
+            Mode::Write => acquire!(client.rw_lock(name)?, write, write_within),
+            Mode::Permit(size) => acquire!(client.semaphore(name, size)?, acquire, acquire_within),
+        }
+    }
+}
+
+/// The kind of lock that made the server refuse a request for another kind.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OtherKind {
+    Lock,
+    RwLock,
+}
+
+impl OtherKind {
+    /// Reads the kind from the message. Inspecting the name would race with its holders.
+    fn of(error: &leasehold::Error) -> Option<Self> {
+        let message = error.to_string();
+        let (_, user) = message.rsplit_once("the name is in use by ")?;
+        match (error.kind(), user.split_once(',')?.0) {
+            (ErrorKind::WrongKind, "a lock") => Some(Self::Lock),
+            (ErrorKind::WrongKind, "a read-write lock") => Some(Self::RwLock),
+            _ => None,
+        }
     }
 }
 

@@ -18,9 +18,8 @@ use crate::text::print_line;
 
 pub(crate) async fn acquire(settings: &Settings, args: &Acquire, blocked: BlockedSignals) -> ExitResult {
     let signals = blocked.listen()?;
-    match acquire::acquire(settings, &args.name, &args.lock_options, std::time::Duration::ZERO, &signals)
-        .await?
-    {
+    let mode = acquire::Mode::Lock { min_hold: std::time::Duration::ZERO };
+    match acquire::acquire(settings, &args.name, &args.lock_options, mode, &signals).await? {
         AcquireOutcome::Guard(_, guard) => print_hand_off(&guard),
         AcquireOutcome::Signal(code) => Ok(code),
         AcquireOutcome::Busy(busy) => {

@@ -50,7 +50,10 @@ fn main() -> ExitCode {
     };
     log::start(level, cli.log);
     match dispatch(&cli, &matches) {
-        Ok(code) => code.into(),
+        Ok(code) => {
+            signals::reraise_interrupt(code);
+            code.into()
+        }
         Err(failure) => {
             if !failure.text.is_empty() {
                 error!("{}", failure.text);

@@ -1,99 +1,143 @@
 //! Signal handling. Signals are blocked and read from a `signalfd`, so their default actions never run.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use nix::libc;
 use nix::sys::signal::{SigSet, Signal, kill, raise};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
-use nix::unistd::{Pid, getpgrp, getsid};
+use nix::unistd::{Pid, getpgrp, getpid, getsid};
 use tokio::io::unix::AsyncFd;
 
 use crate::exit::{self, ExitResult, Failure};
 
-/// The catchable signals that would terminate or stop this process. Any other fatal signal (`KILL`, a crash,
-/// a real-time signal) kills it, and the watchdog process cleans up.
-const HANDLED: [Signal; 13] = [
-    Signal::SIGHUP,
-    Signal::SIGINT,
-    Signal::SIGQUIT,
-    Signal::SIGTERM,
-    Signal::SIGUSR1,
-    Signal::SIGUSR2,
-    Signal::SIGALRM,
-    Signal::SIGVTALRM,
-    Signal::SIGPROF,
-    Signal::SIGIO,
-    Signal::SIGPWR,
-    Signal::SIGXCPU,
-    Signal::SIGTSTP,
+/// The signals that keep their default action: faults in this process, and the signals with which a terminal
+/// stops a background process group.
+const UNHANDLED: [Signal; 8] = [
+    Signal::SIGSEGV,
+    Signal::SIGBUS,
+    Signal::SIGILL,
+    Signal::SIGFPE,
+    Signal::SIGTRAP,
+    Signal::SIGSYS,
+    Signal::SIGTTIN,
+    Signal::SIGTTOU,
 ];
+
+/// The signals that neither terminate nor stop a process.
+const HARMLESS: [Signal; 4] = [Signal::SIGCHLD, Signal::SIGCONT, Signal::SIGURG, Signal::SIGWINCH];
+
+/// Whether `SIGINT` has reached this process or killed the job.
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// The signals that this process has blocked in order to read them.
 #[derive(Clone, Copy)]
 pub(crate) struct BlockedSignals {
     set: SigSet,
+    ignored: u64,
     /// The signal mask at startup, which is restored for the job.
     pub(crate) previous_mask: SigSet,
 }
 
 impl BlockedSignals {
-    /// Blocks the handled signals. Call this before any thread starts, so that all threads inherit the mask.
+    /// Blocks the signals that would terminate or stop this process. Call this before any thread starts, so that
+    /// all threads inherit the mask.
     pub(crate) fn block() -> Result<Self, Failure> {
+        Self::block_except(&HARMLESS)
+    }
+
+    /// Like [`block`](Self::block), but includes the harmless signals, which a job may want to receive.
+    pub(crate) fn block_for_job() -> Result<Self, Failure> {
+        Self::block_except(&[])
+    }
+
+    fn block_except(exceptions: &[Signal]) -> Result<Self, Failure> {
         let failure = |error| Failure::system("cannot block signals", error);
-        let ignored = ignored();
-        let set =
-            HANDLED.into_iter().filter(|signal| ignored >> (*signal as i32 - 1) & 1 == 0).collect::<SigSet>();
+        // This includes the real-time signals, which `Signal` cannot name.
+        let mut set = SigSet::all();
+        for signal in UNHANDLED.iter().chain(exceptions) {
+            set.remove(*signal);
+        }
         let previous_mask = SigSet::thread_get_mask().map_err(failure)?;
         set.thread_block().map_err(failure)?;
-        Ok(Self { set, previous_mask })
+        // `Signals::child_exits` reads this one.
+        set.remove(Signal::SIGCHLD);
+        Ok(Self { set, ignored: ignored(), previous_mask })
     }
 
     /// Starts reading the blocked signals. Must be called within the runtime.
     pub(crate) fn listen(self) -> Result<Signals, Failure> {
-        let flags = SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK;
-        let fd = SignalFd::with_flags(&self.set, flags).map_err(io::Error::from);
-        #[allow(deprecated, reason = "the oldest supported tokio lacks the replacement")]
-        fd.and_then(AsyncFd::new).map(Signals).map_err(|error| Failure::system("cannot read signals", error))
+        Signals::new(&self.set, self.ignored)
     }
 }
 
-/// Returns the mask of signals that the parent process, such as `nohup`, set to be ignored. They must stay
-/// unblocked, because a blocked signal is delivered to the `signalfd` even if it is ignored.
+/// Returns the mask of signals that the parent process, such as `nohup`, set to be ignored. A blocked signal is
+/// delivered to the `signalfd` even if it is ignored.
 fn ignored() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
+    // Every Rust program ignores `SIGPIPE`, but its children do not.
+    mask & !bit(libc::SIGPIPE)
 }
 
-pub(crate) struct Signals(AsyncFd<SignalFd>);
+/// Returns the bit for a signal in the masks of `/proc/self/status`.
+fn bit(number: i32) -> u64 {
+    u32::try_from(number - 1).ok().and_then(|shift| 1_u64.checked_shl(shift)).unwrap_or(0)
+}
+
+pub(crate) struct Signals {
+    fd: AsyncFd<SignalFd>,
+    ignored: u64,
+}
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReceivedSignal {
-    pub(crate) signal: Signal,
-    /// The terminal sent it for a key such as `^C`, so the whole foreground process group received it.
-    pub(crate) from_keyboard: bool,
+    pub(crate) number: i32,
+    /// The terminal sent it, for example for `^C`, so the whole foreground process group received it.
+    pub(crate) from_terminal: bool,
 }
 
 impl Signals {
+    fn new(set: &SigSet, ignored: u64) -> Result<Self, Failure> {
+        let flags = SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK;
+        let fd = SignalFd::with_flags(set, flags).map_err(io::Error::from);
+        #[allow(deprecated, reason = "the oldest supported tokio lacks the replacement")]
+        let fd = fd.and_then(AsyncFd::new).map_err(|error| Failure::system("cannot read signals", error))?;
+        Ok(Self { fd, ignored })
+    }
+
+    /// Starts reading `SIGCHLD`, which [`BlockedSignals::block_for_job`] must have blocked.
+    pub(crate) fn child_exits() -> Result<Self, Failure> {
+        Self::new(&SigSet::from(Signal::SIGCHLD), 0)
+    }
+
     /// Waits for the next signal. This is cancel safe.
     pub(crate) async fn next(&self) -> io::Result<ReceivedSignal> {
-        /// The `si_code` of signals sent by the kernel.
-        const SI_KERNEL: i32 = 0x80;
         loop {
-            let mut ready = self.0.readable().await?;
-            match self.0.get_ref().read_signal()? {
-                None => ready.clear_ready(),
-                Some(info) => {
-                    let number = i32::try_from(info.ssi_signo).unwrap_or(0);
-                    let signal = Signal::try_from(number)?;
-                    // Other signals from the kernel go only to this process, such as `HUP` to a session
-                    // leader whose terminal has closed.
-                    let has_shortcut = matches!(signal, Signal::SIGINT | Signal::SIGQUIT | Signal::SIGTSTP);
-                    return Ok(ReceivedSignal {
-                        signal,
-                        from_keyboard: has_shortcut && info.ssi_code == SI_KERNEL,
-                    });
-                }
+            let mut ready = self.fd.readable().await?;
+            let Some(info) = self.fd.get_ref().read_signal()? else {
+                ready.clear_ready();
+                continue;
+            };
+            let number = i32::try_from(info.ssi_signo).unwrap_or(0);
+            // A failed write raises `PIPE` or `XFSZ` in the name of this process.
+            if self.ignored & bit(number) != 0 || info.ssi_pid == std::process::id() {
+                continue;
             }
+            if number == libc::SIGINT {
+                note_interrupt();
+            }
+            let reaches_group = match number {
+                libc::SIGINT | libc::SIGQUIT | libc::SIGTSTP | libc::SIGWINCH => true,
+                // A closed terminal signals only the session leader. The group is signalled when that exits.
+                libc::SIGHUP => getsid(None) != Ok(getpid()),
+                _ => false,
+            };
+            return Ok(ReceivedSignal {
+                number,
+                from_terminal: reaches_group && info.ssi_code == libc::SI_KERNEL,
+            });
         }
     }
 }
@@ -101,12 +145,32 @@ impl Signals {
 /// Waits for a signal that should end the command, and returns its exit code. Handles `^Z` meanwhile.
 pub(crate) async fn next_fatal(signals: &Signals) -> ExitResult {
     loop {
-        match signals.next().await {
-            Ok(ReceivedSignal { signal: Signal::SIGTSTP, from_keyboard: true }) if lacks_job_control() => {}
-            Ok(ReceivedSignal { signal: Signal::SIGTSTP, .. }) => suspend(),
-            Ok(received) => return Ok(exit::signalled(received.signal as i32)),
-            Err(error) => return Err(Failure::system("cannot read signals", error)),
+        let received = signals.next().await.map_err(|error| Failure::system("cannot read signals", error))?;
+        match received.number {
+            libc::SIGTSTP if received.from_terminal && lacks_job_control() => {}
+            libc::SIGTSTP => suspend(),
+            number if HARMLESS.iter().any(|signal| *signal as i32 == number) => {}
+            number => return Ok(exit::signalled(number)),
         }
+    }
+}
+
+/// Records that `SIGINT` has ended the command's work.
+pub(crate) fn note_interrupt() {
+    INTERRUPTED.store(true, Ordering::Relaxed);
+}
+
+/// Terminates this process with `SIGINT` if `code` stands for that signal and it was the cause. A shell reports
+/// the same code either way, but abandons its script or loop only if the command died of the signal.
+///
+/// Returns if the signal is ignored, as it is for PID 1.
+pub(crate) fn reraise_interrupt(code: u8) {
+    if code == exit::signalled(libc::SIGINT) {
+        if INTERRUPTED.load(Ordering::Relaxed) {
+            let _ = raise(Signal::SIGINT);
+        }
+        // This also delivers a `^C` that has not been read, because the job exited first.
+        let _ = SigSet::from(Signal::SIGINT).thread_unblock();
     }
 }
 

@@ -14,6 +14,7 @@ use crate::text::parse_duration;
 /// renewed, all of the job's processes are killed before the lease expires, even if this program hangs. The job's
 /// environment has LOCK_NAME, LOCK_FENCE_TOKEN and other LOCK_* variables.
 #[derive(clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 pub(crate) struct Run {
     /// The lock's name
     pub(crate) name: String,
@@ -23,11 +24,28 @@ pub(crate) struct Run {
     pub(crate) command: Vec<OsString>,
 
     /// Run LINE with `sh -c`, instead of running COMMAND [default: none]
-    #[arg(short = 'c', long, value_name = "LINE", conflicts_with = "command")]
+    #[arg(short = 'c', long, visible_alias = "command", value_name = "LINE", conflicts_with = "command")]
     pub(crate) shell: Option<OsString>,
 
     #[command(flatten)]
     pub(crate) lock_options: LockOptions,
+
+    /// Take a read lock. Jobs with --shared run together, but never at the same time as a job without it
+    #[arg(long, conflicts_with_all = ["write", "permits", "min_hold"], help_heading = "Lock")]
+    pub(crate) shared: bool,
+
+    /// Take the write side of a read-write lock even if there is no reader, so that readers can join the
+    /// queue behind this job
+    #[arg(long, conflicts_with_all = ["permits", "min_hold"], help_heading = "Lock")]
+    pub(crate) write: bool,
+
+    /// Take one of N permits, so that at most N jobs run at once. All jobs with this name must use --permits
+    /// [default: an exclusive lock]
+    #[arg(
+        long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "min_hold",
+        help_heading = "Lock"
+    )]
+    pub(crate) permits: Option<u32>,
 
     /// Keep the lock unavailable for at least this long, even if the job ends sooner. This keeps a scheduled
     /// job from running again on a machine whose clock is behind
@@ -66,6 +84,16 @@ pub(crate) struct Run {
         hide_env_values = true, help_heading = "Job"
     )]
     pub(crate) kill_after: Option<Duration>,
+
+    /// How long processes that outlive the job's main process may keep running under the lock. They are then
+    /// terminated, with a warning
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]
+    pub(crate) linger: Duration,
+
+    /// Forward signals to the job's whole process group instead of its main process. Has no effect in a
+    /// terminal, where the job has no group of its own
+    #[arg(long, help_heading = "Job")]
+    pub(crate) signal_group: bool,
 
     /// Give the job a file descriptor that reaches end of file if the lock is lost. Its number is in
     /// $LOCK_LOST_FD

@@ -22,7 +22,7 @@ pub(super) enum Cause {
     MaxHold,
     /// The supervisor has exited.
     Orphaned,
-    /// The job's main process has exited and left other processes running.
+    /// The job's main process has exited, and its other processes have not within `--linger`.
     LeftoverProcesses,
 }
 

@@ -43,6 +43,8 @@ pub(super) enum Event {
     },
     /// The job could not be started. Contains the `errno`.
     NotStarted(i32),
+    /// The main process exited a while ago, and others are still running.
+    Lingering,
     /// The watchdog has begun to terminate the job.
     Terminating(Cause),
     Paused,

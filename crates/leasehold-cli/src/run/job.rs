@@ -9,6 +9,7 @@ use leasehold::{Guard, Token};
 use nix::sys::signal::{SigSet, Signal};
 
 use super::lease_status;
+use crate::acquire::Mode;
 use crate::args::{Check, OnLost, Run, UNLIMITED};
 use crate::clock;
 use crate::exit::{self, ExitResult, Failure};
@@ -20,7 +21,12 @@ pub(super) struct Plan {
     pub(super) program: OsString,
     pub(super) arguments: Vec<OsString>,
     pub(super) dir: Option<PathBuf>,
+    pub(super) mode: Mode,
     pub(super) lease: Duration,
+    /// How long other processes may outlive the main process.
+    pub(super) linger: Duration,
+    /// Whether forwarded signals go to the job's process group.
+    pub(super) signal_group: bool,
     /// The time between `signal` and `SIGKILL`.
     pub(super) grace: Duration,
     pub(super) signal: Signal,
@@ -60,11 +66,21 @@ impl Plan {
             (None, Some((program, arguments))) => (program.clone(), arguments.to_vec()),
             (None, None) => return Err(Failure::usage("no command was given")),
         };
+        let mode = match run.permits {
+            Some(size) => Mode::Permit(size),
+            None if run.shared => Mode::Read,
+            None if run.write => Mode::Write,
+            None if run.min_hold.is_zero() => Mode::LockOrWrite,
+            None => Mode::Lock { min_hold: run.min_hold },
+        };
         Ok(Self {
             program,
             arguments,
             dir: run.chdir.clone(),
+            mode,
             lease,
+            linger: run.linger,
+            signal_group: run.signal_group,
             grace,
             signal: run.signal,
             on_lost: run.on_lost,

@@ -10,6 +10,7 @@ use std::process::Command;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 
+use super::process_tree::pid_in_proc;
 use crate::clock::BootTime;
 
 /// The variable with the path of the deadline file. The file contains seconds since boot, like
@@ -46,7 +47,7 @@ impl LeaseStatus {
 
     /// Makes the file and the pipe available to the job. Call this before spawning it.
     pub(super) fn pass_to(&self, job: &mut Command) -> io::Result<()> {
-        job.env(DEADLINE_FILE, format!("/proc/{}/fd/{}", std::process::id(), self.deadline.as_raw_fd()));
+        job.env(DEADLINE_FILE, format!("/proc/{}/fd/{}", pid_in_proc(), self.deadline.as_raw_fd()));
         if let Some(reader) = &self.reader {
             // Clear close-on-exec, so that the job inherits this descriptor.
             fcntl(reader.as_fd(), FcntlArg::F_SETFD(FdFlag::empty()))?;

@@ -17,12 +17,15 @@
 //! | the watchdog is killed               | the kernel kills the job's main process, the supervisor the rest |
 //!
 //! `deadlines` computes when the job must end, and `watchdog` enforces that with `process_tree`. `supervisor`
-//! holds the lock and talks to the watchdog through `ipc`. `summary` reports the result.
+//! holds the lock and talks to the watchdog through `ipc`. `summary` reports the result. `leftovers` tracks
+//! the processes that outlive the main process, and `orphans` cleans up after processes that have died.
 
 mod deadlines;
 mod ipc;
 mod job;
 mod lease_status;
+mod leftovers;
+mod orphans;
 mod process_tree;
 mod summary;
 mod supervisor;
@@ -47,7 +50,7 @@ pub(crate) fn run(settings: &Settings, run: &args::Run) -> ExitResult {
         sys::duplicate_fd(number).map_err(|error| Failure::usage(format!("--summary-fd {number}: {error}")))
     });
     let summary = summary.transpose()?;
-    let blocked = BlockedSignals::block()?;
+    let blocked = BlockedSignals::block_for_job()?;
     let plan = Plan::new(settings, run, blocked.previous_mask)?;
     let (supervisor_end, watchdog_end) = UnixStream::pair().map_err(setup_failure)?;
     // Fork before connecting. The client starts threads, and forking a multi-threaded process is unsafe.
@@ -55,7 +58,7 @@ pub(crate) fn run(settings: &Settings, run: &args::Run) -> ExitResult {
         ForkResult::Child => {
             drop((supervisor_end, summary));
             match watchdog::run(watchdog_end, &plan) {
-                Ok(Some(hold_id)) => supervisor::release_orphaned(settings, &run.name, &hold_id),
+                Ok(Some(hold_id)) => orphans::release_hold(settings, &run.name, plan.mode, &hold_id),
                 Ok(None) => {}
                 Err(error) => {
                     tracing::error!("the watchdog process failed: {error}");

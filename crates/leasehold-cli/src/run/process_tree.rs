@@ -16,14 +16,34 @@ use super::sys;
 
 /// Returns the children of this process, including zombies.
 pub(super) fn children() -> Vec<Pid> {
-    let own_pid = getpid();
+    let listed_pid = pid_in_proc();
     // Some kernels are built without this file.
-    match std::fs::read_to_string(format!("/proc/self/task/{own_pid}/children")) {
+    let children = match std::fs::read_to_string(format!("/proc/self/task/{listed_pid}/children")) {
         Ok(list) => {
             list.split_ascii_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
         }
-        Err(_) => children_from_proc(own_pid),
+        Err(_) => children_from_proc(listed_pid),
+    };
+    if listed_pid == getpid() {
+        return children;
     }
+    let depth = namespace_pids(listed_pid).len().saturating_sub(1);
+    children.into_iter().filter_map(|child| namespace_pids(child).get(depth).copied()).collect()
+}
+
+/// Returns the number under which `/proc` lists this process. It differs from the PID if `/proc` belongs to an
+/// outer PID namespace.
+pub(super) fn pid_in_proc() -> Pid {
+    let link = std::fs::read_link("/proc/self").ok();
+    link.and_then(|link| link.to_str()?.parse().ok()).map_or_else(getpid, Pid::from_raw)
+}
+
+/// Returns the PIDs of a process in each of its namespaces, starting with that of `/proc`.
+fn namespace_pids(listed_pid: Pid) -> Vec<Pid> {
+    let status = std::fs::read(format!("/proc/{listed_pid}/status")).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    let pids = status.lines().find_map(|line| line.strip_prefix("NSpid:")).unwrap_or_default();
+    pids.split_ascii_whitespace().filter_map(|pid| pid.parse().ok()).map(Pid::from_raw).collect()
 }
 
 fn children_from_proc(parent: Pid) -> Vec<Pid> {

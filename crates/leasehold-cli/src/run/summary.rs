@@ -27,6 +27,8 @@ pub(super) struct Summary {
     pub(super) lost: Option<String>,
     /// The exit status of the job's main process.
     pub(super) job: Option<Status>,
+    /// Whether processes that outlived the main process were terminated.
+    pub(super) leftovers_terminated: bool,
     pub(super) exit_code: u8,
     pub(super) error: Option<String>,
 }

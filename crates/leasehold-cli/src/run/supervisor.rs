@@ -7,10 +7,11 @@ use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Guard, Outcome};
+use nix::libc;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use nix::unistd::{Pid, getpgid, getpgrp};
+use nix::unistd::{Pid, getpgid, getpgrp, getpid};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::sleep;
@@ -19,17 +20,18 @@ use tracing::{debug, error, info, warn};
 use super::deadlines::{self, Cause};
 use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::{Plan, environment};
-use super::process_tree;
 use super::summary::{self, Summary};
+use super::{orphans, process_tree};
 use crate::acquire::{self, AcquireOutcome};
 use crate::args::Run;
 use crate::clock::{self, BootTime};
-use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
 use crate::signals::{
-    BlockedSignals, ReceivedSignal, Signals, lacks_job_control, next_fatal, resume_group, suspend,
+    BlockedSignals, ReceivedSignal, Signals, lacks_job_control, next_fatal, note_interrupt, resume_group,
+    suspend,
 };
+use crate::text::format_duration;
 
 /// How long a release is retried while the server is unreachable, unless the lease is shorter.
 const RELEASE_RETRY_LIMIT: Duration = Duration::from_secs(30);
@@ -44,7 +46,10 @@ pub(super) async fn run(
 ) -> ExitResult {
     let mut summary = Summary { lock: run.name.clone(), ..Summary::default() };
     let pid = watchdog.1;
-    let ended = supervise(settings, run, plan, blocked, watchdog, &mut summary).await;
+    let ended = tokio::select! {
+        ended = Box::pin(supervise(settings, run, plan, blocked, watchdog, &mut summary)) => ended,
+        never = orphans::reap(pid) => match never {},
+    };
     // Stop the watchdog. Check first that it has not been reaped, because its PID could have been reused.
     if waitpid(pid, Some(WaitPidFlag::WNOHANG)) == Ok(WaitStatus::StillAlive) {
         let _ = kill(pid, Signal::SIGKILL);
@@ -74,13 +79,13 @@ async fn supervise(
     set_child_subreaper(true).map_err(|error| setup_failure(error.into()))?;
     let signals = blocked.listen()?;
     let started = Instant::now();
-    let outcome = acquire::acquire(settings, &run.name, &run.lock_options, run.min_hold, &signals).await;
+    let outcome = acquire::acquire(settings, &run.name, &run.lock_options, plan.mode, &signals).await;
     summary.waited_ms = started.elapsed().as_millis();
     let (client, guard) = match outcome {
         Ok(AcquireOutcome::Guard(client, guard)) => (client, guard),
         Ok(AcquireOutcome::Signal(code)) => return Ok(code),
         Ok(AcquireOutcome::Busy(busy)) => {
-            summary.busy = Some(busy.to_string());
+            summary.busy = Some(busy.clone());
             if run.conflict_exit_code != exit::OK {
                 error!(lock = run.name, "{} is busy: {busy}", run.name);
             }
@@ -108,6 +113,8 @@ async fn supervise(
         acquired_at: clock::now(),
         job: None,
         cause: None,
+        lingering: false,
+        interrupted: false,
     };
     supervisor.run_job().await
 }
@@ -144,6 +151,10 @@ struct Supervisor<'a> {
     job: Option<Pid>,
     /// Why the job is being terminated.
     cause: Option<Cause>,
+    /// Whether the user has been told that only leftover processes remain.
+    lingering: bool,
+    /// Whether `SIGINT` ended the wait for them.
+    interrupted: bool,
 }
 
 enum JobOutcome {
@@ -174,7 +185,7 @@ impl Supervisor<'_> {
                     lock = self.run.name,
                     "cannot kill {count} of the job's processes; {} stays held until its lease expires in {}",
                     self.run.name,
-                    crate::text::format_duration(self.guard.remaining())
+                    format_duration(self.guard.remaining())
                 );
                 // Dropping the guard would release the lock.
                 std::mem::forget(self.guard);
@@ -183,6 +194,10 @@ impl Supervisor<'_> {
         };
         self.summary.job = Some(status);
         self.summary.held_ms = clock::now().since(self.acquired_at).as_millis();
+        let status = if self.interrupted { Status::Signal(libc::SIGINT) } else { status };
+        if status == Status::Signal(libc::SIGINT) {
+            note_interrupt();
+        }
         let (run, cause) = (self.run, self.cause);
         let lost = self.release().await;
         Ok(summary::exit_code(run, status, lost, cause))
@@ -227,6 +242,7 @@ impl Supervisor<'_> {
                         debug!(lock = self.run.name, job, "the job has started");
                     }
                     Some(Event::NotStarted(errno)) => return Err(self.not_started(errno)),
+                    Some(Event::Lingering) => self.report_lingering(),
                     Some(Event::Terminating(cause)) => self.record_cause(cause),
                     Some(Event::Paused) => self.pause().await,
                     Some(Event::Exited(status)) => return Ok(JobOutcome::Exited(status)),
@@ -274,6 +290,12 @@ impl Supervisor<'_> {
         Failure::new(code, format!("cannot run {}: {error}", self.plan.program.display()))
     }
 
+    fn report_lingering(&mut self) {
+        self.lingering = true;
+        let limit = format_duration(self.plan.linger);
+        info!(lock = self.run.name, "the job has exited; waiting up to {limit} for its remaining processes");
+    }
+
     fn record_cause(&mut self, cause: Cause) {
         let name = &self.run.name;
         match cause {
@@ -282,7 +304,12 @@ impl Supervisor<'_> {
                 warn!(lock = name, "the job has held {name} for the --max-hold time; terminating it");
             }
             Cause::LeftoverProcesses => {
-                info!(lock = name, "the job exited and left processes behind; terminating them");
+                self.summary.leftovers_terminated = true;
+                warn!(
+                    lock = name,
+                    "the job exited and left processes behind; terminating them, so their work may be \
+                     incomplete (--linger sets how long they may run)"
+                );
             }
             Cause::Lost | Cause::Orphaned => {}
         }
@@ -293,25 +320,34 @@ impl Supervisor<'_> {
     }
 
     async fn handle_signal(&mut self, received: ReceivedSignal) {
-        match received.signal {
-            Signal::SIGTSTP if received.from_keyboard && lacks_job_control() => resume_group(),
+        match received.number {
+            libc::SIGTSTP if received.from_terminal && lacks_job_control() => resume_group(),
             // Stop the job before this process, or it would keep running without renewals.
-            Signal::SIGTSTP => self.watchdog.send(&Request::Pause).await,
-            _ if received.from_keyboard && self.job_receives_keyboard_signals() => {}
-            signal => self.watchdog.send(&Request::Signal(signal as i32)).await,
+            libc::SIGTSTP => self.watchdog.send(&Request::Pause).await,
+            // The watchdog checks the deadline before it resumes the job.
+            libc::SIGCONT => self.watchdog.send(&Request::Resume).await,
+            // A script's background processes ignore `SIGINT`, so forwarding it would not end the wait.
+            libc::SIGINT if self.lingering => {
+                self.interrupted = true;
+                self.watchdog.send(&Request::Terminate(Cause::LeftoverProcesses)).await;
+            }
+            _ if received.from_terminal && self.job_receives_terminal_signals() => {}
+            number => self.watchdog.send(&Request::Signal(number)).await,
         }
     }
 
-    /// Whether the terminal sends signals such as `^C` directly to the job. It does not if the job has left
-    /// this process group, as `timeout` does.
-    fn job_receives_keyboard_signals(&self) -> bool {
-        self.plan.has_terminal && self.job.is_none_or(|job| getpgid(Some(job)) == Ok(getpgrp()))
+    /// Whether the terminal sends signals such as `^C` directly to the job. It does not if the job has yet to
+    /// start, or has left this process group as `timeout` does.
+    fn job_receives_terminal_signals(&self) -> bool {
+        self.plan.has_terminal && self.job.is_some_and(|job| getpgid(Some(job)) == Ok(getpgrp()))
     }
 
     async fn pause(&mut self) {
-        suspend();
-        // The watchdog checks the deadline before it resumes the job.
-        self.watchdog.send(&Request::Resume).await;
+        // PID 1 cannot stop itself. It keeps renewing, and resumes the job when it receives `SIGCONT`.
+        if getpid().as_raw() != 1 {
+            suspend();
+            self.watchdog.send(&Request::Resume).await;
+        }
     }
 
     /// Kills the job when the watchdog cannot. Killing the watchdog reparents the job to this process.
@@ -358,25 +394,5 @@ impl Supervisor<'_> {
         watchdog.send(&Request::Released).await;
         summary.lost = lost;
         summary.lost.is_some()
-    }
-}
-
-/// Releases the hold of a supervisor that was killed. The watchdog calls this after the job has exited, so
-/// that waiters need not wait for the lease to expire.
-pub(super) fn release_orphaned(settings: &Settings, name: &str, hold_id: &HoldId) {
-    let release = async {
-        let client = connect::client(settings).await?;
-        let lock = client.lock(name)?;
-        let seen = lock.inspect().await?;
-        let same = |hold: &leasehold::SeenHold| {
-            (hold.holder().owner(), hold.holder().token()) == (hold_id.owner.as_str(), hold_id.token)
-        };
-        if seen.held().is_some_and(same) {
-            lock.force_release(&seen).await?;
-        }
-        Ok::<_, Failure>(())
-    };
-    if let Err(failure) = crate::runtime::runtime().and_then(|runtime| runtime.block_on(release)) {
-        warn!("cannot release {name}, which stays held until its lease expires: {}", failure.text);
     }
 }

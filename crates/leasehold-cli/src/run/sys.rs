@@ -1,5 +1,5 @@
 //! Safe wrappers around the unsafe system calls.
-#![expect(unsafe_code, reason = "fork, pre_exec, waitid and borrowing a raw descriptor are unsafe")]
+#![expect(unsafe_code, reason = "fork, pre_exec, kill, waitid and borrowing a raw descriptor are unsafe")]
 
 use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
@@ -41,6 +41,13 @@ pub(super) fn configure_child(job: &mut Command, mask: SigSet) {
     // SAFETY: only async-signal-safe calls are allowed between fork and exec. The closure calls prctl,
     // getppid and sigprocmask, and its errors do not allocate.
     unsafe { job.pre_exec(pre_exec) };
+}
+
+/// Sends a signal to a process, or to a group if `target` is negative. Calls `kill` directly, because nix
+/// cannot send real-time signals.
+pub(super) fn send_signal(target: Pid, number: i32) {
+    // SAFETY: the call does not access memory.
+    unsafe { libc::kill(target.as_raw(), number) };
 }
 
 /// Returns the `si_code` and `si_status` of a child that has exited, without reaping it. Calls `waitid`

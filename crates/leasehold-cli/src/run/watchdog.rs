@@ -25,6 +25,7 @@ use super::deadlines::{Cause, Deadlines, Step};
 use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::Plan;
 use super::lease_status::LeaseStatus;
+use super::leftovers::Leftovers;
 use super::{process_tree, sys};
 use crate::args::OnLost;
 use crate::clock::{self, BootTime};
@@ -60,13 +61,14 @@ pub(super) fn run(supervisor: UnixStream, plan: &Plan) -> io::Result<Option<Hold
         job: None,
         hold_id: None,
         signalled: HashSet::new(),
+        leftovers: Leftovers::new(plan.linger),
         killing: None,
     };
     while !watchdog.tick()? {
         let deadline = match (watchdog.job, watchdog.killing) {
             (None, _) => BootTime::NEVER,
             (Some(_), Some(killing)) => killing.next,
-            (Some(_), None) => watchdog.deadlines.next(),
+            (Some(_), None) => watchdog.deadlines.next().min(watchdog.leftovers.next()),
         };
         timer.set(Expiration::OneShot(absolute(deadline)), TimerSetTimeFlags::TFD_TIMER_ABSTIME)?;
         let mut poll_fds = vec![
@@ -110,6 +112,7 @@ struct Watchdog<'a> {
     hold_id: Option<HoldId>,
     /// The processes that have received the termination signal. Each receives it only once.
     signalled: HashSet<Pid>,
+    leftovers: Leftovers,
     killing: Option<Killing>,
 }
 
@@ -144,9 +147,7 @@ impl Watchdog<'_> {
                 self.job = None;
                 return Ok(self.supervisor.is_none());
             }
-            if self.deadlines.begin_termination(Cause::LeftoverProcesses, now) {
-                self.signal_termination(Cause::LeftoverProcesses);
-            }
+            self.tend_leftovers(pid, status, now);
         }
         match self.deadlines.step(now) {
             Step::Wait => {}
@@ -157,6 +158,21 @@ impl Watchdog<'_> {
             self.signal_new_children();
         }
         Ok(false)
+    }
+
+    /// Looks after the processes that have outlived the main process.
+    fn tend_leftovers(&mut self, main: Pid, status: Status, now: BootTime) {
+        self.leftovers.main_exited(status, now);
+        // Once termination has begun, they receive the termination signal instead.
+        if self.signalled.is_empty() {
+            self.leftovers.pass_on_signal(main, self.forwarding_group());
+        }
+        if self.leftovers.take_notice(now) && self.signalled.is_empty() {
+            self.send(&Event::Lingering);
+        }
+        if self.leftovers.take_timeout(now) {
+            self.terminate(Cause::LeftoverProcesses);
+        }
     }
 
     fn read_requests(&mut self) -> io::Result<()> {
@@ -203,11 +219,7 @@ impl Watchdog<'_> {
             }
             Request::Terminate(cause) => self.terminate(cause),
             Request::Released => self.hold_id = None,
-            Request::Signal(number) => {
-                if let Ok(signal) = Signal::try_from(number) {
-                    self.signal(signal);
-                }
-            }
+            Request::Signal(number) => self.forward(number),
             Request::Pause => {
                 self.signal(Signal::SIGSTOP);
                 self.send(&Event::Paused);
@@ -249,6 +261,25 @@ impl Watchdog<'_> {
         if self.group.is_some() { None } else { self.job.map(|job| job.pid) }
     }
 
+    /// Returns the process group that receives forwarded signals, if they do not go to the main process alone.
+    fn forwarding_group(&self) -> Option<Pid> {
+        self.own_group().filter(|_| self.plan.signal_group)
+    }
+
+    /// Forwards a signal. By default only the main process receives it, because a job that passes it on to its
+    /// workers would otherwise signal them twice.
+    fn forward(&mut self, number: i32) {
+        let Some(job) = self.job else { return };
+        let main_has_exited = process_tree::exit_status(job.pid).is_some();
+        let group = self.forwarding_group();
+        sys::send_signal(group.map_or(job.pid, |group| Pid::from_raw(-group.as_raw())), number);
+        if main_has_exited {
+            self.leftovers.forward(number, job.pid, group);
+        } else {
+            self.leftovers.note_forwarded(number);
+        }
+    }
+
     fn signal(&self, signal: Signal) {
         let Some(job) = self.job else { return };
         let _ = match self.own_group() {
@@ -270,6 +301,10 @@ impl Watchdog<'_> {
             if self.plan.on_lost == OnLost::Ignore {
                 return;
             }
+        }
+        // They have had the signal, and many programs take a second one as an order to abandon their work.
+        if cause == Cause::LeftoverProcesses && self.leftovers.signal() == Some(self.plan.signal as i32) {
+            return;
         }
         let Some(job) = self.job else { return };
         self.signalled.insert(job.pid);

@@ -1,5 +1,6 @@
 //! Signals while waiting and while running must leave no process, queue entry or lock behind.
 
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -28,6 +29,14 @@ const ALL: [Signal; 11] = [
     Signal::POWER,
 ];
 
+/// Checks that the command dies of `INT`, and exits with 128 + N for any other signal.
+async fn assert_ended_by(mut run: Child, signal: Signal) {
+    let status = tokio::time::timeout(scale_timeout(TIMEOUT), run.wait()).await.unwrap().unwrap();
+    let number = signal.as_raw();
+    let expected = if signal == Signal::INT { (None, Some(number)) } else { (Some(128 + number), None) };
+    assert_eq!((status.code(), status.signal()), expected, "{signal:?}");
+}
+
 #[tokio::test]
 async fn each_signal_terminates_the_process_tree_and_releases_the_lock() {
     let server = Server::dedicated().await;
@@ -37,7 +46,8 @@ async fn each_signal_terminates_the_process_tree_and_releases_the_lock() {
         let name = format!("run-{}", signal.as_raw());
         // The main process exits on the signal. Its descendants ignore it.
         let job = format!("sh -c '{STUBBORN_JOB}' & sleep 600 & wait");
-        let run = leasehold(&server, &["run", &name, "-k", "200ms", "-c", &job]).spawn().unwrap();
+        let run =
+            leasehold(&server, &["run", &name, "--linger", "0s", "-k", "200ms", "-c", &job]).spawn().unwrap();
         runs.push((signal, client.lock(&name).unwrap(), run));
     }
     let mut owners = Vec::new();
@@ -48,8 +58,7 @@ async fn each_signal_terminates_the_process_tree_and_releases_the_lock() {
         owners.push(owner);
     }
     for ((signal, lock, run), owner) in runs.into_iter().zip(owners) {
-        let output = wait_for_exit(run).await;
-        assert_eq!(output.code, Some(128 + signal.as_raw()), "{signal:?}: {output:?}");
+        assert_ended_by(run, signal).await;
         assert!(job_processes(&owner).is_empty(), "{signal:?}");
         assert!(lock.inspect().await.unwrap().is_free(), "{signal:?}");
     }
@@ -80,8 +89,7 @@ async fn each_signal_interrupts_waiting_and_leaves_the_queue() {
         send(pid(run), *signal);
     }
     for (signal, run) in runs {
-        let output = wait_for_exit(run).await;
-        assert_eq!(output.code, Some(128 + signal.as_raw()), "{signal:?}: {output:?}");
+        assert_ended_by(run, signal).await;
     }
     assert_eq!(waiters().await, 0);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -117,7 +125,7 @@ async fn lock_is_released_if_the_supervisor_is_killed_during_termination() {
         ("long", &["--max-hold", "1s"], STUBBORN_JOB, "for the --max-hold time"),
     ] {
         let lock = client.lock(name).unwrap();
-        let mut arguments = vec!["run", name, "-k", "2s", "-c", job];
+        let mut arguments = vec!["run", name, "--linger", "0s", "-k", "2s", "-c", job];
         arguments.extend(options);
         let mut run = leasehold(&server, &arguments).spawn().unwrap();
         if options.is_empty() {

@@ -200,3 +200,32 @@ pub(crate) const STUBBORN_JOB: &str =
     r#"trap "" TERM HUP INT; setsid sh -c "sleep 600 & wait" & sleep 600 & wait"#;
 
 pub(crate) const STUBBORN_JOB_PROCESSES: usize = 4;
+
+/// Returns `program` with the environment of [`leasehold`], and with the command's path in `$LEASEHOLD`.
+pub(crate) fn wrapper(server: &Server, program: &[&str]) -> Command {
+    let mut command = Command::new("env");
+    command.arg("--default-signal").args(program).env("LEASEHOLD", env!("CARGO_BIN_EXE_leasehold"));
+    for (name, value) in leasehold(server, &[]).as_std().get_envs() {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    command
+}
+
+/// Reads `stream` until it has produced `text`, and returns what was read.
+pub(crate) async fn read_until(stream: &mut Option<impl tokio::io::AsyncRead + Unpin>, text: &str) -> String {
+    let (stream, mut read) = (stream.as_mut().unwrap(), Vec::new());
+    let reading = async {
+        while !read.ends_with(text.as_bytes()) {
+            read.push(tokio::io::AsyncReadExt::read_u8(stream).await.ok()?);
+        }
+        Some(())
+    };
+    let found = tokio::time::timeout(scale_timeout(TIMEOUT), reading).await;
+    let read = String::from_utf8_lossy(&read).into_owned();
+    assert_eq!(found, Ok(Some(())), "expected {text:?} after {read:?}");
+    read
+}

@@ -1,0 +1,104 @@
+//! Processes that outlive the job's main process, and the signals that a job's workers receive.
+
+use leasehold_testkit::Server;
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::support::{
+    client, execute, job_processes, leasehold, pid, read_until, send, temp_dir, wait_for_exit, wait_for_owner,
+};
+
+/// Prints a line for each `TERM`, and exits when the file `done` exists.
+const WORKER: &str =
+    "trap 'echo term' TERM; echo ready; until [ -e done ]; do sleep 0.1 & wait $!; done; echo drained";
+
+#[tokio::test]
+async fn process_substitution_finishes_under_the_lock() {
+    let server = Server::start().await;
+    let job = r#"seq 2000 > >(sleep 0.3; sort -rn | sed -n 1p; "$0" check; echo "held: $?")"#;
+    let arguments = ["run", "a", "--", "bash", "-c", job, env!("CARGO_BIN_EXE_leasehold")];
+    let output = execute(&mut leasehold(&server, &arguments)).await;
+    assert_eq!((output.code, &*output.out), (Some(0), "2000\nheld: 0\n"), "{output:?}");
+}
+
+#[tokio::test]
+async fn leftovers_are_terminated_with_a_warning_after_the_linger_time() {
+    let server = Server::start().await;
+    let job = "echo $LOCK_HOLDER; setsid sleep 600 & exit 3";
+    let arguments = ["--log", "json", "run", "a", "--linger", "200ms", "--summary-fd", "1", "--command", job];
+    let output = execute(&mut leasehold(&server, &arguments)).await;
+    assert_eq!(output.code, Some(3), "{output:?}");
+    let warning: Value = serde_json::from_str(&output.err).unwrap();
+    assert_eq!(warning["level"], "WARN");
+    assert!(warning["message"].as_str().unwrap().contains("--linger"), "{warning}");
+    let (owner, summary) = output.out.split_once('\n').unwrap();
+    assert_eq!(serde_json::from_str::<Value>(summary).unwrap()["leftovers_terminated"], true);
+    assert!(job_processes(owner).is_empty());
+}
+
+#[tokio::test]
+async fn leftovers_end_at_once_on_a_lost_lock_or_an_interrupt() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let check = async |name, code| {
+        let lock = client.lock(name).unwrap();
+        let arguments = ["run", name, "--ttl", "20s", "--linger", "1h", "-c", "sleep 600 &"];
+        let mut run = leasehold(&server, &arguments).spawn().unwrap();
+        read_until(&mut run.stderr, "for its remaining processes").await;
+        let owner = wait_for_owner(&lock).await;
+        if name == "lost" {
+            lock.force_release(&lock.inspect().await.unwrap()).await.unwrap();
+        } else {
+            send(pid(&run), Signal::INT);
+        }
+        assert_eq!(wait_for_exit(run).await.code, code, "{name}");
+        assert!(job_processes(&owner).is_empty(), "{name}");
+    };
+    tokio::join!(check("lost", Some(74)), check("interrupted", None));
+}
+
+#[tokio::test]
+async fn worker_gets_one_term_and_its_time_under_the_lock() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let check = async |name, job, options: &[&str], code| {
+        let dir = temp_dir(&format!("drain-{name}"));
+        std::fs::write(dir.join("worker"), WORKER).unwrap();
+        let mut command = leasehold(&server, &["run", name, "-k", "50ms", "-c", job]);
+        let mut run = command.args(options).current_dir(&dir).spawn().unwrap();
+        read_until(&mut run.stdout, "ready\n").await;
+        if name == "left" {
+            read_until(&mut run.stderr, "for its remaining processes").await;
+        }
+        send(pid(&run), Signal::TERM);
+        read_until(&mut run.stdout, "term\n").await;
+        // Longer than --kill-after.
+        tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+        assert!(!client.lock(name).unwrap().inspect().await.unwrap().is_free(), "{name}");
+        std::fs::write(dir.join("done"), "").unwrap();
+        let output = wait_for_exit(run).await;
+        assert_eq!((output.code, &*output.out), (Some(code), "drained\n"), "{name}: {output:?}");
+    };
+    tokio::join!(
+        check("plain", "sh worker; true", &[], 143),
+        check("nested", "sh -c 'sh worker; true'; true", &[], 143),
+        check("forwards", "trap 'sleep 0.2; kill $!; wait' TERM; sh worker & wait; exit 4", &[], 4),
+        check("cleans-up", "trap 'exit 143' TERM; sh worker & wait", &[], 143),
+        check("left", "sh worker &", &[], 0),
+        check("group", "trap : TERM; sh worker; exit 4", &["--signal-group"], 4),
+    );
+}
+
+#[tokio::test]
+async fn worker_that_outlasts_the_linger_time_gets_no_second_term() {
+    let server = Server::start().await;
+    let dir = temp_dir("drain-never");
+    std::fs::write(dir.join("worker"), WORKER).unwrap();
+    let mut command = leasehold(&server, &["run", "a", "--linger", "500ms", "-c", "sh worker; true"]);
+    let mut run = command.current_dir(&dir).spawn().unwrap();
+    read_until(&mut run.stdout, "ready\n").await;
+    send(pid(&run), Signal::TERM);
+    let output = wait_for_exit(run).await;
+    assert_eq!((output.code, &*output.out), (Some(143), "term\n"), "{output:?}");
+    assert!(output.err.contains("left processes behind"), "{output:?}");
+}

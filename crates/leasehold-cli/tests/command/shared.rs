@@ -1,0 +1,155 @@
+//! `run --shared`, `--write` and `--permits`.
+
+use std::process::Stdio;
+
+use leasehold_testkit::{Server, eventually};
+use rustix::process::Signal;
+use tokio::process::Child;
+
+use crate::support::{
+    STUBBORN_JOB, STUBBORN_JOB_PROCESSES, TIMEOUT, client, execute, job_processes, leasehold, pid,
+    read_until, send, wait_for_exit, wait_for_processes,
+};
+
+/// Starts a job on the lock `a` that runs until its standard input closes.
+fn spawn(server: &Server, options: &[&str]) -> Child {
+    let mut command = leasehold(server, &["run", "a", "-c", "echo started; cat"]);
+    command.args(options).stdin(Stdio::piped()).spawn().unwrap()
+}
+
+async fn running(server: &Server, options: &[&str]) -> Child {
+    let mut run = spawn(server, options);
+    read_until(&mut run.stdout, "started").await;
+    run
+}
+
+async fn waiting(server: &Server, options: &[&str]) -> Child {
+    let mut run = spawn(server, options);
+    read_until(&mut run.stderr, "waiting for a").await;
+    run
+}
+
+async fn finish(run: Child) {
+    let output = wait_for_exit(run).await;
+    assert_eq!(output.code, Some(0), "{output:?}");
+}
+
+async fn exit_code(server: &Server, options: &[&str]) -> Option<i32> {
+    execute(leasehold(server, &["run", "a", "-c", "true"]).args(options)).await.code
+}
+
+#[tokio::test]
+async fn readers_run_together_and_a_plain_run_queues_as_their_writer() {
+    let server = Server::start().await;
+    let readers = [running(&server, &["--shared"]).await, running(&server, &["--shared"]).await];
+    for options in [&["-n"][..], &["--wait=50ms"], &["--write", "-n"], &["--min-hold", "1s", "-n"]] {
+        assert_eq!(exit_code(&server, options).await, Some(75), "{options:?}");
+    }
+    assert_eq!(execute(&mut leasehold(&server, &["acquire", "a", "-n"])).await.code, Some(75));
+    let mut writer = waiting(&server, &[]).await;
+    let mut late_reader = waiting(&server, &["--shared"]).await;
+    for reader in readers {
+        finish(reader).await;
+    }
+    read_until(&mut writer.stdout, "started").await;
+    let seen = client(&server).await.rw_lock("a").unwrap().inspect().await.unwrap();
+    assert_eq!((seen.is_written(), seen.waiters()), (true, 1));
+    finish(writer).await;
+    read_until(&mut late_reader.stdout, "started").await;
+    finish(late_reader).await;
+}
+
+#[tokio::test]
+async fn each_kind_of_lock_waits_for_the_other() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    let exclusive = running(&server, &[]).await;
+    assert!(lock.inspect().await.unwrap().held().is_some(), "without readers, it is an exclusive lock");
+    for options in [["--shared", "-n"], ["--shared", "--wait=50ms"], ["--write", "-n"]] {
+        assert_eq!(exit_code(&server, &options).await, Some(75), "{options:?}");
+    }
+    let mut reader = waiting(&server, &["--shared"]).await;
+    finish(exclusive).await;
+    read_until(&mut reader.stdout, "started").await;
+    let mut exclusive = waiting(&server, &["--min-hold", "1h"]).await;
+    finish(reader).await;
+    read_until(&mut exclusive.stdout, "started").await;
+    finish(exclusive).await;
+    assert_eq!(exit_code(&server, &["--shared", "-n"]).await, Some(75), "the minimum hold time applies");
+}
+
+#[tokio::test]
+async fn permits_limit_the_number_of_jobs() {
+    const TWO: &[&str] = &["--permits", "2"];
+    let server = Server::start().await;
+    let (first, second) = (running(&server, TWO).await, running(&server, TWO).await);
+    assert_eq!(exit_code(&server, &["--permits", "2", "-n"]).await, Some(75));
+    for options in [&[][..], &["--shared"]] {
+        assert_eq!(exit_code(&server, options).await, Some(73), "{options:?}");
+    }
+    let mut third = waiting(&server, TWO).await;
+    finish(first).await;
+    read_until(&mut third.stdout, "started").await;
+    finish(second).await;
+    finish(third).await;
+    for options in
+        [&["--permits", "0"][..], &["--permits", "2", "--shared"], &["--shared", "--min-hold", "1s"]]
+    {
+        assert_eq!(exit_code(&server, options).await, Some(64), "{options:?}");
+    }
+}
+
+/// Starts a job that is hard to terminate, and returns it with its owner ID.
+async fn stubborn(server: &Server, options: &[&str]) -> (Child, String) {
+    let job = format!("echo $LOCK_HOLDER; {STUBBORN_JOB}");
+    let mut run = leasehold(server, &["run", "a", "-k", "100ms", "-c", &job]).args(options).spawn().unwrap();
+    let owner = read_until(&mut run.stdout, "\n").await.trim().to_owned();
+    wait_for_processes(&owner, STUBBORN_JOB_PROCESSES).await;
+    (run, owner)
+}
+
+#[tokio::test]
+async fn killed_supervisor_frees_only_its_own_share_after_the_job_is_dead() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    for (options, has_neighbour) in
+        [(&["--shared"][..], true), (&["--permits", "2"], true), (&["--write"], false)]
+    {
+        let neighbour = if has_neighbour { Some(running(&server, options).await) } else { None };
+        let (run, owner) = stubborn(&server, options).await;
+        send(pid(&run), Signal::KILL);
+        eventually("the share is released", TIMEOUT, async || {
+            let seen = match options[0] {
+                "--permits" => client.semaphore("a", 2).unwrap().inspect().await,
+                _ => client.rw_lock("a").unwrap().inspect().await,
+            };
+            seen.unwrap().holds().len() == usize::from(has_neighbour)
+        })
+        .await;
+        assert!(job_processes(&owner).is_empty(), "{options:?}");
+        if let Some(neighbour) = neighbour {
+            finish(neighbour).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn job_is_dead_before_its_share_expires() {
+    let check = async |options: &[&str]| {
+        let server = Server::start().await;
+        let client = client(&server).await;
+        let (run, owner) = stubborn(&server, options).await;
+        send(pid(&run), Signal::STOP);
+        let next = async {
+            match options[0] {
+                "--permits" => client.semaphore("a", 1).unwrap().acquire().await,
+                _ => client.rw_lock("a").unwrap().write().await,
+            }
+        };
+        let _guard = tokio::time::timeout(TIMEOUT, next).await.unwrap().unwrap();
+        assert!(job_processes(&owner).is_empty(), "{options:?}");
+        send(pid(&run), Signal::CONT);
+        assert_eq!(wait_for_exit(run).await.code, Some(74), "{options:?}");
+    };
+    tokio::join!(check(&["--shared", "--ttl", "6s"]), check(&["--permits", "1", "--ttl", "6s"]));
+}
