@@ -31,7 +31,7 @@ pub(crate) struct Run {
     pub(crate) lock_options: LockOptions,
 
     /// Take a read lock. Jobs with --shared run together, but never at the same time as a job without it
-    #[arg(long, conflicts_with_all = ["write", "permits", "min_hold"], help_heading = "Lock")]
+    #[arg(long, conflicts_with_all = ["write", "permits", "min_hold", "exclusive"], help_heading = "Lock")]
     pub(crate) shared: bool,
 
     /// Take the write side of a read-write lock even if there is no reader, so that readers can join the
@@ -42,8 +42,8 @@ pub(crate) struct Run {
     /// Take one of N permits, so that at most N jobs run at once. All jobs with this name must use --permits
     /// [default: an exclusive lock]
     #[arg(
-        long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "min_hold",
-        help_heading = "Lock"
+        long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..),
+        conflicts_with_all = ["min_hold", "exclusive"], help_heading = "Lock"
     )]
     pub(crate) permits: Option<u32>,
 

@@ -10,7 +10,7 @@ use nix::sys::signal::{SigSet, Signal};
 
 use super::lease_status;
 use crate::acquire::Mode;
-use crate::args::{Check, OnLost, Run, UNLIMITED};
+use crate::args::{Check, OnLost, Run};
 use crate::clock;
 use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
@@ -40,12 +40,6 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn new(settings: &Settings, run: &Run, mask: SigSet) -> Result<Self, Failure> {
-        if run.lock_options.wait == Some(UNLIMITED) && crate::text::parse_duration(&run.name).is_ok() {
-            return Err(Failure::usage(format!(
-                "{0} would be used as the lock's name; to wait for that long, write --wait={0}",
-                run.name
-            )));
-        }
         let lease = settings.lease(run.lock_options.ttl);
         let max_grace = lease / 4;
         let configured = run.kill_after.or(settings.file.kill_after);

@@ -32,6 +32,9 @@ async fn the_options_of_flock_limit_the_wait() {
         let output = call(&server, line).await;
         assert_eq!(output.code, Some(75), "{line}: {output:?}");
     }
+    for line in ["run other -x --shared true", "run other -x --permits 2 true"] {
+        assert_usage_error(&server, line, "cannot be used with").await;
+    }
 }
 
 #[tokio::test]
@@ -43,6 +46,8 @@ async fn a_bare_wait_takes_neither_the_name_nor_the_job() {
         ("run job --wait echo -w 5 -w5", "-w 5 -w5\n"),
         ("run job -w 5 -- echo -w 5", "-w 5\n"),
         ("run -w 2fa -- printenv LOCK_NAME", "2fa\n"),
+        ("run 42 -w -- printenv LOCK_NAME", "42\n"),
+        ("run -w 5 job --command echo", "\n"),
         ("run -- -job printenv LOCK_NAME", "-job\n"),
         ("run -c echo -- job", "\n"),
     ] {
