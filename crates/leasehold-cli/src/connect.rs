@@ -7,7 +7,7 @@ use fred::clients::Client as RedisClient;
 use fred::error::ErrorKind;
 use fred::interfaces::ClientLike as _;
 use fred::types::config::{Config, ConnectionConfig, Options, PerformanceConfig, TcpConfig};
-use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, Value};
+use fred::types::{Builder, ClusterHash, ConnectHandle, CustomCommand, RespVersion, Value};
 use leasehold::{Client, ConnectionInfo, Topology};
 
 use crate::exit::{self, Failure};
@@ -78,6 +78,17 @@ pub(crate) struct RawConnection {
 
 impl RawConnection {
     pub(crate) async fn connect(config: Config, timeout: Duration) -> Result<Self, fred::error::Error> {
+        match Self::open(config.clone(), timeout).await {
+            // Without a password, fred starts with `PING`, which a server that cannot save refuses. With RESP3, it
+            // starts with `HELLO` instead.
+            Err(error) if error.details().contains("MISCONF") => {
+                Self::open(Config { version: RespVersion::RESP3, ..config }, timeout).await
+            }
+            result => result,
+        }
+    }
+
+    async fn open(config: Config, timeout: Duration) -> Result<Self, fred::error::Error> {
         let client = Builder::from_config(config)
             .set_performance_config(PerformanceConfig {
                 default_command_timeout: timeout,

@@ -6,6 +6,13 @@ use super::value::{self, TokenArg};
 use crate::text::parse_duration;
 
 #[derive(clap::Args)]
+pub(crate) struct Values {
+    /// Print the start of values that are not leasehold or Redisson locks. They may be application data
+    #[arg(long = "values")]
+    pub(crate) show: bool,
+}
+
+#[derive(clap::Args)]
 pub(crate) struct Show {
     /// The lock's name
     pub(crate) name: String,
@@ -13,22 +20,29 @@ pub(crate) struct Show {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
+
+    #[command(flatten)]
+    pub(crate) values: Values,
 }
 
 /// List locks.
 ///
-/// Without a pattern, lists the locks of leasehold and Redisson, and any string key with "lock" in its name.
+/// Without a pattern, lists the locks of leasehold and Redisson, and string keys with "lock" in their name.
 /// Keys are scanned in small batches, so the server is not blocked. In a cluster, every primary is scanned. If
-/// one is unreachable, the locks of the others are printed and the exit code is 69.
+/// one is unreachable, the locks of the others are printed and the exit code is 69. If some keys may not be
+/// read, it is 77.
 #[derive(clap::Args)]
 pub(crate) struct List {
-    /// Glob pattern with * and ?. Every matching key is listed, even if it is not a lock [default: all keys
-    /// that look like locks]
+    /// A lock's name, which needs no scan, or a glob pattern with *, ? and [..]. Every matching key is listed,
+    /// even if it is not a lock [default: all keys that look like locks]
     pub(crate) pattern: Option<String>,
 
     /// Print one line of JSON per lock
     #[arg(long)]
     pub(crate) json: bool,
+
+    #[command(flatten)]
+    pub(crate) values: Values,
 }
 
 #[derive(clap::Args)]
@@ -42,7 +56,7 @@ pub(crate) struct Wait {
     pub(crate) wait: Option<Duration>,
 }
 
-/// Print a line of JSON whenever a lock is acquired, is released or expires.
+/// Print a line of JSON whenever a lock is acquired, is released, expires or changes its holders.
 ///
 /// The server is polled, so a hold that begins and ends between two polls is missed.
 #[derive(clap::Args)]
@@ -53,9 +67,14 @@ pub(crate) struct Watch {
     /// Polling interval
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "500ms")]
     pub(crate) every: Duration,
+
+    #[command(flatten)]
+    pub(crate) values: Values,
 }
 
 /// Show a live table of locks.
+///
+/// In a narrow terminal, the less important columns are shown only while the table is sorted by them.
 ///
 /// Keys: s sorts by the next column, r reverses the order, / filters, arrows scroll, q quits.
 #[derive(clap::Args)]
@@ -66,6 +85,9 @@ pub(crate) struct Top {
     /// Polling interval
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1s")]
     pub(crate) every: Duration,
+
+    #[command(flatten)]
+    pub(crate) values: Values,
 }
 
 /// Release a lock that another client holds.
@@ -120,7 +142,8 @@ pub(crate) enum FenceCommand {
 
 /// Check the server for settings that can break locks, and suggest fixes.
 ///
-/// In a cluster, every shard is checked. Exits with 1 if a check fails, and with 0 otherwise.
+/// Names the server and the configuration file in use. In a cluster, every shard is checked.
+/// Exits with 1 if a check fails, and with 0 otherwise.
 #[derive(clap::Args)]
 pub(crate) struct Doctor {
     /// The lease to compare with the time that a failover takes [default: 30s]

@@ -16,6 +16,7 @@ const KEEP_COUNTERS_MS: f64 = 60_000.0;
 pub(super) fn check_all(server_info: &ServerInfo, required: u32) -> Vec<Finding> {
     let mut findings =
         vec![version(server_info), role(server_info), eviction(server_info), persistence(server_info)];
+    findings.extend(disk(server_info));
     findings.push(replicas(server_info.online_replicas, required));
     findings.extend(replica_clocks(server_info));
     findings.extend(clock(server_info));
@@ -110,6 +111,24 @@ fn persistence(server_info: &ServerInfo) -> Finding {
             "a restart loses held locks: set appendonly yes, or check fencing tokens in your stores",
         ),
     }
+}
+
+/// Reports a failed write to disk, after which the server replies `MISCONF` to all writes.
+fn disk(server_info: &ServerInfo) -> Option<Finding> {
+    const WHAT: &str = "disk";
+    const FIX: &str = "check the server's log, its free disk space and the permissions of its directory";
+    let refusing = format!("the server refuses writes (MISCONF): {FIX}");
+    if server_info.info("aof_enabled") == "1" && server_info.info("aof_last_write_status") == "err" {
+        return Some(Finding::fail(WHAT, "the append-only file cannot be written", refusing));
+    }
+    (server_info.info("rdb_last_bgsave_status") == "err").then(|| {
+        let found = "the last snapshot failed";
+        if server_info.misconfigured {
+            Finding::fail(WHAT, found, refusing)
+        } else {
+            Finding::warn(WHAT, found, FIX)
+        }
+    })
 }
 
 fn replicas(online: u32, required: u32) -> Finding {

@@ -24,11 +24,28 @@ use crate::settings::Settings;
 use crate::text::{json, print_line};
 
 pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> ExitResult {
+    // These come first, because they also explain a failure to connect.
+    print(&sources(settings), doctor.json)?;
     let mut findings = check_servers(settings, settings.lease(doctor.ttl)).await?;
     findings.push(test_lock(settings).await);
+    print(&findings, doctor.json)?;
+    let worst = findings.iter().map(|finding| finding.grade).max();
+    Ok(if worst == Some(Grade::Fail) { exit::NO } else { exit::OK })
+}
+
+/// Names the server and the configuration file in use.
+fn sources(settings: &Settings) -> [Finding; 2] {
+    let url = settings.url();
+    let database = url.to_fred_config().ok().and_then(|config| config.database).filter(|number| *number != 0);
+    let database = database.map(|number| format!(", database {number}")).unwrap_or_default();
+    let file = settings.config_path().map_or_else(|| "none".to_owned(), |path| path.display().to_string());
+    [Finding::ok("server", format!("{}{database}", url.address())), Finding::ok("config file", file)]
+}
+
+fn print(findings: &[Finding], as_json: bool) -> Result<(), Failure> {
     let mut shard = &None;
-    for finding in &findings {
-        if doctor.json {
+    for finding in findings {
+        if as_json {
             print_line(&json(finding))?;
             continue;
         }
@@ -44,8 +61,7 @@ pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> ExitResult {
             print_line(&format!("{:21}  > {advice}", ""))?;
         }
     }
-    let worst = findings.iter().map(|finding| finding.grade).max();
-    Ok(if worst == Some(Grade::Fail) { exit::NO } else { exit::OK })
+    Ok(())
 }
 
 async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Finding>, Failure> {

@@ -33,6 +33,8 @@ pub(super) struct ServerInfo {
     pub(super) online_replicas: u32,
     /// The reply to `CLUSTER NODES`, if the server is a cluster node and allows that command.
     pub(super) cluster_nodes: Option<String>,
+    /// Whether the server replies `MISCONF`, because it cannot write to its disk.
+    pub(super) misconfigured: bool,
 }
 
 /// The settings that affect locks. They are requested one at a time, because a server may lack some.
@@ -82,7 +84,9 @@ impl ServerInfo {
             Some("1") => connection.call(&["CLUSTER", "NODES"]).await.ok().and_then(Value::into_string),
             _ => None,
         };
-        Ok(Self { info, config, clock, replicas, online_replicas, cluster_nodes })
+        let misconfigured =
+            connection.call(&["PING"]).await.is_err_and(|failure| failure.text.contains("MISCONF"));
+        Ok(Self { info, config, clock, replicas, online_replicas, cluster_nodes, misconfigured })
     }
 
     pub(super) fn info(&self, name: &str) -> &str {

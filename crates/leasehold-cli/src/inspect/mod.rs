@@ -1,7 +1,11 @@
 //! The subcommands that observe locks: `list`, `show`, `wait`, `watch` and `top`.
 
+mod classify;
+mod holder;
 mod list;
+mod pattern;
 mod poller;
+mod reader;
 mod row;
 mod scan;
 mod shard;

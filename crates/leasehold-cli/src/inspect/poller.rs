@@ -1,106 +1,138 @@
 //! Finds and inspects the matching locks, once or repeatedly, with a bounded load per poll.
+//!
+//! Keys are inspected as soon as they are found, so memory grows with the number of locks and not with the keyspace.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
-use leasehold::{Client, ErrorKind, Topology};
+use leasehold::Topology;
 
+use super::reader::Reader;
 use super::row::{Row, State};
+use super::scan::Key;
 use super::shard::Shard;
-use crate::connect;
+use super::{classify, pattern};
 use crate::exit::{self, Failure};
 use crate::settings::Settings;
 
-/// The number of locks inspected per poll. If there are more, they are refreshed in rotation.
+/// The number of known locks inspected per poll. If there are more, they are refreshed in rotation.
 const INSPECTS_PER_POLL: usize = 500;
 
 const CONCURRENT_INSPECTS: usize = 32;
 
-/// Tracks the matching locks. The first poll finds and inspects all of them. Later polls do a bounded amount
-/// of work and continue where the previous one stopped.
+/// Tracks the matching locks. Each poll does a bounded amount of work, and continues where the previous one stopped.
 pub(crate) struct Poller<'a> {
     settings: &'a Settings,
-    selection: Selection<'a>,
+    /// `None` selects all keys that look like locks.
+    pattern: Option<&'a str>,
+    /// The only key that the pattern can match, which needs no scan.
+    exact: Option<Key>,
+    show_values: bool,
     /// `None` before the first poll.
-    client: Option<Client>,
+    reader: Option<Reader<'a>>,
     /// The scans, by the address of their primary.
     shards: BTreeMap<String, Shard<'a>>,
-    /// The keys found so far.
-    known: BTreeMap<String, Entry>,
+    /// The locks found so far.
+    known: BTreeMap<Key, Box<Entry>>,
     /// The key after which the next poll continues.
-    last_inspected: String,
-    polled_once: bool,
+    last_refreshed: Key,
+    denied: Option<Failure>,
 }
 
-#[derive(Clone, Copy)]
-enum Selection<'a> {
-    /// All keys that look like locks.
-    Locks,
-    Pattern(&'a str),
-    /// One name, which needs no scan.
-    Show(&'a str),
-}
-
-#[derive(Default)]
 struct Entry {
-    /// The address of the primary on which a scan last found the key.
+    /// The address of the primary on which a scan last found the key. Empty if there is no scan.
     shard: String,
-    /// `None` until the key has been inspected.
-    row: Option<Row>,
+    row: Row,
 }
+
+/// Keys to inspect, with the addresses of their primaries.
+type Batch = BTreeMap<Key, String>;
 
 /// The first failure of each shard in one poll, by the address of its primary.
 type Failures = BTreeMap<String, Failure>;
 
 impl<'a> Poller<'a> {
-    pub(crate) fn new(settings: &'a Settings, pattern: Option<&'a str>) -> Self {
-        let selection = pattern.map_or(Selection::Locks, Selection::Pattern);
+    pub(crate) fn new(settings: &'a Settings, pattern: Option<&'a str>, show_values: bool) -> Self {
+        let exact = pattern
+            .and_then(pattern::exact_name)
+            .map(|name| format!("{}{name}", settings.prefix).into_bytes());
         Self {
             settings,
-            selection,
-            client: None,
+            pattern,
+            exact,
+            show_values,
+            reader: None,
             shards: BTreeMap::new(),
             known: BTreeMap::new(),
-            last_inspected: String::new(),
-            polled_once: false,
+            last_refreshed: Key::new(),
+            denied: None,
         }
     }
 
-    /// Creates a poller for `name`, which is treated as a pattern if it contains a glob character.
-    pub(crate) fn for_name_or_pattern(settings: &'a Settings, name: &'a str) -> Self {
-        let mut poller = Self::new(settings, Some(name));
-        if !name.contains(['*', '?', '[', '\\']) {
-            poller.selection = Selection::Show(name);
+    /// Returns the locks, ordered by key.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = &Row> + Clone {
+        self.known.values().map(|entry| &entry.row)
+    }
+
+    /// Returns the first error for a key that the user may not read. The rows may then be incomplete.
+    pub(crate) fn denied(&self) -> Option<Failure> {
+        let Failure { code, text } = self.denied.as_ref()?;
+        let advice = "grant the permission, or select fewer keys with --prefix or a pattern";
+        Some(Failure::new(*code, format!("some keys cannot be read: {text}; {advice}")))
+    }
+
+    /// Whether the first scan has started and has not yet ended on every primary.
+    pub(crate) fn is_in_first_scan(&self) -> bool {
+        self.shards.values().any(|shard| !shard.scanned_once)
+    }
+
+    /// Polls once, and then until the first scan has ended.
+    pub(crate) async fn poll_all(&mut self) -> Result<Vec<Failure>, Failure> {
+        let mut failures = self.poll().await?;
+        while self.is_in_first_scan() {
+            failures.extend(self.poll().await?);
         }
-        poller
+        Ok(failures)
     }
 
-    /// Returns the inspected locks, ordered by key.
-    pub(crate) fn rows(&self) -> impl Iterator<Item = &Row> {
-        self.known.values().filter_map(|entry| entry.row.as_ref())
-    }
-
-    /// Polls every primary, and returns the failures of those that are unavailable. Their rows are kept, and the
-    /// next poll tries again.
+    /// Polls the primaries, and returns the failures of those that are unavailable. Their rows are kept, and a poll
+    /// after the first scan tries again.
     ///
     /// # Errors
     ///
     /// Fails if no primary is available, or if one fails for another reason.
     pub(crate) async fn poll(&mut self) -> Result<Vec<Failure>, Failure> {
-        let client = match &self.client {
-            Some(client) => client.clone(),
-            None => self.client.insert(connect::client(self.settings).await?).clone(),
+        let reader = match self.reader.take() {
+            Some(reader) => reader,
+            None => Reader::connect(self.settings).await?,
         };
-        let mut failures = self.discover(&client).await?;
-        let none_scanned = !failures.is_empty() && failures.len() == self.shards.len();
-        self.inspect_known(&client, &mut failures).await;
-        self.polled_once = true;
+        let polled = self.poll_with(&reader).await;
+        self.reader = Some(reader);
+        polled
+    }
 
-        let is_sharded = client.topology() == Topology::Cluster && !self.shards.is_empty();
+    async fn poll_with(&mut self, reader: &Reader<'a>) -> Result<Vec<Failure>, Failure> {
+        let (mut batch, mut failures) = (Batch::new(), Failures::new());
+        if let Some(key) = &self.exact {
+            batch.insert(key.clone(), String::new());
+        } else if self.is_in_first_scan() {
+            self.scan(&mut batch, &mut failures).await;
+        } else {
+            self.update_shards(reader).await?;
+            self.scan(&mut batch, &mut failures).await;
+            self.add_known(&mut batch, &failures);
+        }
+        let none_scanned = !failures.is_empty() && failures.len() == self.shards.len();
+        self.inspect(reader, batch, &mut failures).await;
+
+        let is_sharded = reader.client.topology() == Topology::Cluster && !self.shards.is_empty();
         let mut unavailable = Vec::new();
         for (address, failure) in failures {
+            if let Some(shard) = self.shards.get_mut(&address) {
+                shard.scanned_once = true;
+            }
             let failure = if is_sharded { failure.on_shard(&address) } else { failure };
             if !is_sharded || none_scanned || failure.code != exit::UNAVAILABLE {
                 return Err(failure);
@@ -110,58 +142,74 @@ impl<'a> Poller<'a> {
         Ok(unavailable)
     }
 
-    /// Continues the scan of each current primary.
-    async fn discover(&mut self, client: &Client) -> Result<Failures, Failure> {
-        let pattern = match self.selection {
-            Selection::Locks => None,
-            Selection::Pattern(pattern) => Some(pattern),
-            Selection::Show(name) => {
-                self.known.entry(format!("{}{name}", self.settings.prefix)).or_default();
-                return Ok(Failures::new());
-            }
-        };
-        let primaries = client.primaries().await?;
+    async fn update_shards(&mut self, reader: &Reader<'a>) -> Result<(), Failure> {
+        let primaries = reader.client.primaries().await?;
+        let is_first_poll = self.shards.is_empty();
         self.shards.retain(|address, _| primaries.iter().any(|primary| primary.address() == address));
         for primary in primaries {
-            let address = primary.address().to_owned();
-            self.shards.entry(address).or_insert_with(|| Shard::new(self.settings, primary, pattern));
+            self.shards.entry(primary.address().to_owned()).or_insert_with(|| {
+                let mut shard = Shard::new(self.settings, primary, self.pattern);
+                // A primary that appears later is scanned at the pace of the others.
+                shard.scanned_once = !is_first_poll;
+                shard
+            });
         }
-        let to_the_end = !self.polled_once;
-        let scans =
-            self.shards.iter_mut().map(async |(address, shard)| (address, shard.scan(to_the_end).await));
-        let mut failures = Failures::new();
-        for (address, scanned) in join_all(scans).await {
+        Ok(())
+    }
+
+    /// Continues the scans, and adds the new keys to `batch`.
+    async fn scan(&mut self, batch: &mut Batch, failures: &mut Failures) {
+        let is_first = self.is_in_first_scan();
+        let shards = self.shards.iter_mut().filter(|(_, shard)| !(is_first && shard.scanned_once));
+        for (address, scanned) in
+            join_all(shards.map(async |(address, shard)| (address, shard.scan().await))).await
+        {
             match scanned {
-                Ok(keys) => {
-                    for key in keys {
-                        self.known.entry(key).or_default().shard.clone_from(address);
+                Ok(found) => {
+                    self.denied = self.denied.take().or(found.denied);
+                    for key in found.keys {
+                        match self.known.get_mut(&key) {
+                            Some(entry) => entry.shard.clone_from(address),
+                            None => drop(batch.insert(key, address.clone())),
+                        }
                     }
                 }
                 Err(failure) => drop(failures.insert(address.clone(), failure)),
             }
         }
-        Ok(failures)
     }
 
-    /// Inspects the known keys, except those of a shard whose scan has failed.
-    async fn inspect_known(&mut self, client: &Client, failures: &mut Failures) {
-        let limit = if self.polled_once { INSPECTS_PER_POLL } else { usize::MAX };
-        let after = self.known.range::<str, _>((Excluded(self.last_inspected.as_str()), Unbounded));
-        let before = self.known.range::<str, _>((Unbounded, Included(self.last_inspected.as_str())));
+    /// Adds the next known keys to `batch`, except those of a shard whose scan has failed.
+    fn add_known(&mut self, batch: &mut Batch, failures: &Failures) {
+        let last = self.last_refreshed.clone();
+        let after = self.known.range::<Key, _>((Excluded(&last), Unbounded));
+        let before = self.known.range::<Key, _>((Unbounded, Included(&last)));
         let reachable = after.chain(before).filter(|(_, entry)| !failures.contains_key(&entry.shard));
-        let keys = reachable.map(|(key, entry)| (key.clone(), entry.shard.clone())).take(limit);
-        let this = &*self;
-        let inspections = stream::iter(keys).map(async |(key, shard)| {
-            let inspected = this.inspect_key(client, &key).await;
+        for (key, entry) in reachable.take(INSPECTS_PER_POLL) {
+            self.last_refreshed.clone_from(key);
+            batch.insert(key.clone(), entry.shard.clone());
+        }
+    }
+
+    async fn inspect(&mut self, reader: &Reader<'a>, batch: Batch, failures: &mut Failures) {
+        let inspections = stream::iter(batch).map(async |(key, shard)| {
+            let inspected = reader.read(&key, Some(&shard)).await;
             (key, shard, inspected)
         });
-        let inspections = inspections.buffered(CONCURRENT_INSPECTS).collect::<Vec<_>>().await;
-        for (key, shard, inspected) in inspections {
-            self.last_inspected.clone_from(&key);
+        let mut inspections = inspections.buffered(CONCURRENT_INSPECTS);
+        while let Some((key, shard, inspected)) = inspections.next().await {
             match inspected {
-                Ok(Some(row)) => drop(self.known.insert(key, Entry { shard, row: Some(row) })),
+                Ok(mut row) if self.includes(&key, &row) => {
+                    if !self.show_values {
+                        row.hide_value();
+                    }
+                    self.known.insert(key, Box::new(Entry { shard, row }));
+                }
                 // The scan finds the key again if it reappears.
-                Ok(None) => drop(self.known.remove(&key)),
+                Ok(_) => drop(self.known.remove(&key)),
+                Err(failure) if failure.code == exit::DENIED && self.exact.is_none() => {
+                    self.denied.get_or_insert(failure);
+                }
                 Err(failure) => {
                     failures.entry(shard).or_insert(failure);
                 }
@@ -169,31 +217,19 @@ impl<'a> Poller<'a> {
         }
     }
 
-    /// Inspects one key. Returns `None` for a lock's auxiliary key, for a key that no longer exists and, if
-    /// no pattern was given, for a hash that turns out not to be a lock.
-    async fn inspect_key(&self, client: &Client, key: &str) -> Result<Option<Row>, Failure> {
-        let name = key.strip_prefix(&self.settings.prefix).unwrap_or(key);
-        let lock = match client.lock(name) {
-            Ok(lock) => lock,
-            Err(error)
-                if error.kind() == ErrorKind::Invalid && !matches!(self.selection, Selection::Show(_)) =>
-            {
-                return Ok(None);
-            }
-            Err(error) => return Err(error.into()),
-        };
-        let row = Row::resolve(client, name, key, &lock.inspect().await?).await?;
-        let is_hash = row.owner.as_deref().is_some_and(|owner| owner.starts_with("hash: "));
-        let include = match row.state {
+    /// Whether to list a key. A foreign hash is listed only if a pattern selects it.
+    fn includes(&self, key: &[u8], row: &Row) -> bool {
+        match row.state {
             State::Free => false,
+            State::Foreign => {
+                !classify::is_side_key(key) && (self.pattern.is_some() || !row.is_foreign_hash())
+            }
             State::Held
             | State::Resting
             | State::RwLock
             | State::Semaphore
             | State::Latch
             | State::Redisson => true,
-            State::Foreign => !matches!(self.selection, Selection::Locks) || !is_hash,
-        };
-        Ok(include.then_some(row))
+        }
     }
 }

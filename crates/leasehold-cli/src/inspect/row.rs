@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, ClientHolder, ErrorKind, Remaining, Seen, SeenForeign};
+use leasehold::{Client, ErrorKind, Remaining, Seen, SeenHold, SeenShares};
 use serde::Serialize;
 
+use super::classify;
+use super::holder::{Holder, describe, millis, summarize};
 use crate::exit::Failure;
 use crate::text::format_duration;
 
@@ -17,7 +19,6 @@ pub(crate) enum State {
     Held,
     /// Released, but unavailable until its minimum hold time ends.
     Resting,
-    /// For this and the next two primitives, holders are not shown.
     RwLock,
     Semaphore,
     Latch,
@@ -39,6 +40,14 @@ impl State {
     }
 }
 
+/// How a read-write lock is held.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Mode {
+    Read,
+    Write,
+}
+
 /// The JSON output for one lock. Fields may be added but never removed. A field that is unknown or does not
 /// apply is null.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -47,7 +56,7 @@ pub(crate) struct Row {
     /// The Redis key: the prefix followed by the name.
     pub(crate) key: String,
     pub(crate) state: State,
-    /// The owner ID. For a foreign value, its type and the start of its content.
+    /// The owner ID. For a foreign value, its type and, unless hidden, the start of its content.
     pub(crate) owner: Option<String>,
     pub(crate) label: Option<String>,
     pub(crate) host: Option<String>,
@@ -61,10 +70,16 @@ pub(crate) struct Row {
     pub(crate) no_expiry: bool,
     pub(crate) renewed_ms_ago: Option<u64>,
     pub(crate) waiters: u64,
-}
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+    pub(crate) mode: Option<Mode>,
+    /// The number of readers or writers, the permits in use, or a latch's remaining count.
+    pub(crate) count: Option<u64>,
+    /// The number of permits of a semaphore.
+    pub(crate) size: Option<u64>,
+    /// Up to 1,000 holds of a read-write lock or semaphore, oldest first.
+    pub(crate) holders: Option<Vec<Holder>>,
+    /// The start of a foreign value that is not printed. `watch` compares it to notice a new holder.
+    #[serde(skip)]
+    pub(crate) hidden_value: Option<String>,
 }
 
 impl Row {
@@ -85,6 +100,11 @@ impl Row {
             no_expiry: false,
             renewed_ms_ago: None,
             waiters: 0,
+            mode: None,
+            count: None,
+            size: None,
+            holders: None,
+            hidden_value: None,
         }
     }
 
@@ -96,76 +116,143 @@ impl Row {
         seen: &Seen,
     ) -> Result<Self, Failure> {
         let mut row = Self::new(name, key, seen);
-        if row.state == State::Foreign
-            && matches!(seen, Seen::Foreign(record) if record.kind() == "hash")
-            && let Some(state) = other_primitive_state(client, name).await?
-        {
-            (row.state, row.owner) = (state, None);
+        if row.is_foreign_hash() {
+            row.resolve_shared(client).await?;
         }
         Ok(row)
     }
 
     fn new(name: &str, key: &str, seen: &Seen) -> Self {
-        let mut row = Self::free(name, key);
+        let free = Self::free(name, key);
         match seen {
-            Seen::Held(hold) | Seen::Resting(hold) => {
-                row.state = if seen.held().is_some() { State::Held } else { State::Resting };
-                row.set_holder(hold.holder());
-                row.set_remaining(hold.remaining());
-                row.renewed_ms_ago = hold.renewed_ago().map(millis);
-                row.waiters = hold.waiters();
-            }
-            Seen::Foreign(record) => {
-                row.state = if is_redisson(record) { State::Redisson } else { State::Foreign };
-                row.owner = Some(match row.state {
-                    State::Redisson => record.value().split('=').next().unwrap_or_default().to_owned(),
-                    _ => format!("{}: {}", record.kind(), record.value()),
-                });
-                row.set_remaining(record.remaining());
-                row.waiters = record.waiters();
-            }
-            Seen::Free { waiters } => row.waiters = *waiters,
-            _ => {}
-        }
-        row
-    }
-
-    fn set_holder(&mut self, holder: &ClientHolder) {
-        self.owner = Some(holder.owner().to_owned());
-        self.label = holder.label().map(str::to_owned);
-        self.host = holder.host().map(str::to_owned);
-        self.process = holder.process();
-        self.token = Some(holder.token());
-        self.since = holder.since().map(|since| humantime::format_rfc3339_millis(since).to_string());
-        self.held_ms = holder.held_for().map(millis);
-        self.lease_ms = holder.lease().map(millis);
-    }
-
-    fn set_remaining(&mut self, remaining: Remaining) {
-        match remaining {
-            Remaining::For(duration) => self.remaining_ms = Some(millis(duration)),
-            Remaining::NoExpiry => self.no_expiry = true,
-            _ => {}
+            Seen::Held(hold) => free.with_hold(State::Held, hold),
+            Seen::Resting(hold) => free.with_hold(State::Resting, hold),
+            Seen::Foreign(value) => Self {
+                waiters: value.waiters(),
+                ..free.with_value(value.kind(), value.value(), value.remaining())
+            },
+            Seen::Free { waiters } => Self { waiters: *waiters, ..free },
+            _ => free,
         }
     }
 
-    /// Returns a short description of the holder.
-    pub(crate) fn held_by(&self) -> String {
-        let process = match (&self.host, self.process) {
-            (Some(host), Some(process)) => format!("process {process} on {host}"),
-            _ => String::new(),
+    fn with_hold(self, state: State, hold: &SeenHold) -> Self {
+        let holder = Holder::new(hold);
+        Self {
+            state,
+            owner: Some(holder.owner),
+            label: holder.label,
+            host: holder.host,
+            process: holder.process,
+            token: Some(holder.token),
+            since: holder.since,
+            held_ms: holder.held_ms,
+            lease_ms: holder.lease_ms,
+            renewed_ms_ago: holder.renewed_ms_ago,
+            waiters: hold.waiters(),
+            ..self.with_remaining(hold.remaining())
+        }
+    }
+
+    /// Describes a value that leasehold did not write, given its Redis type and the start of its content.
+    pub(super) fn with_value(self, kind: &str, preview: &str, remaining: Remaining) -> Self {
+        let (state, owner) = match classify::redisson_owner(kind, preview) {
+            Some(owner) => (State::Redisson, owner.to_owned()),
+            None => (State::Foreign, format!("{kind}: {preview}")),
         };
-        match (self.state, &self.label) {
-            (State::Free, _) => "-".to_owned(),
-            (State::Resting, _) => "none (minimum hold time)".to_owned(),
-            (State::Held, Some(label)) if process.is_empty() => label.clone(),
-            (State::Held, Some(label)) => format!("{label} ({process})"),
-            (State::Held, None) if !process.is_empty() => process,
-            (State::Redisson, _) => format!("Redisson {}", self.owner.as_deref().unwrap_or_default()),
-            (State::Foreign, _) => format!("foreign {}", self.owner.as_deref().unwrap_or_default()),
-            (state, _) => {
-                state.other_primitive().map_or_else(|| self.owner.clone().unwrap_or_default(), str::to_owned)
+        Self { state, owner: Some(owner), ..self.with_remaining(remaining) }
+    }
+
+    fn with_remaining(self, remaining: Remaining) -> Self {
+        match remaining {
+            Remaining::For(duration) => Self { remaining_ms: Some(millis(duration)), ..self },
+            Remaining::NoExpiry => Self { no_expiry: true, ..self },
+            _ => self,
+        }
+    }
+
+    /// Reads the record of a semaphore, read-write lock or latch, if it is one. Each is tried in turn, because a
+    /// lock inspection returns too little of a large hash to identify it.
+    async fn resolve_shared(&mut self, client: &Client) -> Result<(), Failure> {
+        for state in [State::Semaphore, State::RwLock, State::Latch] {
+            let name = &self.name;
+            let read = match state {
+                State::Semaphore => {
+                    client.semaphore(name, 1)?.inspect().await.map(|seen| self.set_shares(state, &seen))
+                }
+                State::RwLock => {
+                    client.rw_lock(name)?.inspect().await.map(|seen| self.set_shares(state, &seen))
+                }
+                _ => client.latch(name)?.count().await.map(|count| self.count = Some(count)),
+            };
+            match read {
+                // The last hold has ended since the lock inspection.
+                Ok(()) if self.count == Some(0) => *self = Self::free(&self.name, &self.key),
+                Ok(()) => (self.state, self.owner) = (state, None),
+                Err(error) if error.kind() == ErrorKind::WrongKind => continue,
+                // It is not a leasehold primitive.
+                Err(error) if error.kind() == ErrorKind::Foreign => {}
+                Err(error) => return Err(error.into()),
             }
+            break;
+        }
+        Ok(())
+    }
+
+    fn set_shares(&mut self, state: State, seen: &SeenShares) {
+        let mut holders = seen.holds().iter().map(Holder::new).collect::<Vec<_>>();
+        holders.sort_by_key(|holder| holder.token);
+        self.held_ms = holders.iter().filter_map(|holder| holder.held_ms).max();
+        self.holders = Some(holders);
+        self.waiters = seen.waiters();
+        (self.mode, self.count, self.size) = match state {
+            State::RwLock if seen.is_written() => (Some(Mode::Write), Some(1), None),
+            State::RwLock => (Some(Mode::Read), Some(seen.used()), None),
+            _ => (None, Some(seen.used()), seen.size()),
+        };
+    }
+
+    /// Whether the key is a hash that is not a lock. This is valid until the value is hidden.
+    pub(super) fn is_foreign_hash(&self) -> bool {
+        self.state == State::Foreign && self.owner.as_deref().is_some_and(|owner| owner.starts_with("hash: "))
+    }
+
+    /// Reduces a foreign value to its type, because its content may be application data.
+    pub(super) fn hide_value(&mut self) {
+        if self.state == State::Foreign
+            && let Some((kind, value)) = self.owner.as_deref().and_then(|owner| owner.split_once(": "))
+        {
+            (self.owner, self.hidden_value) = (Some(kind.to_owned()), Some(value.to_owned()));
+        }
+    }
+
+    /// Returns how much of a read-write lock or semaphore is in use, such as "3 of 10 permits", or a latch's count.
+    pub(super) fn usage(&self) -> String {
+        let count = self.count.unwrap_or_default();
+        match (self.mode, self.size) {
+            _ if self.state == State::Latch => format!("count {count}"),
+            (Some(Mode::Write), _) => plural(count, "writer"),
+            (Some(Mode::Read), _) => plural(count, "reader"),
+            (None, Some(size)) => format!("{count} of {}", plural(size, "permit")),
+            (None, None) => plural(count, "permit"),
+        }
+    }
+
+    pub(super) fn holders(&self) -> &[Holder] {
+        self.holders.as_deref().unwrap_or_default()
+    }
+
+    /// Returns a short description of the holder or holders.
+    pub(crate) fn held_by(&self) -> String {
+        let owner = self.owner.as_deref().unwrap_or_default();
+        match self.state {
+            State::Free => "-".to_owned(),
+            State::Resting => "none (minimum hold time)".to_owned(),
+            State::Held => describe(owner, self.label.as_deref(), self.host.as_deref(), self.process),
+            State::Redisson => format!("Redisson {owner}"),
+            State::Foreign => format!("foreign {owner}"),
+            State::Latch => format!("a latch, {}", self.usage()),
+            State::RwLock | State::Semaphore => format!("{}: {}", self.usage(), summarize(self.holders())),
         }
     }
 
@@ -193,60 +280,6 @@ impl Row {
     }
 }
 
-/// Returns which other leasehold primitive uses `name`, if any. Each one is queried in turn, because a lock
-/// inspection returns too little of a large hash to identify it.
-async fn other_primitive_state(client: &Client, name: &str) -> Result<Option<State>, Failure> {
-    for state in [State::Semaphore, State::RwLock, State::Latch] {
-        let count = match state {
-            State::Semaphore => client.semaphore(name, 1)?.inspect().await.map(|seen| seen.used()),
-            State::RwLock => client.rw_lock(name)?.inspect().await.map(|seen| seen.used()),
-            _ => client.latch(name)?.count().await,
-        };
-        match count {
-            // The key has been deleted since it was inspected.
-            Ok(0) => return Ok(None),
-            Ok(_) => return Ok(Some(state)),
-            Err(error) if error.kind() == ErrorKind::WrongKind => {}
-            // It is not a leasehold primitive.
-            Err(error) if error.kind() == ErrorKind::Foreign => return Ok(None),
-            Err(error) => return Err(error.into()),
-        }
-    }
-    Ok(None)
-}
-
-/// Whether the record is a Redisson lock: a hash that maps `<uuid>:<thread>` fields to counts.
-fn is_redisson(record: &SeenForeign) -> bool {
-    record.kind() == "hash"
-        && record.value().split(' ').all(|pair| {
-            pair.split_once('=')
-                .is_some_and(|(field, count)| is_owner_id(field) && count.parse::<u64>().is_ok())
-        })
-}
-
-/// Whether a hash field is an owner ID in the format of leasehold and Redisson.
-pub(crate) fn is_owner_id(field: &str) -> bool {
-    let Some((uuid, thread)) = field.split_once(':') else { return false };
-    let dashes = [8, 13, 18, 23];
-    let is_uuid = uuid.len() == 36
-        && uuid.bytes().enumerate().all(|(index, byte)| {
-            if dashes.contains(&index) { byte == b'-' } else { byte.is_ascii_hexdigit() }
-        });
-    is_uuid && thread.trim_end_matches(":write").parse::<u64>().is_ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn recognises_owner_ids() {
-        let uuid = "0b1c7e6e-0000-4000-8000-000000000001";
-        for owner in [format!("{uuid}:7"), format!("{uuid}:7:write")] {
-            assert!(is_owner_id(&owner), "{owner}");
-        }
-        for other in ["owner", "mode", uuid, "a:7", "0b1c7e6e-0000-4000-8000-000000000001:x", ""] {
-            assert!(!is_owner_id(other), "{other}");
-        }
-    }
+pub(super) fn plural(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -6,7 +6,7 @@ use futures_util::future::LocalBoxFuture;
 use leasehold::ConnectionInfo;
 use tokio::time::timeout;
 
-use super::scan::Scan;
+use super::scan::{Found, Scan};
 use crate::connect::{self, RawConnection};
 use crate::exit::{self, Failure};
 use crate::settings::Settings;
@@ -24,6 +24,8 @@ pub(super) struct Shard<'a> {
     pattern: Option<&'a str>,
     link: Link<'a>,
     scan: Scan,
+    /// Whether the first scan has ended, by completion or by a failure.
+    pub(super) scanned_once: bool,
 }
 
 enum Link<'a> {
@@ -35,25 +37,31 @@ enum Link<'a> {
 
 impl<'a> Shard<'a> {
     pub(super) fn new(settings: &'a Settings, primary: ConnectionInfo, pattern: Option<&'a str>) -> Self {
-        Self { settings, primary, pattern, link: Link::New, scan: Scan::new(&settings.prefix, pattern) }
+        Self {
+            settings,
+            primary,
+            pattern,
+            link: Link::New,
+            scan: Scan::new(&settings.prefix, pattern),
+            scanned_once: false,
+        }
     }
 
-    /// Continues the scan for a bounded number of steps, or `to_the_end`, and returns the candidate keys.
-    pub(super) async fn scan(&mut self, to_the_end: bool) -> Result<Vec<String>, Failure> {
-        let connection = self.take_connection().await?;
+    /// Continues the scan for a bounded number of steps.
+    pub(super) async fn scan(&mut self) -> Result<Found, Failure> {
+        let scanned_once = std::mem::replace(&mut self.scanned_once, true);
         // After an error, the scan starts again: the server may have restarted.
         let mut scan = std::mem::replace(&mut self.scan, Scan::new(&self.settings.prefix, self.pattern));
-        let (mut keys, mut steps) = (Vec::new(), 0);
-        while let Some(found) = scan.step(&connection).await? {
-            keys.extend(found);
-            steps += 1;
-            if steps == STEPS_PER_POLL && !to_the_end {
-                self.scan = scan;
-                break;
-            }
+        let connection = self.take_connection().await?;
+        let mut found = Found::default();
+        for _ in 0..STEPS_PER_POLL {
+            scan.step(&connection, &mut found).await?;
+        }
+        if !scan.is_complete() {
+            (self.scan, self.scanned_once) = (scan, scanned_once);
         }
         self.link = Link::Open(connection);
-        Ok(keys)
+        Ok(found)
     }
 
     async fn take_connection(&mut self) -> Result<RawConnection, Failure> {

@@ -1,21 +1,30 @@
 //! `show` and `wait`.
 
+use std::time::Duration;
+
 use leasehold::Seen;
 use tokio::time::timeout;
 
+use super::holder::Holder;
+use super::reader::Reader;
 use super::row::{Row, State};
 use crate::acquire;
 use crate::args::{Show, Wait};
-use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
 use crate::signals::{BlockedSignals, next_fatal};
-use crate::text::{json, print_line};
+use crate::text::{format_duration, json, print_line};
 
 pub(crate) async fn show(settings: &Settings, show: &Show) -> ExitResult {
-    let client = connect::client(settings).await?;
-    let lock = client.lock(&show.name)?;
-    let row = Row::resolve(&client, &show.name, lock.name(), &lock.inspect().await?).await?;
+    let reader = Reader::connect(settings).await?;
+    let mut row = reader.read(format!("{}{}", settings.prefix, show.name).as_bytes(), None).await?;
+    if row.state == State::Free {
+        // An invalid name is an error, unless another library is using it.
+        reader.client.lock(&show.name)?;
+    }
+    if !show.values.show {
+        row.hide_value();
+    }
     if show.json {
         print_line(&json(&row))?;
     } else {
@@ -43,7 +52,11 @@ fn print_details(row: &Row) -> Result<(), Failure> {
             print_line(&format!("  time left   {}", row.remaining()))?;
         }
         State::RwLock | State::Semaphore | State::Latch => {
-            print_line(&format!("{} is {}", row.name, row.held_by()))?;
+            let kind = row.state.other_primitive().unwrap_or_default();
+            print_line(&format!("{} is {kind}: {}", row.name, row.usage()))?;
+            for holder in row.holders() {
+                print_holder(holder, row.state)?;
+            }
             print_line(&format!("  expires in  {}", row.remaining()))?;
         }
         State::Redisson => {
@@ -52,7 +65,8 @@ fn print_details(row: &Row) -> Result<(), Failure> {
         }
         State::Foreign => {
             print_line(&format!("{} holds a value that is not a leasehold or Redisson lock", row.name))?;
-            print_line(&format!("  value       {}", text(&row.owner)))?;
+            let hint = if row.hidden_value.is_some() { " (--values prints its content)" } else { "" };
+            print_line(&format!("  value       {}{hint}", text(&row.owner)))?;
             print_line(&format!("  expires in  {}", row.remaining()))?;
         }
     }
@@ -60,6 +74,23 @@ fn print_details(row: &Row) -> Result<(), Failure> {
         print_line(&format!("  waiting     {}", row.waiters))?;
     }
     Ok(())
+}
+
+fn print_holder(holder: &Holder, state: State) -> Result<(), Failure> {
+    let time =
+        |ms: Option<u64>| ms.map_or_else(|| "-".to_owned(), |ms| format_duration(Duration::from_millis(ms)));
+    print_line(&format!("  held by     {}", holder.describe()))?;
+    if state == State::Semaphore {
+        print_line(&format!("    permits     {}", holder.permits))?;
+    }
+    print_line(&format!(
+        "    since       {}, for {}",
+        holder.since.as_deref().unwrap_or("-"),
+        time(holder.held_ms)
+    ))?;
+    print_line(&format!("    lease left  {}", time(holder.remaining_ms)))?;
+    print_line(&format!("    token       {}", holder.token))?;
+    print_line(&format!("    owner       {}", holder.owner))
 }
 
 /// Waits until the current holder and waiters are done.

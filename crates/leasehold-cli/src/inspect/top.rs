@@ -1,6 +1,7 @@
 //! `top`: a live table in the terminal.
 
 mod draw;
+mod layout;
 mod table;
 
 use std::io::{self, IsTerminal as _};
@@ -24,30 +25,33 @@ pub(crate) async fn top(settings: &Settings, top: &Top, blocked: BlockedSignals)
         return Err(Failure::usage("top needs a terminal; `list` and `watch` do not"));
     }
     let signals = blocked.listen()?;
-    let mut poller = Poller::new(settings, top.pattern.as_deref());
-    // Poll before taking over the screen, so that a connection error is printed normally.
-    let mut polled = tokio::select! {
-        polled = poller.poll() => Ok(polled?),
-        result = next_fatal(&signals) => return result,
-    };
+    let mut poller = Poller::new(settings, top.pattern.as_deref(), top.values.show);
     let mut screen =
         Screen::open(signals).map_err(|error| Failure::system("cannot use the terminal", error))?;
     settings.url().address().clone_into(&mut screen.table.address);
+    screen.table.scanning = true;
+    let mut is_first_poll = true;
     loop {
-        match polled {
-            Ok(failures) => {
+        match screen.run_until(Box::pin(poller.poll())).await {
+            Ok(Ok(failures)) => {
+                // A shard that has failed is not retried during the first scan, so its error stays.
+                let earlier = screen.table.error.take().filter(|_| screen.table.scanning);
                 screen.table.set_rows(poller.rows());
-                screen.table.error = failures.into_iter().next().map(|failure| failure.text);
+                let failure = failures.into_iter().next().or_else(|| poller.denied());
+                screen.table.error = failure.map(|failure| failure.text).or(earlier);
             }
-            Err(Failure { text, .. }) => screen.table.error = Some(text),
+            // The error is printed after the screen has been restored.
+            Ok(Err(failure)) if is_first_poll => return Err(failure),
+            Ok(Err(failure)) => screen.table.error = Some(failure.text),
+            Err(result) => return result,
         }
-        if let Err(result) = screen.run_until(sleep(top.every)).await {
+        is_first_poll = false;
+        screen.table.scanning = poller.is_in_first_scan();
+        if !screen.table.scanning
+            && let Err(result) = screen.run_until(sleep(top.every)).await
+        {
             return result;
         }
-        polled = match screen.run_until(Box::pin(poller.poll())).await {
-            Ok(polled) => polled,
-            Err(result) => return result,
-        };
     }
 }
 

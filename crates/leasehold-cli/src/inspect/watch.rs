@@ -11,7 +11,7 @@ use super::poller::Poller;
 use super::row::{Row, State};
 use crate::args::Watch;
 use crate::clock::{self, BootTime};
-use crate::exit::{self, ExitResult};
+use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
 use crate::text::{json, print_line, wall_clock};
 
@@ -24,6 +24,8 @@ enum Change {
     Released,
     /// The lock disappeared after its lease had run out.
     Expired,
+    /// A read-write lock, semaphore or latch is still in use, with other holders or another mode, count or size.
+    Changed,
 }
 
 #[derive(Serialize)]
@@ -37,11 +39,14 @@ struct Line<'a> {
 type Snapshot = BTreeMap<String, (BootTime, Row)>;
 
 pub(crate) async fn watch(settings: &Settings, watch: &Watch) -> ExitResult {
-    let mut poller = Poller::for_name_or_pattern(settings, &watch.name);
+    if watch.name.is_empty() {
+        return Err(Failure::usage("the name is empty"));
+    }
+    let mut poller = Poller::new(settings, Some(&watch.name), watch.values.show);
     let mut before: Option<Snapshot> = None;
     let mut disconnected = false;
     loop {
-        let failures = match poller.poll().await {
+        let failures = match poller.poll_all().await {
             Ok(failures) => {
                 let now = clock::now();
                 let held = poller.rows().filter(|row| row.state != State::Resting);
@@ -56,6 +61,9 @@ pub(crate) async fn watch(settings: &Settings, watch: &Watch) -> ExitResult {
             Err(failure) if before.is_none() || failure.code != exit::UNAVAILABLE => return Err(failure),
             Err(failure) => vec![failure],
         };
+        if let Some(failure) = poller.denied() {
+            return Err(failure);
+        }
         match (std::mem::replace(&mut disconnected, !failures.is_empty()), failures.is_empty()) {
             (false, false) => failures.iter().for_each(|failure| warn!("{}; retrying", failure.text)),
             (true, true) => info!("reconnected to the server"),
@@ -69,7 +77,9 @@ pub(crate) async fn watch(settings: &Settings, watch: &Watch) -> ExitResult {
 /// release followed by an acquisition.
 fn changes<'a>(before: Option<&'a Snapshot>, after: &'a Snapshot, now: BootTime) -> Vec<(Change, &'a Row)> {
     let Some(before) = before else { return after.values().map(|(_, row)| (Change::Held, row)).collect() };
-    let same = |a: &Row, b: &Row| (a.state, &a.owner, a.token) == (b.state, &b.owner, b.token);
+    let same = |a: &Row, b: &Row| {
+        (a.state, &a.owner, a.token, &a.hidden_value) == (b.state, &b.owner, b.token, &b.hidden_value)
+    };
     let unchanged = |key: &str, row: &Row, other: &Snapshot| {
         other.get(key).is_some_and(|(_, other_row)| same(row, other_row))
     };
@@ -78,8 +88,17 @@ fn changes<'a>(before: Option<&'a Snapshot>, after: &'a Snapshot, now: BootTime)
             let expired = row.remaining_ms.is_some_and(|ms| now >= *polled_at + Duration::from_millis(ms));
             (if expired { Change::Expired } else { Change::Released }, row)
         });
-    let acquired = after.iter().filter(|(key, (_, row))| !unchanged(key, row, before));
-    ended.chain(acquired.map(|(_, (_, row))| (Change::Acquired, row))).collect()
+    let current = after.iter().filter_map(|(key, (_, row))| match before.get(key) {
+        Some((_, old)) if same(old, row) => (!same_shares(old, row)).then_some((Change::Changed, row)),
+        _ => Some((Change::Acquired, row)),
+    });
+    ended.chain(current).collect()
+}
+
+fn same_shares(a: &Row, b: &Row) -> bool {
+    let holds =
+        |row: &Row| row.holders().iter().map(|holder| (holder.token, holder.permits)).collect::<Vec<_>>();
+    (a.mode, a.count, a.size, holds(a)) == (b.mode, b.count, b.size, holds(b))
 }
 
 #[cfg(test)]

@@ -72,6 +72,15 @@ async fn list_merges_the_shards_and_names_an_unreachable_one() {
         assert_eq!((all.code, &all.names(), &*all.err), (Some(0), &names, ""), "{all:?}");
     }
 
+    // The library rejects this name, so the command looks for its shard itself.
+    for (node, name) in cluster.nodes().iter().rev().zip(&names) {
+        let name = format!("{{{}{name}}}:count", cluster.prefix());
+        let (mut admin, key) = (node.admin().await, format!("{}{name}", cluster.prefix()));
+        admin.call(&["SET", &key, "1"]).await;
+        let exact = command(&cluster, &["list", "--json", &name]).await;
+        assert_eq!(exact.names(), [name], "{exact:?}");
+    }
+
     let failed = &cluster.nodes()[1];
     let assert_partial = async || {
         let partial = command(&cluster, &["list", "--json", "--timeout", "2s"]).await;

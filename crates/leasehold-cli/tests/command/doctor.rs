@@ -1,8 +1,8 @@
 //! `doctor` on healthy and misconfigured servers.
 
-use leasehold_testkit::Server;
+use leasehold_testkit::{Server, eventually};
 
-use crate::support::{execute, leasehold};
+use crate::support::{TIMEOUT, execute, leasehold, temp_dir};
 
 #[tokio::test]
 async fn replica_fails_and_names_its_primary() {
@@ -45,5 +45,45 @@ async fn eviction_policy_fails_and_a_default_server_passes() {
             serde_json::from_str::<serde_json::Value>(line).unwrap()["grade"].as_str().unwrap().to_owned()
         });
         assert_eq!(grades.filter(|grade| grade == "fail").count(), usize::try_from(code).unwrap());
+    }
+}
+
+#[tokio::test]
+async fn names_the_server_and_the_configuration_file_even_if_it_cannot_connect() {
+    let server = Server::dedicated().await;
+    let file = temp_dir("doctor-config").join("leasehold.toml");
+    std::fs::write(&file, "ttl = \"1m\"\n").unwrap();
+    let output = execute(&mut leasehold(&server, &["doctor", "--json"])).await;
+    assert!(output.finding("server", None).contains(server.address()), "{output:?}");
+    assert_eq!(output.finding("config file", None), "ok: none");
+    server.kill().await;
+    let output = execute(leasehold(&server, &["doctor", "--config"]).arg(&file)).await;
+    assert_eq!(output.code, Some(69), "{output:?}");
+    assert!(
+        output.out.contains(server.address()) && output.out.contains(file.to_str().unwrap()),
+        "{output:?}"
+    );
+}
+
+/// Such a server also refuses `PING`, with which a connection without a password starts.
+#[tokio::test]
+async fn reports_a_server_that_cannot_save() {
+    let server = Server::builder().dedicated().arg("save", "3600 1000000").start().await;
+    if server.skip_in_container() {
+        return;
+    }
+    let mut admin = server.admin().await;
+    let dir = admin.call(&["CONFIG", "GET", "dir"]).await.texts().remove(1);
+    // The snapshot cannot replace a directory.
+    std::fs::create_dir(format!("{dir}/dump.rdb")).unwrap();
+    admin.call(&["ACL", "SETUSER", "default", "on", "nopass", "~*", "+@all"]).await;
+    admin.call(&["BGSAVE"]).await;
+    eventually("the snapshot fails", TIMEOUT, async || admin.call(&["PING"]).await.error().is_some()).await;
+    for url in [format!("redis://{}", server.address()), server.url()] {
+        let output = execute(leasehold(&server, &["doctor", "--json"]).env("REDIS_URL", url)).await;
+        assert_eq!(output.code, Some(1), "{output:?}");
+        assert_eq!(output.finding("role", None), "ok: primary");
+        assert_eq!(output.finding("disk", None), "fail: the last snapshot failed");
+        assert!(output.finding("a lock", None).contains("MISCONF"), "{output:?}");
     }
 }

@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::support::{Output, client, execute, leasehold};
 
-const REDISSON: &str = "0b1c7e6e-0000-4000-8000-000000000001:42";
+pub(crate) const REDISSON: &str = "0b1c7e6e-0000-4000-8000-000000000001:42";
 
 /// Contains C0 and C1 control characters and a bidirectional override.
 pub(crate) const CONTROL_CHARS: &str = "x\u{1b}[2J\u{9b}31m\u{202e}\r\n\"y";
@@ -54,7 +54,7 @@ pub(crate) async fn populate(server: &Server, admin: &mut Admin) -> Guard {
     guard
 }
 
-fn rows(output: &Output) -> BTreeMap<String, Value> {
+pub(crate) fn rows(output: &Output) -> BTreeMap<String, Value> {
     assert_eq!((output.code, &*output.err), (Some(0), ""), "{output:?}");
     assert_no_control_chars(&output.out);
     let rows = output.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
@@ -85,10 +85,7 @@ async fn list_shows_only_locks_with_their_holders() {
     assert_eq!(held["token"], guard.token().sequence());
     assert_eq!(held["owner"], guard.owner_id());
     assert_eq!((&all["java"]["state"], &all["java"]["owner"]), (&"redisson".into(), &REDISSON.into()));
-    assert_eq!(
-        (&all["my-lock"]["state"], &all["my-lock"]["owner"]),
-        (&"foreign".into(), &"string: me".into())
-    );
+    assert_eq!((&all["my-lock"]["state"], &all["my-lock"]["owner"]), (&"foreign".into(), &"string".into()));
     assert_eq!(all[CONTROL_CHARS]["label"], CONTROL_CHARS);
     assert_eq!(all[CONTROL_CHARS]["no_expiry"], true);
 
@@ -240,5 +237,5 @@ async fn list_works_for_a_user_who_may_not_measure_values() {
     let restricted = rows(&execute(&mut leasehold(&server, &["list", "--json"])).await);
     assert_eq!(restricted.len(), 5, "{restricted:?}");
     assert_eq!(restricted["java"]["state"], "redisson");
-    assert_eq!(restricted["my-lock"]["owner"], "string: me");
+    assert_eq!(restricted["my-lock"]["owner"], "string");
 }

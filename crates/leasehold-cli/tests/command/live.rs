@@ -1,14 +1,16 @@
 //! `watch` and `top`, with locks of every kind.
 
 use std::process::Stdio;
+use std::time::Duration;
 
-use leasehold::Outcome;
-use leasehold_testkit::{Server, scale_timeout};
+use leasehold::{Client, Outcome};
+use leasehold_testkit::{Fault, Proxy, Server, scale_timeout};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{Child, Command};
 
 use crate::inspect::{CONTROL_CHARS, assert_no_control_chars, leasehold_as_admin, populate};
-use crate::support::TIMEOUT;
+use crate::support::{Output, TIMEOUT, Watch, client, inspectable, leasehold, leasehold_at, wait_for_exit};
 
 #[tokio::test]
 async fn watch_reports_each_change() {
@@ -45,38 +47,107 @@ async fn watch_reports_each_change() {
     assert_eq!(next().await, event("acquired", "foreign", "new-lock"));
 }
 
-/// Uses `script` to give the command a terminal.
+#[tokio::test]
+async fn watch_reports_each_holder_of_a_semaphore_and_a_replaced_value() {
+    let server = inspectable().start().await;
+    let pool = client(&server).await.semaphore("pool", 10).unwrap();
+    let _first = pool.acquire().await.unwrap();
+    let mut watch = Watch::start(&server.url(), server.prefix());
+    assert_eq!(watch.next().await, "held pool");
+    let (mut admin, key) = (server.admin().await, format!("{}nx", server.prefix()));
+    let _second = pool.acquire().await.unwrap();
+    assert_eq!(watch.next().await, "changed pool");
+    admin.call(&["SET", &key, "one"]).await;
+    assert_eq!(watch.next().await, "acquired nx");
+    admin.call(&["SET", &key, "two"]).await;
+    assert_eq!([watch.next().await, watch.next().await], ["released nx", "acquired nx"]);
+}
+
+/// A running `top` command. `script` gives it a terminal.
+struct Top {
+    child: Child,
+    shown: Vec<u8>,
+}
+
+impl Top {
+    /// Starts `top` with the environment of `template`.
+    fn start(template: &Command, columns: u16) -> Self {
+        let line =
+            format!("stty cols {columns} rows 30; exec {} top --every 50ms", env!("CARGO_BIN_EXE_leasehold"));
+        let mut script = Command::new("script");
+        script.args(["-qec", &line, "/dev/null"]).env("TERM", "xterm-256color").kill_on_drop(true);
+        script.envs(template.as_std().get_envs().filter_map(|(name, value)| Some((name, value?))));
+        Self {
+            child: script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap(),
+            shown: Vec::new(),
+        }
+    }
+
+    /// Waits for single words, because cursor movements separate words in the output.
+    async fn wait_for(&mut self, words: &[&str]) {
+        while !words.iter().all(|word| self.shown().contains(word)) {
+            let read = self.child.stdout.as_mut().unwrap().read_buf(&mut self.shown);
+            let length = tokio::time::timeout(scale_timeout(TIMEOUT), read).await;
+            assert!(matches!(length, Ok(Ok(1..))), "{words:?}: {:?}", self.shown());
+        }
+    }
+
+    fn shown(&self) -> String {
+        String::from_utf8_lossy(&self.shown).into_owned()
+    }
+
+    async fn exit(mut self, keys: &str) -> Output {
+        let mut input = self.child.stdin.take().unwrap();
+        input.write_all(keys.as_bytes()).await.unwrap();
+        self.wait_for(&[RESTORE_SCREEN]).await;
+        self.child.stdout.as_mut().unwrap().read_to_end(&mut self.shown).await.unwrap();
+        Output { out: self.shown(), ..wait_for_exit(self.child).await }
+    }
+}
+
+const RESTORE_SCREEN: &str = "\u{1b}[?1049l";
+
 #[tokio::test]
 async fn top_shows_every_kind_of_lock_and_quits_on_q() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let guard = populate(&server, &mut admin).await;
-    let line = format!("stty cols 150 rows 30; exec {} top --every 50ms", env!("CARGO_BIN_EXE_leasehold"));
-    let template = leasehold_as_admin(&server, &[]);
-    let mut script = tokio::process::Command::new("script");
-    script.args(["-qec", &line, "/dev/null"]).env("TERM", "xterm-256color").kill_on_drop(true);
-    script.envs(template.as_std().get_envs().filter_map(|(name, value)| Some((name, value?))));
-    let mut top = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    let (mut keys, mut screen) = (top.stdin.take().unwrap(), top.stdout.take().unwrap());
-    let mut shown = String::new();
-    // Match single words, because cursor movements separate them in the output.
-    let wanted = ["orders:{42}", "web-3", "Redisson", "0b1c7e6e-", "foreign", r"x\u{1b}[2J\u{9b}"];
-    let shows = async {
-        while !wanted.iter().all(|text| shown.contains(text)) {
-            let mut chunk = [0; 4096];
-            let length = screen.read(&mut chunk).await.unwrap();
-            assert_ne!(length, 0, "{shown}");
-            shown.push_str(&String::from_utf8_lossy(&chunk[..length]));
-        }
-    };
-    tokio::time::timeout(scale_timeout(TIMEOUT), shows).await.expect("top shows every lock");
-    keys.write_all(b"q").await.unwrap();
-    let mut rest = Vec::new();
-    let ended = async {
-        screen.read_to_end(&mut rest).await.unwrap();
-        top.wait().await.unwrap()
-    };
-    assert!(tokio::time::timeout(scale_timeout(TIMEOUT), ended).await.expect("top exits").success());
-    assert!(String::from_utf8_lossy(&rest).contains("\u{1b}[?1049l"), "the screen is restored");
+    admin.call(&["SET", &format!("{}my-lock", server.prefix()), "s3cret"]).await;
+    let mut top = Top::start(&leasehold_as_admin(&server, &[]), 150);
+    top.wait_for(&["orders:{42}", "web-3", "Redisson", "0b1c7e6e-", "foreign", r"x\u{1b}[2J\u{9b}"]).await;
+    let output = top.exit("q").await;
+    assert_eq!((output.code, output.out.contains("s3cret")), (Some(0), false), "{output:?}");
     assert!(guard.is_held());
+}
+
+#[tokio::test]
+async fn top_shows_names_and_holders_at_80_columns() {
+    let server = Server::start().await;
+    let builder = Client::builder(&server.url()).prefix(server.prefix()).label("billing-worker");
+    let client = builder.connect().await.unwrap();
+    let _lock = client.lock("invoices:monthly:europe").unwrap().acquire().await.unwrap();
+    let _reader = client.rw_lock("catalog").unwrap().read().await.unwrap();
+    let mut top = Top::start(&leasehold_as_admin(&server, &[]), 80);
+    top.wait_for(&["invoices:monthly:europe", "billing-worker", "catalog", "reader"]).await;
+}
+
+#[tokio::test]
+async fn top_draws_and_quits_while_the_first_scan_runs() {
+    let server = inspectable().start().await;
+    let proxy = Proxy::to(&server);
+    proxy.on_request(|request| {
+        (request.args[0] == b"SCAN").then_some(Fault::Delayed(Duration::from_secs(3600)))
+    });
+    let mut template = leasehold_at(&proxy.url(), server.prefix(), &[]);
+    let mut top = Top::start(template.env("LEASEHOLD_TIMEOUT", "60s"), 80);
+    top.wait_for(&["LOCK", "scanning"]).await;
+    assert_eq!(top.exit("q").await.code, Some(0));
+}
+
+#[tokio::test]
+async fn top_prints_a_denied_scan_after_it_restores_the_screen() {
+    let server = Server::start().await;
+    let output = Top::start(&leasehold(&server, &[]), 80).exit("").await;
+    assert_eq!(output.code, Some(77), "{output:?}");
+    assert!(output.out.split_once(RESTORE_SCREEN).unwrap().1.contains("+scan"), "{output:?}");
 }

@@ -13,6 +13,7 @@ mod inspect;
 mod job;
 mod lease_expiry;
 mod leftovers;
+mod listing;
 mod live;
 mod login;
 mod replicas;

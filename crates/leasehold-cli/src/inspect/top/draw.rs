@@ -6,8 +6,9 @@ use ratatui::style::{Color, Modifier, Style, Stylize as _};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Cell, Paragraph, Row as Cells, Table as Grid};
 
+use super::layout;
 use super::table::{Column, Table};
-use crate::inspect::row::{Row, State};
+use crate::inspect::row::{Row, State, plural};
 use crate::text::escape;
 
 const KEYS: &str = " s sort by the next column   r reverse   / filter   \u{2191}\u{2193} scroll   q quit";
@@ -23,10 +24,18 @@ pub(super) fn draw(frame: &mut Frame<'_>, table: &mut Table) {
 
     let lines = table.visible_rows();
     let (locks, waiting) = table.totals();
-    let status = format!(" {}   {locks} locks, {waiting} waiting", escape(&table.address));
+    let locks = plural(u64::try_from(locks).unwrap_or(u64::MAX), "lock");
+    let scanning = if table.scanning { "   scanning\u{2026}" } else { "" };
+    let status = format!(" {}   {locks}, {waiting} waiting{scanning}", escape(&table.address));
     frame.render_widget(Line::from(vec![" leasehold top ".bold().reversed(), status.into()]), header);
 
-    let titles = Column::ALL.map(|column| {
+    let page = lines.into_iter().skip(scroll).take(table.page_size).collect::<Vec<_>>();
+    let text = |column: Column, row: &Row| escape(&column.cell(row)).into_owned();
+    let widest = |column| page.iter().map(|row| layout::width(&text(column, row))).max().unwrap_or(0);
+    let columns =
+        layout::columns(body.width.into(), widest(Column::Lock), widest(Column::HeldBy), table.sort);
+
+    let titles = columns.iter().map(|&(column, _)| {
         let mark = match (column == table.sort, table.reversed) {
             (false, _) => "",
             (true, false) => " \u{25be}",
@@ -34,17 +43,14 @@ pub(super) fn draw(frame: &mut Frame<'_>, table: &mut Table) {
         };
         aligned(column, format!("{}{mark}", column.title()))
     });
-    let rows = lines.into_iter().skip(scroll).take(table.page_size).map(|row| {
-        Cells::new(Column::ALL.map(|column| aligned(column, escape(&column.cell(row)).into_owned())))
-            .style(style(row))
+    let rows = page.iter().map(|row| {
+        let cells = columns
+            .iter()
+            .map(|&(column, width)| aligned(column, layout::shorten(column, text(column, row), width)));
+        Cells::new(cells).style(style(row))
     });
-    let widths = Column::ALL.map(|column| match column {
-        Column::Lock => Constraint::Fill(2),
-        Column::HeldBy => Constraint::Fill(3),
-        Column::Token => Constraint::Length(17),
-        Column::Remaining | Column::Renewed => Constraint::Length(13),
-        _ => Constraint::Length(10),
-    });
+    let widths =
+        columns.iter().map(|&(_, width)| Constraint::Length(u16::try_from(width).unwrap_or(u16::MAX)));
     let titles = Cells::new(titles).style(Style::new().add_modifier(Modifier::BOLD | Modifier::UNDERLINED));
     frame.render_widget(Grid::new(rows, widths).header(titles).column_spacing(1), body);
 
@@ -99,6 +105,6 @@ mod tests {
         terminal.draw(|frame| draw(frame, &mut table)).unwrap();
         let shown = terminal.backend().to_string();
         assert!(shown.contains(r"x\u{1b}[2J\u{202e}y"), "{shown}");
-        assert!(shown.contains("1 locks, 7 waiting") && shown.contains("LOCK \u{25be}"), "{shown}");
+        assert!(shown.contains("1 lock, 7 waiting") && shown.contains("LOCK \u{25be}"), "{shown}");
     }
 }

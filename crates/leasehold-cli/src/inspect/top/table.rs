@@ -75,6 +75,8 @@ pub(super) struct Table {
     pub(super) page_size: usize,
     /// The error of the last poll, if it failed. The rows are then stale.
     pub(super) error: Option<String>,
+    /// Whether the first scan is still running, so that rows may be missing.
+    pub(super) scanning: bool,
 }
 
 impl Default for Table {
@@ -89,6 +91,7 @@ impl Default for Table {
             scroll: 0,
             page_size: 0,
             error: None,
+            scanning: false,
         }
     }
 }
@@ -102,8 +105,12 @@ impl Table {
     /// Returns the rows that match the filter, sorted.
     pub(super) fn visible_rows(&self) -> Vec<&Row> {
         let filter = self.filter.to_lowercase();
-        let matches = |text: String| text.to_lowercase().contains(&filter);
-        let rows = self.rows.iter().filter(|row| matches(row.name.clone()) || matches(row.held_by()));
+        let matches = |text: &str| text.to_lowercase().contains(&filter);
+        let rows = self.rows.iter().filter(|row| {
+            matches(&row.name)
+                || matches(&row.held_by())
+                || row.holders().iter().any(|holder| matches(&holder.describe()))
+        });
         let mut rows = rows.collect::<Vec<_>>();
         rows.sort_by(|a, b| {
             let order = self.sort.order(a, b);

@@ -1,0 +1,119 @@
+//! Decides from names and hash fields which keys may be locks. Performs no I/O.
+
+/// The endings of a lock's side keys.
+const SIDE_KEY_SUFFIXES: [&str; 4] = [":fence", ":queue", ":waiters", ":permits"];
+
+/// The fields of leasehold's hashes other than owner IDs. Those from `kind` on belong to shared records.
+const METADATA_FIELDS: [&str; 8] = ["owner", "f", "who", "resting", "kind", "used", "first", "born"];
+
+/// Every lock record has this field.
+pub(super) const LOCK_FIELD: &str = "f";
+
+/// Every record of a read-write lock, semaphore or latch has this field.
+pub(super) const SHARED_FIELD: &str = "used";
+
+/// A hash with more fields is not a lock, though it may be a semaphore or a read-write lock.
+pub(super) const MAX_LOCK_FIELDS: u64 = 16;
+
+/// The maximum memory usage of a hash whose fields are read.
+pub(super) const MAX_LOCK_BYTES: u64 = 256 * 1024;
+
+/// A glob pattern that matches at least the names that [`is_lock_name`] accepts.
+pub(super) const LOCK_NAME_PATTERN: &str = "*[lL][oO][cC][kK]*";
+
+/// Whether a string's name suggests a `SET NX` lock, which nothing else distinguishes from application data. The
+/// name must contain "lock", other than in a word that starts with "block", "clock" or "unlock".
+pub(super) fn is_lock_name(name: &[u8]) -> bool {
+    let starts_word = |index: usize| {
+        name[..index].last().is_none_or(|previous| {
+            !previous.is_ascii_alphabetic()
+                || (previous.is_ascii_lowercase() && name[index].is_ascii_uppercase())
+        })
+    };
+    let follows = |index: usize, letters: &str| {
+        let start = index.checked_sub(letters.len());
+        start.is_some_and(|start| {
+            name[start..index].eq_ignore_ascii_case(letters.as_bytes()) && starts_word(start)
+        })
+    };
+    name.windows(4).enumerate().any(|(index, window)| {
+        window.eq_ignore_ascii_case(b"lock")
+            && (starts_word(index) || !["b", "c", "un"].iter().any(|letters| follows(index, letters)))
+    })
+}
+
+/// Whether the key is named like a side key. It is then listed only if it contains another library's lock.
+pub(super) fn is_side_key(key: &[u8]) -> bool {
+    let after_brace = key.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
+    let has_hash_tag = after_brace.iter().position(|byte| *byte == b'}').is_some_and(|length| length > 0);
+    has_hash_tag && SIDE_KEY_SUFFIXES.iter().any(|suffix| key.ends_with(suffix.as_bytes()))
+}
+
+/// What any one field says about a hash. A lock has no unknown fields.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Field {
+    /// An owner ID: the hash is very likely a lock.
+    Owner,
+    /// A name that leasehold uses, and that applications may use too.
+    Metadata,
+    Unknown,
+}
+
+impl Field {
+    pub(super) fn of(name: &str) -> Self {
+        if is_owner_id(name) {
+            Self::Owner
+        } else if METADATA_FIELDS.contains(&name) {
+            Self::Metadata
+        } else {
+            Self::Unknown
+        }
+    }
+}
+
+/// Returns the owner of a Redisson lock: a hash that maps `<uuid>:<thread>` fields to counts. The preview of a
+/// hash consists of `field=value` pairs.
+pub(super) fn redisson_owner<'a>(kind: &str, preview: &'a str) -> Option<&'a str> {
+    let is_hold = |pair: &str| {
+        pair.split_once('=').is_some_and(|(field, count)| is_owner_id(field) && count.parse::<u64>().is_ok())
+    };
+    preview.split('=').next().filter(|_| kind == "hash" && preview.split(' ').all(is_hold))
+}
+
+/// Whether a hash field is an owner ID in the format of leasehold and Redisson.
+fn is_owner_id(field: &str) -> bool {
+    let Some((uuid, thread)) = field.split_once(':') else { return false };
+    let dashes = [8, 13, 18, 23];
+    let is_uuid = uuid.len() == 36
+        && uuid.bytes().enumerate().all(|(index, byte)| {
+            if dashes.contains(&index) { byte == b'-' } else { byte.is_ascii_hexdigit() }
+        });
+    is_uuid && thread.trim_end_matches(":write").parse::<u64>().is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recognises_owner_ids() {
+        let uuid = "0b1c7e6e-0000-4000-8000-000000000001";
+        for owner in [format!("{uuid}:7"), format!("{uuid}:7:write")] {
+            assert!(is_owner_id(&owner), "{owner}");
+        }
+        for other in ["owner", "mode", uuid, "a:7", "0b1c7e6e-0000-4000-8000-000000000001:x", ""] {
+            assert!(!is_owner_id(other), "{other}");
+        }
+    }
+
+    #[test]
+    fn recognises_lock_names() {
+        for name in ["lock", "a:LOCK", "redlock:1", "dblock", "syncLock", "bLock", "block:7:lock", "locks/a"]
+        {
+            assert!(is_lock_name(name.as_bytes()), "{name}");
+        }
+        for name in ["", "user:42:unlock_code", "blocked:7", "CLOCK", "lastBlock", "loc"] {
+            assert!(!is_lock_name(name.as_bytes()), "{name}");
+        }
+    }
+}
