@@ -9,6 +9,8 @@ pub(crate) mod metrics;
 pub(crate) mod outcome;
 pub(crate) mod owner;
 pub(crate) mod panic;
+#[cfg(test)]
+pub(crate) mod seed;
 
 pub(crate) use background::Background;
 pub(crate) use backoff::{Backoff, Rng};

@@ -1,4 +1,7 @@
+use proptest::prelude::*;
+
 use super::*;
+use crate::base::seed::seeded;
 
 fn hand_off(name: &str) -> HandOff {
     let owner = OwnerId { client: uuid::Uuid::from_u128(7 << 64), count: 17 };
@@ -38,5 +41,32 @@ fn parse_errors_give_the_cause_without_the_input() {
         assert_eq!(error.kind(), crate::ErrorKind::Invalid);
         let message = error.to_string();
         assert!(message.contains(cause) && !message.contains("s3cret"), "{text}: {message}");
+    }
+}
+
+proptest! {
+    #![proptest_config(seeded())]
+
+    #[test]
+    fn every_hand_off_round_trips(
+        name in "[^{}]{1,40}",
+        sequence in 0..=Token::MAX_SEQUENCE,
+        (client, count, millis): (u128, u64, u64),
+    ) {
+        let owner = OwnerId { client: uuid::Uuid::from_u128(client), count };
+        let token = Token::new(&*name, sequence, owner.holder()).unwrap();
+        let original = HandOff::new(Keys::new("", &name).unwrap(), token, owner, Duration::from_millis(millis));
+        prop_assert_eq!(original.to_string().parse::<HandOff>().unwrap(), original);
+    }
+
+    #[test]
+    fn damaged_hand_off_is_refused_or_consistent(at: prop::sample::Index, removed in 0..3_usize, inserted in ".{0,3}") {
+        let mut text = hand_off("orders:{42}").to_string();
+        let at = at.index(text.len() - removed);
+        text.replace_range(at..at + removed, &inserted);
+        if let Ok(parsed) = text.parse::<HandOff>() {
+            prop_assert_eq!(parsed.token().holder(), parsed.owner().holder());
+            prop_assert_eq!(parsed.lock(), parsed.token().resource());
+        }
     }
 }

@@ -1,4 +1,7 @@
+use proptest::prelude::*;
+
 use super::*;
+use crate::base::seed::seeded;
 
 const CLIENT: Uuid = Uuid::from_u128(7);
 
@@ -61,5 +64,40 @@ fn malformed_and_misaddressed_messages_are_dropped() {
         format!("g {other}:1 1 1 1 1 a"),
     ] {
         assert!(decode(&message, CLIENT, None).is_none(), "{message:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(seeded())]
+
+    #[test]
+    fn every_grant_is_decoded(
+        name in "(?s).{1,20}",
+        sent in prop::collection::vec(any::<(u64, u64, u64)>(), 1..5),
+    ) {
+        let (count, token, ttl) = sent[0];
+        let mut parts = vec![format!("gs {CLIENT}:{count} {token} 1 {ttl} {} {name}", name.len())];
+        parts.extend(sent[1..].iter().map(|(count, token, ttl)| format!("{CLIENT}:{count} {token} {ttl}")));
+        let Some(Push::Grants(grants)) = decode(&parts.join(" "), CLIENT, None) else { panic!("{parts:?}") };
+        prop_assert_eq!(grants.len(), sent.len());
+        for (grant, (count, token, ttl)) in grants.iter().zip(sent) {
+            prop_assert_eq!((&grant.lock, grant.owner.count, grant.token), (&name, count, token));
+            prop_assert_eq!(grant.remaining, Duration::from_millis(ttl));
+        }
+    }
+
+    #[test]
+    fn name_has_the_announced_length_or_the_message_is_dropped(
+        tag in "g[a-z]?|[ecr]",
+        length in 0..12_usize,
+        rest in "(?s).{0,8}",
+    ) {
+        let name = match decode(&format!("{tag} {CLIENT}:1 7 1 5000 {length} {rest}"), CLIENT, None) {
+            None => return Ok(()),
+            Some(Push::Grants(mut grants)) => grants.remove(0).lock,
+            Some(Push::Evicted { lock, .. } | Push::CounterBroken { lock, .. } | Push::MinHoldPending { lock, .. }) => lock,
+            Some(other) => panic!("{other:?}"),
+        };
+        prop_assert_eq!(Some(&*name), rest.get(..length));
     }
 }

@@ -1,8 +1,11 @@
 //! Replies that are hard to provoke from a real server.
 
 use fred::bytes::Bytes;
+use proptest::prelude::*;
 
 use super::*;
+use crate::backend::api::{Mode, Share};
+use crate::base::seed::seeded;
 use crate::types::Holder;
 
 const OWNER: OwnerId = OwnerId { client: uuid::Uuid::nil(), count: 1 };
@@ -87,6 +90,80 @@ fn renewal_with_the_wrong_number_of_results_fails() {
         let metadata = vec!["t7"; count];
         for value in [array(&metadata), metadata.join("\n").into()] {
             assert_eq!(renew(value, &holds, BackendError::unexpected_reply).is_ok(), count == 2, "{count}");
+        }
+    }
+}
+
+fn attempt(keys: &Keys) -> Acquire<'_> {
+    Acquire {
+        keys,
+        share: Share::LOCK,
+        owner: OWNER,
+        lease: LEASE,
+        claim_lease: LEASE,
+        mode: Mode::Try,
+        max_recheck_delay: LEASE,
+        max_waiters: 0,
+        holder_info: "p1@host/",
+    }
+}
+
+/// Generates the tags and numbers that scripts send, mixed with values that they never send.
+fn field() -> impl Strategy<Value = Value> {
+    let tag = "void|held|busy|full|queued|kind|yes|no|not|released|ours|resting|several|absent|err|[0-9]{1,20}|.{0,4}";
+    prop_oneof![
+        4 => (-2..3_i64).prop_map(Value::Integer),
+        4 => tag.prop_map(Value::from),
+        1 => any::<i64>().prop_map(Value::Integer),
+        1 => prop::collection::vec(any::<u8>(), 0..4).prop_map(|bytes| Value::Bytes(bytes.into())),
+        1 => Just(Value::Null),
+    ]
+}
+
+proptest! {
+    #![proptest_config(seeded())]
+
+    #[test]
+    fn hold_is_decoded_only_from_a_complete_reply(
+        (at, token, ttl) in (0..i64::MAX, 0..i64::MAX, 0..i64::MAX),
+        extra in prop::collection::vec(field(), 0..3),
+    ) {
+        let lock = keys(Kind::Lock);
+        let fields = [vec!["held".into(), at.into(), token.into(), ttl.into(), 0.into()], extra].concat();
+        for length in 0..=fields.len() {
+            match acquire(Value::Array(fields[..length].to_vec()), &attempt(&lock)) {
+                Ok(Reply { body: AcquireReply::Held { token: decoded, remaining, .. }, .. }) if length >= 5 => {
+                    prop_assert_eq!(decoded, token.unsigned_abs());
+                    prop_assert_eq!(remaining, Duration::from_millis(ttl.unsigned_abs()));
+                }
+                Err(error) if length < 5 => prop_assert_eq!(error.kind, BackendErrorKind::Protocol),
+                other => panic!("{length} fields: {other:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn any_reply_is_decoded_or_refused(
+        value in prop_oneof![1 => field(), 9 => prop::collection::vec(field(), 0..14).prop_map(Value::Array)],
+        kind in prop_oneof![Just(Kind::Lock), Just(Kind::Semaphore)],
+    ) {
+        let keys = keys(kind);
+        let all = AcquireAll { locks: vec![(&keys, OWNER); 2], lease: LEASE, holder_info: "p1@host/" };
+        let renewal = [Renew::without_extension(&keys, OWNER)];
+        let errors = [
+            acquire(value.clone(), &attempt(&keys)).err(),
+            acquire_all(value.clone(), &all).err(),
+            ownership(value.clone()).err(),
+            renew(value.clone(), &renewal, BackendError::unexpected_reply).err(),
+            release(value.clone(), &keys).err(),
+            batch(value.clone(), 2).err(),
+            change(value.clone(), &keys).err(),
+            inspect(value.clone()).err(),
+            inspect_shared(value, &keys).err(),
+        ];
+        for error in errors.into_iter().flatten() {
+            let expected = [BackendErrorKind::Protocol, BackendErrorKind::Foreign, BackendErrorKind::OtherKind];
+            prop_assert!(expected.contains(&error.kind), "{error:?}");
         }
     }
 }

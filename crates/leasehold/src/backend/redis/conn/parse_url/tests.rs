@@ -1,7 +1,7 @@
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::*;
+use crate::base::seed::seeded;
 
 fn error(url: &str) -> String {
     parse(url).err().unwrap_or_else(|| panic!("{url} was accepted")).to_string()
@@ -108,12 +108,6 @@ fn contradictory_topology_settings_are_refused() {
         assert!(parse(url).unwrap().route.check().is_err(), "{url}");
     }
     assert!(!error("redis-sentinel://a?sentinelPassword=a&s3cret=b").contains("s3cret"));
-}
-
-/// `LEASEHOLD_TEST_SEED=n` generates different cases.
-fn seeded() -> ProptestConfig {
-    let seed = std::env::var("LEASEHOLD_TEST_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
-    ProptestConfig { rng_seed: RngSeed::Fixed(seed), failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {
