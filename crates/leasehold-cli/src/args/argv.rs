@@ -16,11 +16,16 @@ use crate::text::clean;
 pub(super) fn normalize(root: &Command, mut argv: Vec<OsString>) -> Result<Vec<OsString>, clap::Error> {
     let mut layout = Layout::of(root, &argv);
     if let Some(index) = layout.time_after_wait {
-        let time = argv.remove(index);
-        argv[index - 1].push("=");
+        let mut joined = argv.clone();
+        let time = joined.remove(index);
+        joined[index - 1].push("=");
         // To clap, an empty value is a bare `--wait`.
-        argv[index - 1].push(if time.is_empty() { " ".into() } else { time });
-        layout = Layout::of(root, &argv);
+        joined[index - 1].push(if time.is_empty() { " ".into() } else { time });
+        let joined_layout = Layout::of(root, &joined);
+        // In `acquire -w 42`, the number is the only candidate for the name.
+        if joined_layout.is_run || joined_layout.has_name {
+            (argv, layout) = (joined, joined_layout);
+        }
     }
     if let Some((index, offset)) = layout.attached_time {
         let mut flags = argv[index].to_string_lossy().into_owned();
@@ -37,6 +42,8 @@ pub(super) fn normalize(root: &Command, mut argv: Vec<OsString>) -> Result<Vec<O
 /// Where the parts of a `run` or `acquire` command line are, as indices of arguments.
 #[derive(Default)]
 struct Layout {
+    is_run: bool,
+    has_name: bool,
     /// Whether a job follows `--`, and no name precedes it.
     lacks_name: bool,
     /// An argument that follows a bare `--wait` and looks like a time.
@@ -56,6 +63,7 @@ impl Layout {
                 // A name that begins with a hyphen has to follow `--`, and with `-c` only a name can.
                 let is_name = |next: &str| !is_run || has_line || next.starts_with('-');
                 layout.lacks_name = !has_name && word(index + 1).is_some_and(|next| !is_name(next));
+                has_name |= word(index + 1).is_some();
                 break;
             } else if current.len() > 1 && current.starts_with('-') {
                 let options = subcommand.into_iter().chain([root]).flat_map(Command::get_arguments);
@@ -90,7 +98,7 @@ impl Layout {
             }
             index += 1;
         }
-        layout
+        Self { is_run, has_name, ..layout }
     }
 }
 

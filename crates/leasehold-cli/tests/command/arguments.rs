@@ -152,3 +152,10 @@ async fn tokens_and_hand_off_strings_are_accepted_as_printed() {
         assert_eq!(output.code, Some(code), "{output:?}");
     }
 }
+
+#[tokio::test]
+async fn a_lone_number_after_wait_is_the_name_to_acquire() {
+    let server = Server::start().await;
+    let output = call(&server, "acquire -w 42").await;
+    assert!(output.code == Some(0) && output.out.contains("42@"), "{output:?}");
+}
