@@ -77,7 +77,9 @@ pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> 
     let client = connect::client(settings).await?;
     let lock = client.lock(&force.name)?;
     let seen = lock.inspect().await?;
-    let row = Row::resolve(&client, &force.name, lock.name(), &seen).await?;
+    let mut row = Row::resolve(&client, &force.name, lock.name(), &seen).await?;
+    let holder_matches = force.if_holder.is_none() || force.if_holder == row.owner;
+    row.hide_value();
     let refuse = |reason: String| Err(Failure::new(exit::NO, format!("not released: {reason}")));
     if let Some(kind) = row.state.other_primitive() {
         // The lock API sees these as foreign values, and would delete the key with all its holds.
@@ -90,7 +92,7 @@ pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> 
         }
         _ => {}
     }
-    if let Some(reason) = mismatch(force, lock.name(), &row) {
+    if let Some(reason) = mismatch(force, lock.name(), &row, holder_matches) {
         return refuse(reason);
     }
     match lock.force_release(&seen).await? {
@@ -109,7 +111,7 @@ pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> 
 }
 
 /// Describes how the current hold differs from `--if-token` or `--if-holder`, if it does.
-fn mismatch(force: &ForceRelease, key: &str, row: &Row) -> Option<String> {
+fn mismatch(force: &ForceRelease, key: &str, row: &Row, holder_matches: bool) -> Option<String> {
     let expected = force.if_token.as_ref();
     if let Some(other) = expected.and_then(|token| token.key.as_deref()).filter(|other| *other != key) {
         return Some(format!("the token is for {other}, not {key}"));
@@ -119,7 +121,7 @@ fn mismatch(force: &ForceRelease, key: &str, row: &Row) -> Option<String> {
             Some(format!("the token is {token}, not {expected}"))
         }
         (Some(_), None) => Some(format!("{} has no fencing token; use --if-holder or --seen", force.name)),
-        _ if force.if_holder.is_some() && force.if_holder != row.owner => {
+        _ if !holder_matches => {
             Some(format!("the owner is {}, not the one given", row.owner.as_deref().unwrap_or_default()))
         }
         _ => None,

@@ -4,7 +4,7 @@
 const SIDE_KEY_SUFFIXES: [&str; 4] = [":fence", ":queue", ":waiters", ":permits"];
 
 /// The fields of leasehold's hashes other than owner IDs. Those from `kind` on belong to shared records.
-const METADATA_FIELDS: [&str; 8] = ["owner", "f", "who", "resting", "kind", "used", "first", "born"];
+const METADATA_FIELDS: [&str; 9] = ["owner", "f", "who", "resting", "kind", "used", "first", "born", "size"];
 
 /// Every lock record has this field.
 pub(super) const LOCK_FIELD: &str = "f";

@@ -208,7 +208,7 @@ impl Row {
         (self.mode, self.count, self.size) = match state {
             State::RwLock if seen.is_written() => (Some(Mode::Write), Some(1), None),
             State::RwLock => (Some(Mode::Read), Some(seen.used()), None),
-            _ => (None, Some(seen.used()), seen.size()),
+            _ => (None, Some(seen.used()), seen.size().or(seen.requested_size())),
         };
     }
 
@@ -218,7 +218,7 @@ impl Row {
     }
 
     /// Reduces a foreign value to its type, because its content may be application data.
-    pub(super) fn hide_value(&mut self) {
+    pub(crate) fn hide_value(&mut self) {
         if self.state == State::Foreign
             && let Some((kind, value)) = self.owner.as_deref().and_then(|owner| owner.split_once(": "))
         {

@@ -98,11 +98,13 @@ async fn force_release_releases_only_the_specified_hold() {
     let mut admin = server.admin().await;
     let key = format!("{}value", server.prefix());
     admin.call(&["SET", &key, "precious"]).await;
-    assert_fails(&server, &["force-release", "value", "--if-holder", "precious"], 1).await;
+    let error = assert_fails(&server, &["force-release", "value", "--if-holder", "precious"], 1).await;
+    assert!(!error.contains("precious"), "{error}");
     assert_fails(&server, &["force-release", "value", "--if-token", "7"], 1).await;
     assert_eq!(admin.call(&["GET", &key]).await.text(), "precious");
     let forced = execute(&mut leasehold(&server, &["force-release", "value", "--seen"])).await;
     assert_eq!((forced.code, admin.call(&["EXISTS", &key]).await.int()), (Some(0), 0), "{forced:?}");
+    assert!(!forced.err.contains("precious"), "{forced:?}");
 }
 
 #[tokio::test]

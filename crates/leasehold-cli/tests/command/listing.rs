@@ -113,7 +113,7 @@ async fn shared_primitives_have_holders_a_mode_and_counts() {
     let server = Server::start().await;
     let client =
         Client::builder(&server.url()).prefix(server.prefix()).label("web-3").connect().await.unwrap();
-    let (pool, read) = (client.semaphore("pool", 10).unwrap(), client.rw_lock("read").unwrap());
+    let (pool, read) = (client.semaphore("pool", 4).unwrap(), client.rw_lock("read").unwrap());
     pool.resize(10).await.unwrap();
     let guards = [
         pool.acquire_many(2).await.unwrap(),
@@ -136,7 +136,7 @@ async fn shared_primitives_have_holders_a_mode_and_counts() {
         ("pool", json!([null, 3, 10, 2]), "3 of 10 permits", &guards[..2]),
         ("read", json!(["read", 2, null, 2]), "2 readers", &guards[2..4]),
         ("written", json!(["write", 1, null, 1]), "1 writer", &guards[4..5]),
-        ("unsized", json!([null, 1, null, 1]), "1 permit", &guards[5..]),
+        ("unsized", json!([null, 1, 5, 1]), "1 of 5 permits", &guards[5..]),
         ("gate", json!([null, 3, null, null]), "count 3", &[]),
     ] {
         assert_eq!(summary(&all[name]), expected, "{name}");

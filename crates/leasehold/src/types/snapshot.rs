@@ -174,6 +174,7 @@ pub enum Evicted {
 pub struct SeenShares {
     pub(crate) used: u64,
     pub(crate) size: Option<u64>,
+    pub(crate) requested_size: Option<u64>,
     pub(crate) waiters: u64,
     pub(crate) holds: Vec<SeenHold>,
 }
@@ -201,6 +202,13 @@ impl SeenShares {
     #[must_use]
     pub fn size(&self) -> Option<u64> {
         self.size
+    }
+
+    /// Returns the size that the latest holder of a semaphore passed to
+    /// [`Client::semaphore`](crate::Client::semaphore). It has no effect if a [`size`](Self::size) is set.
+    #[must_use]
+    pub fn requested_size(&self) -> Option<u64> {
+        self.requested_size
     }
 
     /// Returns the length of the queue.

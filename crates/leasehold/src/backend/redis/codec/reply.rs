@@ -219,13 +219,14 @@ pub(crate) fn inspect_shared(value: Value, keys: &Keys) -> Result<SeenShares> {
         return Err(wrong_kind(&fields.string()?, keys.kind()));
     }
     let (used, size, waiters) = (fields.number()?, fields.string()?.parse().ok(), fields.number()?);
+    let requested_size = metadata_item(&fields.string()?, 'n');
     let mut holds = Vec::new();
     while fields.len() >= 5 {
         let (owner, share, remaining) =
             (fields.string()?, fields.number()?, Remaining::For(fields.duration()?));
         holds.push(SeenHold { holder: fields.client_holder(&owner, at)?, remaining, waiters, share });
     }
-    Ok(SeenShares { used, size, waiters, holds })
+    Ok(SeenShares { used, size, requested_size, waiters, holds })
 }
 
 /// Reads the tag, the server's time and, for shared primitives, the grants. The tag is returned as the body.

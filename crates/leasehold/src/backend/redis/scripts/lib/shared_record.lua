@@ -3,6 +3,7 @@
 --   used     u<sum of the shares>, or the remaining count of a latch
 --   first    e<us>, before which no hold expires
 --   born     b<us>, when a latch was closed. It distinguishes successive latches with the same name.
+--   size     n<size>, which the latest holder of a semaphore requested. It is only for display.
 --   <owner>  <state><share>[/<change number>] e<end, us> t<token> s<since, us> l<lease, ms> <who>
 -- The state is h for a hold and g for an unclaimed grant. A latch has no owners and no `first`.
 --
@@ -80,7 +81,8 @@ end
 
 -- Returns all holds if there are at most `limit`, and an empty list otherwise.
 local function holds_if_few(ctx, record, limit)
-  return record.first and redis.call('HLEN', ctx.name) <= limit + 3 and purge_expired(ctx, record) or {}
+  local fixed_fields = ctx.kind == 's' and 4 or 3
+  return record.first and redis.call('HLEN', ctx.name) <= limit + fixed_fields and purge_expired(ctx, record) or {}
 end
 
 -- Returns the `kind` reply for an existing key that the caller's kind cannot use. `shared_kind` is the result of
@@ -112,8 +114,9 @@ local function load_record(ctx, trusted)
 end
 
 -- Returns the size that was set for a semaphore, which applies to all clients, or else the capacity in the request.
--- Caches the size in `record.size`, which is false if none is set.
+-- Caches the size in `record.size`, which is false if none is set, and keeps the request for add_hold.
 local function effective_capacity(ctx, record, requested)
+  record.requested = requested
   if record.size == nil then
     local size = ctx.kind == 's' and short_string(ctx.size)
     record.size = size and tonumber(size)
@@ -136,6 +139,9 @@ local function add_hold(ctx, record, owner, state, share, lease, ttl, who)
   })
   redis.call('HSET', ctx.name, 'kind', 'leasehold:' .. ctx.kind, 'used', 'u' .. format_int(record.used),
     'first', 'e' .. format_int(record.first), owner, value)
+  if ctx.kind == 's' then
+    redis.call('HSET', ctx.name, 'size', 'n' .. format_int(record.requested))
+  end
   extend_expiry(ctx.name, ttl)
   return token, nil
 end

@@ -3,14 +3,14 @@
 -- KEYS  name, queue, size
 -- ARGV  kind
 -- Replies
---   there now used size waiters, then owner, share, remaining, metadata and who for up to 1,000 holders
---                                   size is '' if none was set
+--   there now used size waiters requested, then owner, share, remaining, metadata and who for up to 1,000 holders
+--                                   size is '' if none was set; requested is the record's size field, or ''
 --   kind now letter                 another kind or a foreign value uses the name
 -- First write
 --   None, so a full server or a replica also runs it.
 local name, queue, size_key, kind = KEYS[1], KEYS[2], KEYS[3], ARGV[1]
 
---@include server_time ms_until short_string read_shared_kind wrong_kind_reply read_holds hold_metadata
+--@include server_time ms_until short_string short_field read_shared_kind wrong_kind_reply read_holds hold_metadata
 local now = server_time()
 local queued = redis.pcall('ZCARD', queue)
 local stored_kind = read_shared_kind(name)
@@ -19,6 +19,7 @@ if stored_kind ~= kind and redis.call('EXISTS', name) == 1 then
 end
 
 local reply = {'there', now, 0, short_string(size_key) or '', type(queued) == 'number' and queued or 0}
+reply[6] = stored_kind and short_field(name, 'size') or ''
 local used = 0
 for _, hold in ipairs(stored_kind and read_holds(name, now) or {}) do
   used = used + hold.share
