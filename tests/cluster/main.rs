@@ -5,6 +5,7 @@ mod acknowledgement;
 mod addresses;
 mod failover;
 mod migration;
+mod names;
 mod routing;
 mod sentinel;
 mod support;

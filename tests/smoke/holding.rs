@@ -85,7 +85,7 @@ async fn tokens_increase_and_have_sixteen_digits() {
 async fn invalid_names_and_leases_are_explained() {
     let server = Server::start().await;
     let client = client(&server).await;
-    for (name, rule) in [("", "empty"), ("a{b", "braces"), ("a{b}:queue", "`:queue`")] {
+    for (name, rule) in [("", "empty"), (&"x".repeat(4097), "at most 4096")] {
         let error = client.lock(name).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Invalid);
         assert!(error.to_string().contains(rule), "{error}");

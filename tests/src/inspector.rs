@@ -141,7 +141,8 @@ impl Inspector {
     pub async fn leftovers(&mut self) -> Vec<String> {
         let mut leftovers = Vec::new();
         for key in keys(&mut self.admin).await {
-            if key.ends_with(":fence") || key.ends_with(":waiters") {
+            let unmarked = key.strip_suffix(":value").unwrap_or(&key);
+            if unmarked.ends_with(":fence") || unmarked.ends_with(":waiters") {
                 let pttl = self.pttl(&key).await;
                 if pttl == -1 {
                     leftovers.push(format!("{key} without expiry"));
@@ -149,7 +150,7 @@ impl Inspector {
             } else {
                 leftovers.push(key.clone());
             }
-            if key.ends_with(":waiters") {
+            if unmarked.ends_with(":waiters") {
                 let fields = self.admin.call(&["HKEYS", &key]).await.texts();
                 let entries = fields.into_iter().filter(|field| field.starts_with("w:"));
                 leftovers.extend(entries.map(|entry| format!("{key} {entry}")));

@@ -61,6 +61,8 @@ mod holding;
 pub mod http;
 #[cfg(feature = "issue")]
 mod issue;
+#[doc(hidden)]
+pub mod layout;
 pub mod lua;
 mod malformed;
 mod memory;

@@ -55,12 +55,11 @@ async fn name_in_use_is_rejected_for_other_kinds() {
     }
 }
 
-/// The side keys of these names would not hash to the same cluster slot as the name.
 #[tokio::test]
-async fn every_kind_rejects_names_with_invalid_hash_tags() {
+async fn every_kind_rejects_empty_and_long_names() {
     let server = Server::start().await;
     let client = client(&server).await;
-    for name in ["foo{bar", "foo}bar", "{}x", ""] {
+    for name in ["", &"x".repeat(4097)] {
         let errors = [
             client.lock(name).map(drop).unwrap_err(),
             client.rw_lock(name).map(drop).unwrap_err(),

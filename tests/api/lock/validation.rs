@@ -32,40 +32,18 @@ async fn invalid_names_are_rejected_before_any_command() {
     let mut admin = server.admin().await;
     let client = client(&server).await;
     let before = stats(&mut admin).await;
-    let long = "x".repeat(513);
-    let long_with_prefix = "x".repeat(511); // one byte too long with the prefix `t:`
-    for (name, rule) in [
-        ("", "empty"),
-        (long.as_str(), "at most 512"),
-        (long_with_prefix.as_str(), "at most 512"),
-        ("foo{bar", "braces"),
-        ("foo}bar", "braces"),
-        ("{}x", "braces"),
-        ("x{}", "braces"),
-        ("a{b}:queue", "`:queue`"),
-        ("a{b}:fence", "`:fence`"),
-        ("a{b}:waiters", "`:waiters`"),
-    ] {
+    let long = "x".repeat(4097);
+    let long_with_prefix = "x".repeat(4095); // one byte too long with the prefix `t:`
+    for (name, rule) in [("", "empty"), (&long, "at most 4096"), (&long_with_prefix, "at most 4096")] {
         assert_rejected(&client.lock(name).unwrap_err(), rule);
     }
     assert_eq!(sent_since(&mut admin, &before).await, [], "no command was sent");
     // The longest allowed name and some unusual ones are accepted.
-    let longest = "x".repeat(512 - server.prefix().len());
+    let longest = "x".repeat(4096 - server.prefix().len());
     for name in [longest.as_str(), "a{b}c", "ключ", "nul\0and\nnew line", "jobs:queue", " "] {
         let guard = acquire_free(&client.lock(name).unwrap()).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
-}
-
-#[tokio::test]
-async fn name_that_is_only_a_hash_tag_is_rejected() {
-    let server = Server::dedicated().await;
-    let mut admin = server.admin().await;
-    let client = Client::connect(&server.url()).await.unwrap();
-    let before = stats(&mut admin).await;
-    assert_rejected(&client.lock("{lock:a}").unwrap_err(), "only a hash tag");
-    assert_rejected(&client.lock("{lock:a}:queue").unwrap_err(), "`:queue`");
-    assert_eq!(sent_since(&mut admin, &before).await, []);
 }
 
 #[tokio::test]

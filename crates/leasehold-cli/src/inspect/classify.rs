@@ -1,7 +1,6 @@
 //! Decides from names and hash fields which keys may be locks. Performs no I/O.
 
-/// The endings of a lock's side keys.
-const SIDE_KEY_SUFFIXES: [&str; 4] = [":fence", ":queue", ":waiters", ":permits"];
+use leasehold_fencing::layout;
 
 /// The fields of leasehold's hashes other than owner IDs. Those from `kind` on belong to shared records.
 const METADATA_FIELDS: [&str; 9] = ["owner", "f", "who", "resting", "kind", "used", "first", "born", "size"];
@@ -44,9 +43,14 @@ pub(super) fn is_lock_name(name: &[u8]) -> bool {
 
 /// Whether the key is named like a side key. It is then listed only if it contains another library's lock.
 pub(super) fn is_side_key(key: &[u8]) -> bool {
-    let after_brace = key.splitn(2, |byte| *byte == b'{').nth(1).unwrap_or_default();
-    let has_hash_tag = after_brace.iter().position(|byte| *byte == b'}').is_some_and(|length| length > 0);
-    has_hash_tag && SIDE_KEY_SUFFIXES.iter().any(|suffix| key.ends_with(suffix.as_bytes()))
+    layout::name_of(&String::from_utf8_lossy(key)).is_none()
+}
+
+/// Returns the keys at which a lock with this full name can be: its record and, if that is another key because the
+/// name looks like a side key, the name itself, which another library may use.
+pub(super) fn keys_of(name: &str) -> Vec<Vec<u8>> {
+    let other = is_side_key(name.as_bytes()).then(|| name.to_owned());
+    std::iter::once(layout::record_key(name)).chain(other).map(String::into_bytes).collect()
 }
 
 /// What any one field says about a hash. A lock has no unknown fields.

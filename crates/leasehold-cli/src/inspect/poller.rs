@@ -27,8 +27,8 @@ pub(crate) struct Poller<'a> {
     settings: &'a Settings,
     /// `None` selects all keys that look like locks.
     pattern: Option<&'a str>,
-    /// The only key that the pattern can match, which needs no scan.
-    exact: Option<Key>,
+    /// The only keys that the pattern can match, which need no scan.
+    exact: Option<Vec<Key>>,
     show_values: bool,
     /// `None` before the first poll.
     reader: Option<Reader<'a>>,
@@ -57,7 +57,7 @@ impl<'a> Poller<'a> {
     pub(crate) fn new(settings: &'a Settings, pattern: Option<&'a str>, show_values: bool) -> Self {
         let exact = pattern
             .and_then(pattern::exact_name)
-            .map(|name| format!("{}{name}", settings.prefix).into_bytes());
+            .map(|name| classify::keys_of(&format!("{}{name}", settings.prefix)));
         Self {
             settings,
             pattern,
@@ -115,8 +115,8 @@ impl<'a> Poller<'a> {
 
     async fn poll_with(&mut self, reader: &Reader<'a>) -> Result<Vec<Failure>, Failure> {
         let (mut batch, mut failures) = (Batch::new(), Failures::new());
-        if let Some(key) = &self.exact {
-            batch.insert(key.clone(), String::new());
+        if let Some(keys) = &self.exact {
+            batch.extend(keys.iter().map(|key| (key.clone(), String::new())));
         } else if self.is_in_first_scan() {
             self.scan(&mut batch, &mut failures).await;
         } else {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use fred::interfaces::ClientLike as _;
 use fred::types::{ClusterHash, CustomCommand, Value};
 use leasehold::{Client, Remaining};
+use leasehold_fencing::layout;
 use tokio::sync::Mutex;
 
 use super::classify;
@@ -47,13 +48,15 @@ impl<'a> Reader<'a> {
     /// Reads `key`, which is on the primary with the address `shard` if that is known. The row contains the start of
     /// a foreign value.
     pub(super) async fn read(&self, key: &[u8], shard: Option<&str>) -> Result<Row, Failure> {
-        let name = key.strip_prefix(self.settings.prefix.as_bytes()).unwrap_or(key);
-        if let Ok(name) = str::from_utf8(name)
+        let prefix = &self.settings.prefix;
+        if let Ok(key) = str::from_utf8(key)
+            && let Some(name) = layout::name_of(key).map(|name| name.strip_prefix(prefix).unwrap_or(name))
             && let Ok(lock) = self.client.lock(name)
         {
-            return Row::resolve(&self.client, name, lock.name(), &lock.inspect().await?).await;
+            return Row::resolve(&self.client, name, key, &lock.inspect().await?).await;
         }
-        // Other libraries accept names that leasehold does not.
+        // Other libraries use keys that leasehold does not.
+        let name = key.strip_prefix(prefix.as_bytes()).unwrap_or(key);
         let reply = self.describe(key, shard).await?;
         let [kind, ttl, preview] = <[Value; 3]>::try_from(reply.into_array())
             .map_err(|_| Failure::system("cannot read a key", "unexpected reply"))?;

@@ -53,7 +53,7 @@ pub(crate) enum Mode {
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Row {
     pub(crate) name: String,
-    /// The Redis key: the prefix followed by the name.
+    /// The Redis key, which starts with the prefix and the name.
     pub(crate) key: String,
     pub(crate) state: State,
     /// The owner ID. For a foreign value, its type and, unless hidden, the start of its content.

@@ -17,7 +17,15 @@ use crate::text::{format_duration, json, print_line};
 
 pub(crate) async fn show(settings: &Settings, show: &Show) -> ExitResult {
     let reader = Reader::connect(settings).await?;
-    let mut row = reader.read(format!("{}{}", settings.prefix, show.name).as_bytes(), None).await?;
+    let keys = super::classify::keys_of(&format!("{}{}", settings.prefix, show.name));
+    let mut row = reader.read(&keys[0], None).await?;
+    if let (State::Free, Some(key)) = (row.state, keys.get(1)) {
+        // A foreign value at this key is most likely a side key of another lock.
+        let other = reader.read(key, None).await?;
+        if !matches!(other.state, State::Free | State::Foreign) {
+            row = other;
+        }
+    }
     if row.state == State::Free {
         // An invalid name is an error, unless another library is using it.
         reader.client.lock(&show.name)?;

@@ -95,7 +95,7 @@ pub(super) fn environment(name: &str, guard: &Guard, lease: Duration) -> Vec<(St
     let token = guard.token();
     [
         ("LOCK_NAME", name.to_owned()),
-        ("LOCK_KEY", guard.lock().to_owned()),
+        ("LOCK_KEY", leasehold_fencing::layout::record_key(guard.lock())),
         ("LOCK_HOLDER", guard.owner_id()),
         ("LOCK_FENCE", token.sequence().to_string()),
         (Token::ENVIRONMENT, token.to_string()),

@@ -127,7 +127,7 @@ async fn usage_errors_exit_64_and_configuration_errors_78() {
     for arguments in [
         &["run", "a", "--nonesuch", "--", "true"][..],
         &["run", "a"],
-        &["run", "{", "true"],
+        &["run", &"n".repeat(4097), "true"],
         &["run", "a", "--ttl", "1ms", "-k", "0s", "true"],
         &["run", "a", "--ttl", "10s", "-k", "3s", "true"],
         &["run", "a", "--ttl", "soon", "true"],

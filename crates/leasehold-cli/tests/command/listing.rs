@@ -76,6 +76,38 @@ async fn locks_are_listed_whatever_their_name() {
 }
 
 #[tokio::test]
+async fn every_command_accepts_any_name() {
+    let server = Server::start().await;
+    let run = async |arguments: &[&str]| {
+        let output = execute(&mut leasehold_as_admin(&server, arguments)).await;
+        assert_eq!(output.code, Some(0), "{arguments:?}: {output:?}");
+        output
+    };
+    for (name, escape) in [("lock:{}", ""), ("lock{a}:queue", ":value:value")] {
+        let key = format!("{}{name}{escape}", server.prefix());
+        assert_eq!(run(&["run", name, "--", "printenv", "LOCK_KEY"]).await.out.trim(), key);
+        let hold = run(&["acquire", name]).await.out;
+        let hold = run(&["renew", hold.trim()]).await.out;
+        let token = hold.split('+').next().unwrap();
+        let sequence = token.parse::<leasehold::Token>().unwrap().sequence();
+        assert_eq!(run(&["list", "--json"]).await.names(), [name]);
+        assert_eq!(run(&["list", "--json", name]).await.names(), [name]);
+        let shown: Value = serde_json::from_str(&run(&["show", "--json", name]).await.out).unwrap();
+        assert_eq!((&shown["key"], &shown["token"]), (&json!(key), &json!(sequence)));
+        let raised = (sequence + 60_000_000).to_string();
+        run(&["fence", "raise", name, "--at-least", &raised]).await;
+        assert_eq!(run(&["fence", "show", name]).await.out.trim(), raised);
+        run(&["release", hold.trim()]).await;
+        let next = client(&server).await.lock(name).unwrap().acquire().await.unwrap();
+        assert!(next.token().sequence() > sequence + 60_000_000);
+        let _released = next.release().await.unwrap();
+    }
+    server.admin().await.call(&["HSET", &format!("{}x{{a}}:queue", server.prefix()), REDISSON, "1"]).await;
+    assert!(run(&["show", "--json", "x{a}:queue"]).await.out.contains("redisson"));
+    assert_eq!(run(&["list", "--json", "x{a}:queue"]).await.names(), ["x{a}:queue"]);
+}
+
+#[tokio::test]
 async fn denials_are_reported() {
     let server = Server::builder().acl(ACL_RULE).dedicated().start().await;
     let mut admin = server.admin().await;

@@ -20,8 +20,8 @@ use crate::malformed::MalformedToken;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IssueError {
-    /// The resource name is empty, or its braces would put the counter in another cluster slot.
-    #[error("invalid resource name {0:?}: it must not be empty, and braces must form a hash tag within it")]
+    /// The resource name is empty.
+    #[error("invalid resource name {0:?}: it must not be empty")]
     BadResource(String),
     /// The counter's key holds another kind of value, or the counter has reached its maximum of 2^53-2.
     /// The key keeps its value and its expiry.

@@ -1,20 +1,14 @@
 //! The key of a resource's counter.
 
 use super::error::IssueError;
+use crate::layout::{Layout, Suffix};
 
-/// Returns `{name}:fence`, or `name:fence` if the name has a hash tag. This must match the key that a lock
-/// with the same name uses.
+/// Returns the key of the counter that a lock named `resource` uses.
 pub(super) fn counter_key(resource: &str) -> Result<String, IssueError> {
-    let tag = resource
-        .split_once('{')
-        .and_then(|(_, rest)| rest.split_once('}'))
-        .map(|(tag, _)| tag)
-        .filter(|tag| !tag.is_empty());
-    match tag {
-        Some(tag) if tag.len() + 2 < resource.len() => Ok(format!("{resource}:fence")),
-        None if !resource.is_empty() && !resource.contains(['{', '}']) => Ok(format!("{{{resource}}}:fence")),
-        _ => Err(IssueError::BadResource(resource.to_owned())),
+    if resource.is_empty() {
+        return Err(IssueError::BadResource(String::new()));
     }
+    Ok(Layout::of(resource).side_key(resource, Suffix::Fence).concat())
 }
 
 #[cfg(test)]
@@ -24,9 +18,10 @@ mod tests {
     #[test]
     fn matches_the_counter_key_of_a_lock() {
         assert_eq!(counter_key("lock:a").unwrap(), "{lock:a}:fence");
-        assert_eq!(counter_key("order:{42}").unwrap(), "order:{42}:fence");
-        for bad in ["", "{a}", "{}", "a{}", "a{b", "a}b", "}{"] {
-            assert!(counter_key(bad).is_err(), "{bad}");
+        for tagged in ["order:{42}", "cart:{42}:count", "cart:{42}:queue"] {
+            assert_eq!(counter_key(tagged).unwrap(), format!("{tagged}:fence"));
         }
+        assert_eq!(counter_key("{a}").unwrap(), "{a}:fence:value");
+        assert!(counter_key("").is_err());
     }
 }

@@ -3,12 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-/// The maximum length of a key in bytes, including the prefix. Every push message contains the key.
-pub(crate) const MAX_KEY_BYTES: usize = 512;
+use leasehold_fencing::layout::{self, ESCAPE, Layout, Suffix};
 
-/// The suffixes of side keys, including some for future primitives. A name with a hash tag must not end in one.
-const RESERVED: [&str; 8] =
-    [":queue", ":fence", ":waiters", ":facts", ":value", ":permits", ":count", ":members"];
+/// The maximum length of a name in bytes, including the prefix. Every push message contains the name.
+const MAX_NAME_BYTES: usize = 4096;
 
 /// The primitive that a name is used for. While a name is in use, the scripts reject every other kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -55,10 +53,10 @@ impl Kind {
 /// The *side keys* (counter, queue, waiters, permits) are derived from the name when a request needs them.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Keys {
+    /// The key of the record.
     name: Arc<str>,
     kind: Kind,
-    /// The name has a hash tag.
-    tagged: bool,
+    layout: Layout,
 }
 
 /// A side key in parts, so that it can be written into a request without an allocation.
@@ -69,16 +67,8 @@ pub(crate) type Side<'a> = [&'a str; 4];
 pub(crate) enum BadName {
     #[error("the name is empty")]
     Empty,
-    #[error("the name and its prefix are {0} bytes; at most {MAX_KEY_BYTES} are allowed")]
+    #[error("the name and its prefix are {0} bytes; at most {MAX_NAME_BYTES} are allowed")]
     TooLong(usize),
-    #[error(
-        "the name has unbalanced or empty braces, which would put the lock's keys in different cluster slots"
-    )]
-    Braces,
-    #[error("the name is only a hash tag, so it would share keys with the name inside the braces")]
-    OnlyTag,
-    #[error("the name ends in `{0}`, which is reserved in names with a hash tag")]
-    Reserved(&'static str),
 }
 
 impl Keys {
@@ -87,22 +77,20 @@ impl Keys {
         if name.is_empty() {
             return Err(BadName::Empty);
         }
-        let key = format!("{prefix}{name}");
-        if key.len() > MAX_KEY_BYTES {
+        let mut key = format!("{prefix}{name}");
+        if key.len() > MAX_NAME_BYTES {
             return Err(BadName::TooLong(key.len()));
         }
-        let tag = hash_tag(&key);
-        match tag {
-            Some(tag) if tag.len() + 2 == key.len() => return Err(BadName::OnlyTag),
-            Some(_) => {
-                if let Some(suffix) = RESERVED.into_iter().find(|suffix| key.ends_with(suffix)) {
-                    return Err(BadName::Reserved(suffix));
-                }
-            }
-            None if key.contains(['{', '}']) => return Err(BadName::Braces),
-            None => {}
+        let layout = Layout::of(&key);
+        if layout == Layout::Escaped {
+            key.push_str(ESCAPE);
         }
-        Ok(Self { tagged: tag.is_some(), name: key.into(), kind: Kind::Lock })
+        Ok(Self { name: key.into(), kind: Kind::Lock, layout })
+    }
+
+    /// Returns the keys of the exclusive lock whose record is at `key`, which scripts put into messages.
+    pub(crate) fn from_key(key: &str) -> Option<Self> {
+        Self::new("", layout::name_of(key)?).ok()
     }
 
     /// Returns these keys with their kind set to `kind`.
@@ -114,51 +102,66 @@ impl Keys {
         self.kind
     }
 
-    /// Returns the key of the lock record, which is the name with its prefix.
+    /// Returns the key of the lock record. This is the name with its prefix, unless that could be a side key.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
-    /// Returns the part of the name that a cluster or a sharding proxy hashes to choose the lock's shard.
-    pub(crate) fn hash_tag(&self) -> &str {
-        hash_tag(&self.name).unwrap_or(&self.name)
+    /// Returns the name with its prefix, which is what the public API shows.
+    pub(crate) fn full_name(&self) -> &str {
+        let escape = if self.layout == Layout::Escaped { ESCAPE.len() } else { 0 };
+        &self.name[..self.name.len() - escape]
     }
 
-    /// Returns the name without copying it, for use in tokens.
+    /// Returns a hash tag in the lock's cluster slot, for its shard channel.
+    pub(crate) fn hash_tag(&self) -> &str {
+        self.layout.side_tag(&self.name)
+    }
+
+    /// Returns the part of the record's key that is hashed to choose its shard. Locks may share a script call if this
+    /// is equal. An equal [`hash_tag`](Self::hash_tag) is not enough, because a proxy may use another hash function.
+    pub(crate) fn hashed_part(&self) -> &str {
+        layout::hashed_part(&self.name)
+    }
+
+    /// Returns the key of the record without copying it.
     pub(crate) fn shared_name(&self) -> Arc<str> {
         self.name.clone()
     }
 
+    /// Returns the resource of the lock's tokens, which is the name with its prefix.
+    pub(crate) fn resource(&self) -> Arc<str> {
+        if self.layout == Layout::Escaped { self.full_name().into() } else { self.name.clone() }
+    }
+
     /// Returns the key of the fence counter.
     pub(crate) fn fence(&self) -> Side<'_> {
-        self.side(":fence")
+        self.side(Suffix::Fence)
     }
 
     /// Returns the key of the queue.
     pub(crate) fn queue(&self) -> Side<'_> {
-        self.side(":queue")
+        self.side(Suffix::Queue)
     }
 
     /// Returns the key of the hash with the waiters' entries.
     pub(crate) fn waiters(&self) -> Side<'_> {
-        self.side(":waiters")
+        self.side(Suffix::Waiters)
     }
 
     /// Returns the key of a semaphore's stored size.
     pub(crate) fn size(&self) -> Side<'_> {
-        self.side(":permits")
+        self.side(Suffix::Permits)
     }
 
     /// Returns a key that is never written. A cluster refuses a script that declares it while the slot is being
     /// migrated, where it would otherwise fail halfway.
     pub(crate) fn absent(&self) -> Side<'_> {
-        self.side(":facts")
+        self.side(Suffix::Facts)
     }
 
-    /// Appends `suffix` to the name, first wrapping the name in braces unless it has a hash tag.
-    fn side(&self, suffix: &'static str) -> Side<'_> {
-        let (open, close) = if self.tagged { ("", "") } else { ("{", "}") };
-        [open, self.name(), close, suffix]
+    fn side(&self, suffix: Suffix) -> Side<'_> {
+        self.layout.side_key(self.full_name(), suffix)
     }
 }
 
@@ -166,14 +169,6 @@ impl fmt::Debug for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Keys({:?})", self.name())
     }
-}
-
-/// Returns the non-empty text between the first `{` and the next `}`, which a cluster hashes instead of the whole
-/// key (Redis cluster specification, *Hash tags*).
-fn hash_tag(key: &str) -> Option<&str> {
-    let (_, rest) = key.split_once('{')?;
-    let (tag, _) = rest.split_once('}')?;
-    (!tag.is_empty()).then_some(tag)
 }
 
 #[cfg(test)]

@@ -88,7 +88,7 @@ impl From<crate::Held> for Held {
 
 impl Held {
     forward! { Held:
-        /// Returns the lock's key, including the prefix.
+        /// Returns the lock's name, including the prefix.
         get fn lock() -> &str;
         /// Returns the owner ID that other clients see.
         get fn owner_id() -> String;

@@ -36,7 +36,7 @@ macro_rules! named_lock {
         hold_options!($async);
 
         forward! { $async:
-            /// Returns the key, including the prefix.
+            /// Returns the name, including the prefix.
             get fn name() -> &str;
         }
 
@@ -190,7 +190,7 @@ pub struct Latch(pub(super) crate::Latch);
 
 impl Latch {
     forward! { Latch:
-        /// Returns the key, including the prefix.
+        /// Returns the name, including the prefix.
         get fn name() -> &str;
         /// Makes the latch open `life` after it was closed, whatever its count.
         checked fn opens_after(life: Duration);
@@ -215,7 +215,7 @@ pub struct Barrier(pub(super) crate::Barrier);
 
 impl Barrier {
     forward! { Barrier:
-        /// Returns the key, including the prefix.
+        /// Returns the name, including the prefix.
         get fn name() -> &str;
         /// Waits until all parties reach the barrier.
         wait fn wait() -> ();

@@ -123,7 +123,8 @@ impl<C> ClientBuilder<C> {
 
     /// Sets the prefix of every key and of the push channel. Default: none.
     ///
-    /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`.
+    /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`. They cover every name,
+    /// unless the prefix has a `{` that starts no hash tag.
     pub fn prefix(mut self, prefix: &str) -> Self {
         prefix.clone_into(&mut self.options.defaults.prefix);
         self

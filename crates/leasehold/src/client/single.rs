@@ -74,8 +74,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the name is empty, exceeds 512 bytes with its prefix, has
-    /// unbalanced or empty braces, is only a hash tag (`{a}`), or is one of another lock's keys (`{a}:queue`).
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the name is empty or exceeds 4,096 bytes with its prefix.
     #[doc(alias("getLock"))]
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
         self.handles.named(name, Kind::Lock)
@@ -130,7 +129,7 @@ impl Client {
     }
 
     /// Takes over a hold that another process has [handed off](Guard::hand_off), with this client's default options.
-    /// The key comes from the hand-off, so this client's prefix is not applied.
+    /// The full name comes from the hand-off, so this client's prefix is not applied.
     #[doc = behaves_like!("Lock::adopt")]
     pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
         self.handles.for_keys(hand_off.keys().clone()).adopt(hand_off).await

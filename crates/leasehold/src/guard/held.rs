@@ -36,10 +36,10 @@ pub struct Held {
 }
 
 impl Held {
-    /// Returns the lock's key, including the prefix.
+    /// Returns the lock's name, including the prefix.
     #[must_use]
     pub fn lock(&self) -> &str {
-        self.record.keys.name()
+        self.record.keys.full_name()
     }
 
     /// Returns the owner ID that other clients see in [`Lock::inspect`](crate::Lock::inspect).

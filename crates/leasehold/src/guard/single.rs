@@ -221,7 +221,7 @@ impl fmt::Debug for Guard {
 pub struct Owner(pub(crate) Held);
 
 impl Owner {
-    /// Returns the lock's key, including the prefix.
+    /// Returns the lock's name, including the prefix.
     #[must_use]
     pub fn lock(&self) -> &str {
         self.0.lock()

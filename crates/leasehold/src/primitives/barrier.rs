@@ -29,7 +29,7 @@ impl Barrier {
         Ok(Self { lock: lock.for_share(Share { count: 0, capacity: parties.into() }) })
     }
 
-    /// Returns the key, including the prefix.
+    /// Returns the name, including the prefix.
     #[must_use]
     pub fn name(&self) -> &str {
         self.lock.name()

@@ -35,7 +35,7 @@ impl Latch {
         Self { lock: lock.for_share(Share::NOTHING), life: None }
     }
 
-    /// Returns the key, including the prefix.
+    /// Returns the name, including the prefix.
     #[must_use]
     pub fn name(&self) -> &str {
         self.lock.name()

@@ -44,10 +44,12 @@ impl Lock {
         self.clone().with(|spec| spec.share = share)
     }
 
-    /// Returns the lock's key, including the prefix.
+    /// Returns the lock's name, including the prefix.
+    ///
+    /// This is also its Redis key, unless the name could be one of another lock's keys, such as `{a}:queue`.
     #[must_use]
     pub fn name(&self) -> &str {
-        self.spec.keys.name()
+        self.spec.keys.full_name()
     }
 
     pub(crate) fn with(self, change: impl FnOnce(&mut Spec)) -> Self {

@@ -105,7 +105,7 @@ impl AllLocks {
         let hold = |record| Guard::new(driver.clone(), record);
         let one_script = || {
             specs.iter().all(|spec| driver.context.backend.status(&spec.keys).can_mix_hash_tags)
-                || specs.windows(2).all(|pair| pair[0].keys.hash_tag() == pair[1].keys.hash_tag())
+                || specs.windows(2).all(|pair| pair[0].keys.hashed_part() == pair[1].keys.hashed_part())
         };
         if one_script() {
             match engine::try_acquire_all(&driver.context, &specs).await {

@@ -41,7 +41,7 @@ pub(super) use shared_options;
 /// Defines the common methods for a primitive that can have several holders and keeps a `Lock` in its field `lock`.
 macro_rules! shared_holds {
     () => {
-        /// Returns the key, including the prefix.
+        /// Returns the name, including the prefix.
         #[must_use]
         pub fn name(&self) -> &str {
             self.lock.name()

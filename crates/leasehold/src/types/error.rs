@@ -110,7 +110,7 @@ impl Error {
         self.0.kind
     }
 
-    /// Returns the lock's key, including the prefix, if the error concerns a lock.
+    /// Returns the lock's name, including the prefix, if the error concerns a lock.
     #[must_use]
     pub fn lock(&self) -> Option<&str> {
         self.0.lock.as_deref()

@@ -39,10 +39,10 @@ impl HandOff {
         Self { keys, token, owner, remaining }
     }
 
-    /// Returns the lock's key, including the sender's prefix.
+    /// Returns the lock's name, including the sender's prefix.
     #[must_use]
     pub fn lock(&self) -> &str {
-        self.keys.name()
+        self.keys.full_name()
     }
 
     /// Returns the sender's fencing token. The adopter receives a larger one.

@@ -69,7 +69,7 @@ fn orphaned_lock(table: &Table, grant: &Grant, source: GrantSource) -> Option<Ke
     if table.get(grant.owner.count).is_some() || matches!(grant.kind, Kind::Latch | Kind::Barrier) {
         return None;
     }
-    let keys = Keys::new("", &grant.lock).ok()?.of_kind(grant.kind);
+    let keys = Keys::from_key(&grant.lock)?.of_kind(grant.kind);
     let is_outdated = matches!((source, table.waiters.get(&keys)),
         (GrantSource::Reply { sent }, Some(lock)) if lock.released_since(sent));
     (!is_outdated).then_some(keys)

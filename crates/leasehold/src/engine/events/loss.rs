@@ -58,7 +58,7 @@ pub(crate) fn ensure_held(context: &Context, record: &Record) -> Result<(), Erro
 /// Returns the error for an operation on a hold that has ended.
 pub(crate) fn ended_error(record: &Record) -> Error {
     let released = || Error::invalid("the hold was already released or handed off");
-    record.lost_reason().map_or_else(released, Error::lost).with_lock(record.keys.name())
+    record.lost_reason().map_or_else(released, Error::lost).with_lock(record.keys.full_name())
 }
 
 /// Returns the reason for a loss, given what the server found in place of the owner.

@@ -46,7 +46,7 @@ fn handle(context: &Context, push: Push) {
             timers::recheck_now(context, |keys| keys.name() == lock);
         }
         Push::MinHoldPending { lock, remaining } => {
-            if let Ok(keys) = Keys::new("", &lock) {
+            if let Some(keys) = Keys::from_key(&lock) {
                 timers::recheck_within(context, &mut context.table(), &keys, remaining);
             }
         }

@@ -252,7 +252,8 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn closed_error(&self) -> Error {
         // Closing removes the owner from the table, so it is no longer known whether a request was sent.
         let may_have_run = self.registered || self.changed_server;
-        Error::from(BackendError { may_have_run, ..BackendError::closed() }).with_lock(self.spec.keys.name())
+        Error::from(BackendError { may_have_run, ..BackendError::closed() })
+            .with_lock(self.spec.keys.full_name())
     }
 
     /// Adds the lock, phase, server address and elapsed time to an error.

@@ -16,7 +16,7 @@ use crate::types::{Error, HandOff, Phase};
 /// Ends the hold in this client, but leaves it on the server for another client to adopt. Sends no request.
 pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Error> {
     loss::ensure_held(context, record)?;
-    let refuse = |message: &str| Err(Error::invalid(message).with_lock(record.keys.name()));
+    let refuse = |message: &str| Err(Error::invalid(message).with_lock(record.keys.full_name()));
     if record.keys.kind() != Kind::Lock || context.backend.extended().is_none() {
         return refuse("only an exclusive lock on a single server can be handed off");
     }

@@ -104,7 +104,7 @@ impl Record {
     }
 
     pub(crate) fn token(&self) -> Token {
-        Token::known(self.keys.shared_name(), self.sequence(), self.owner.holder())
+        Token::known(self.keys.resource(), self.sequence(), self.owner.holder())
     }
 
     pub(crate) fn sequence(&self) -> u64 {

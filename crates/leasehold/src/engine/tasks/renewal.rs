@@ -82,7 +82,7 @@ pub(crate) fn batches(
         |request: &Renew| (reply_timeout(request, command_timeout), request.keys.kind() == Kind::Lock);
     let compare = |a: &Renew, b: &Renew| {
         let order = group(a).cmp(&group(b));
-        if mix_hash_tags { order } else { order.then_with(|| a.keys.hash_tag().cmp(b.keys.hash_tag())) }
+        if mix_hash_tags { order } else { order.then_with(|| a.keys.hashed_part().cmp(b.keys.hashed_part())) }
     };
     renewals.sort_by(compare);
     let groups = renewals.chunk_by(|a, b| compare(a, b).is_eq());

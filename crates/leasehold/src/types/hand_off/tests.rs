@@ -11,7 +11,17 @@ fn hand_off(name: &str) -> HandOff {
 
 #[test]
 fn string_form_needs_no_quoting_and_round_trips() {
-    for name in ["orders:42", "a+b", "a b\n$(rm)\"'", "ключ", "order:{42}"] {
+    for name in [
+        "orders:42",
+        "a+b",
+        "a b\n$(rm)\"'",
+        "ключ",
+        "order:{42}",
+        "{a}",
+        "a{}",
+        "{a}:queue",
+        &"é".repeat(2048),
+    ] {
         let original = hand_off(name);
         let text = original.to_string();
         assert!(
@@ -31,7 +41,7 @@ fn parse_errors_give_the_cause_without_the_input() {
         (String::new(), "form"),
         (token.to_owned(), "form"),
         (good.replacen('@', "#", 1), "malformed token"),
-        (good.replacen("s3cret", "%7Bs3cret%7D", 1), "hash tag"),
+        (good.replacen("s3cret", &"s3cret".repeat(700), 1), "at most 4096"),
         (format!("{token}+s3cret+1"), "owner"),
         (good.replacen(":17+", ":18+", 1), "another owner"),
         (format!("{token}+{owner}+-1"), "not a number"),
@@ -49,7 +59,7 @@ proptest! {
 
     #[test]
     fn every_hand_off_round_trips(
-        name in "[^{}]{1,40}",
+        name in ".{1,40}",
         sequence in 0..=Token::MAX_SEQUENCE,
         (client, count, millis): (u128, u64, u64),
     ) {
