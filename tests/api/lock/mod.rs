@@ -13,6 +13,7 @@ mod inspect;
 mod large_values;
 mod lease;
 mod min_hold;
+mod other_libraries;
 mod owners;
 mod reentry;
 mod support;

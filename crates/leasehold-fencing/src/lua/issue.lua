@@ -3,7 +3,8 @@
 --
 -- Inputs:   fence      the counter's key
 --           now        TIME in microseconds, as a number
---           fence_ttl  milliseconds, as a string; '0' selects plain numbering (1, 2, 3, no expiry)
+--           fence_ttl  milliseconds, as a string; '0' selects plain numbering (1, 2, 3, no expiry),
+--                      and '-1' clock-based numbering with no expiry
 -- Outputs:  token      a number, or nil on failure
 --           fault      the error reply on failure. It starts with COUNTER and the key if the
 --                      counter is invalid; otherwise it is the server's own error.
@@ -32,6 +33,9 @@ elseif token > 9007199254740990 or token < 1 then
   end
   redis.call('SET', fence, previous, 'KEEPTTL')
   token, fault = nil, {err = 'COUNTER ' .. fence .. ' is out of range'}
+elseif fence_ttl == '-1' then
+  token = math.max(token, now)
+  redis.call('SET', fence, string.format('%.0f', token))
 elseif fence_ttl ~= '0' then
   token = math.max(token, now)
   local option, expiry = 'PXAT', math.ceil(token / 1000) + fence_ttl

@@ -9,7 +9,7 @@
 /// |---|---|---|
 /// | `fence` | input | The counter's key |
 /// | `now` | input | The server's `TIME` in microseconds, as a number |
-/// | `fence_ttl` | input | Milliseconds as a string, or `'0'` for plain numbering (1, 2, 3, ...) |
+/// | `fence_ttl` | input | Milliseconds as a string, `'-1'` for no expiry, or `'0'` for plain numbering (1, 2, 3, ...) |
 /// | `token` | output | The new sequence number, or `nil` on failure |
 /// | `fault` | output | The error reply on failure |
 ///

@@ -38,7 +38,7 @@ else
   elseif count < tonumber(least) then
     count = tonumber(least)
     -- A counter without an expiry belongs to clients with plain numbering and must not get one.
-    if fence_ttl == '0' or redis.pcall('PTTL', fence) == -1 then
+    if fence_ttl == '0' or fence_ttl == '-1' or redis.pcall('PTTL', fence) == -1 then
       redis.call('SET', fence, least)
     else
       local option, expiry = 'PXAT', math.ceil(math.max(count, now) / 1000) + fence_ttl

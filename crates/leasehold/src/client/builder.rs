@@ -206,6 +206,19 @@ impl<C> ClientBuilder<C> {
         self
     }
 
+    /// Shares each lock's token sequence with Redisson's `RFencedLock`, and wakes the waiters of its `RFairLock`.
+    ///
+    /// Locks exclude Redisson's, and wake the waiters of its `RLock`, without this option. All leasehold clients of a
+    /// lock must use the same setting.
+    ///
+    /// Tokens then come from Redisson's counter, `redisson_lock_token:{name}`, which never expires. An ACL user also
+    /// needs `~redisson_lock_token:* ~redisson_lock_queue:* &redisson_lock__channel:* +lindex`. Calls are not
+    /// batched, and a quorum client refuses the option.
+    pub fn redisson(mut self) -> Self {
+        self.options.node.redisson = true;
+        self
+    }
+
     /// Disables pub/sub, for proxies and servers that lack it. A client whose subscription is refused logs a warning
     /// and falls back to this mode.
     ///

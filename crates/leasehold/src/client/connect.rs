@@ -105,6 +105,11 @@ impl ClientBuilder<QuorumClient> {
                 "a quorum needs one standalone server per URL; remove the topology and replica settings";
             return Err(Error::invalid(message));
         }
+        if self.options.node.redisson {
+            return Err(Error::invalid(
+                "a quorum cannot share tokens with Redisson; remove the `redisson` option",
+            ));
+        }
         let mut addresses: Vec<&str> = endpoints.iter().map(Endpoint::address).collect();
         addresses.sort_unstable();
         let servers = addresses.len();

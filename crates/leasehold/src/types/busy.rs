@@ -28,6 +28,11 @@ pub struct Busy {
 }
 
 impl Busy {
+    /// Returns whether the key holds a value that another library or program wrote.
+    pub(crate) fn is_foreign(&self) -> bool {
+        matches!(self.holder, Some(Holder::Foreign { .. }))
+    }
+
     pub(crate) fn new(remaining: Remaining, holder: Option<Holder>) -> Self {
         Self { holder, remaining, place: None, queue_full: false }
     }

@@ -23,7 +23,8 @@ pub(crate) enum Push {
     /// can acquire it after `remaining`.
     MinHoldPending { lock: String, remaining: Duration },
     /// Another client or the server changed the records of these locks, or of all locks if the list is empty.
-    /// Sent at most once per renewal, and only for exclusive locks: every shared holder writes to the record.
+    /// Sent at most once per renewal or per reply that names a foreign holder, and only for exclusive locks: every
+    /// shared holder writes to the record.
     Changed(Vec<String>),
     /// Notifications may have been lost, because a connection was reopened or the push buffer overflowed.
     Missed,

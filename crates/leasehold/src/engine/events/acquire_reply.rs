@@ -137,6 +137,14 @@ impl AcquireCall {
                     let remaining = timers::time_until_free(keys, contention.remaining);
                     RecheckPolicy::of(context, table, keys).delay(remaining, *position == 0, &context.rng)
                 };
+                if let Some(lock) = table.waiters.get_mut(keys) {
+                    lock.is_foreign = contention.is_foreign();
+                }
+                let delay = if contention.is_foreign() {
+                    delay.min(timers::foreign_interval(context, keys, *position == 0))
+                } else {
+                    delay
+                };
                 self.schedule_recheck(context, table, delay);
                 foreign_data_error(contention).map(Stage::Foreign)
             }
@@ -200,14 +208,14 @@ fn shows_lost_queue(reply: &AcquireReply) -> bool {
 }
 
 /// Returns an error message if the key holds foreign data that is not worth waiting for: a value that is not a
-/// lock, or another library's lock that never expires.
+/// lock, or one that never expires. Redisson's locks are hashes, and `SET NX` locks are strings.
 pub(crate) fn foreign_data_error(contention: &Busy) -> Option<&'static str> {
     match (&contention.holder, contention.remaining) {
-        (Some(Holder::Foreign { kind }), _) if kind != "hash" => Some(
-            "the key holds a value that is not a leasehold or Redisson lock; use another name or delete the key",
-        ),
+        (Some(Holder::Foreign { kind }), _) if kind != "hash" && kind != "string" => {
+            Some("the key holds a value that is not a lock; use another name or delete the key")
+        }
         (Some(Holder::Foreign { .. }), Remaining::NoExpiry) => {
-            Some("the key holds another library's record with no expiry; use another name or delete the key")
+            Some("the key holds another program's value with no expiry; use another name or delete the key")
         }
         _ => None,
     }

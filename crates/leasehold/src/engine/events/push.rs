@@ -79,14 +79,17 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
     timers::recheck_now(context, filter);
 }
 
-/// Renews the holds of these locks at once, because another client changed their keys.
+/// Renews the holds of these locks and rechecks their waiters at once, because another client changed their keys.
 fn invalidate(context: &Context, locks: &[String]) {
-    debug!(?locks, "the key of a held lock changed; verifying ownership");
+    debug!(?locks, "the key of a held or awaited lock changed");
     let now = clock::now();
     let mut table = context.table();
     let owners: Vec<u64> = locks.iter().flat_map(|lock| table.tracked.owners_of(lock)).collect();
     for owner in owners {
         table.update_hold(owner, |hold| hold.schedule.invalidate(now));
+    }
+    for keys in locks.iter().filter_map(|lock| Keys::new("", lock).ok()) {
+        timers::recheck_foreign(context, &mut table, &keys);
     }
     drop(table);
     context.wake_renewal.notify_one();

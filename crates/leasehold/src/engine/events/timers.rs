@@ -29,6 +29,9 @@ pub(crate) const FIRST_WAITER_DELAY: Duration = Duration::from_millis(2);
 /// Limits the rechecks after a reconnect to 500 per second.
 const RECHECK_SPACING: Duration = Duration::from_millis(2);
 
+/// The longest time between two rechecks behind another library's holder, in case its key is not tracked.
+const FOREIGN_INTERVAL: Duration = Duration::from_secs(1);
+
 /// How often a lock must be rechecked, which depends on how its grants are delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RecheckPolicy {
@@ -83,9 +86,33 @@ pub(super) fn time_until_free(keys: &Keys, remaining: Remaining) -> Duration {
     }
 }
 
+/// Returns the longest delay until the next recheck of a lock that another library holds. If the server cannot
+/// report the release, the first waiter polls.
+pub(super) fn foreign_interval(context: &Context, keys: &Keys, first_in_queue: bool) -> Duration {
+    if first_in_queue && !context.backend.status(keys).tracks_changes {
+        MIN_INTERVAL + context.rng.below(MIN_INTERVAL / 2)
+    } else {
+        FOREIGN_INTERVAL
+    }
+}
+
+/// Rechecks a lock at once if it is awaited and another library has changed it.
+pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys) {
+    if table.waiters.get(keys).is_some_and(|lock| lock.is_foreign) {
+        let now = clock::now();
+        // A reply that is still on its way may predate the change, and must not postpone the recheck.
+        table.waiters.missed_push(keys, now);
+        if table.waiters.recheck_by(keys, now) {
+            context.wake_recheck.notify_one();
+        }
+    }
+}
+
 /// Makes sure that a lock that may become free in `remaining` is rechecked then, if it has waiters.
 pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, remaining: Duration) {
-    let delay = RecheckPolicy::of(context, table, keys).delay(remaining, false, &context.rng);
+    // Jitter would multiply a short time, such as a yield to Redisson.
+    let is_short = remaining <= MIN_INTERVAL;
+    let delay = RecheckPolicy::of(context, table, keys).delay(remaining, is_short, &context.rng);
     if table.waiters.recheck_by(keys, clock::now() + delay) {
         context.wake_recheck.notify_one();
     }

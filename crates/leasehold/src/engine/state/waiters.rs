@@ -27,6 +27,8 @@ pub(crate) struct AwaitedLock {
     /// A reply that may have shown a lost queue was itself lost, or a requeue was interrupted. The next reply
     /// starts a full requeue.
     pub(crate) queue_uncertain: bool,
+    /// Whether another library held the lock at the last reply.
+    pub(crate) is_foreign: bool,
     recheck_at: Option<Moment>,
     /// When this client's latest release of the lock was answered.
     pub(crate) released_at: Moment,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::args::{Arg as _, Args, millis};
+use super::args::{Arg, Args, millis};
 use super::{channel, cluster};
 use crate::backend::api::{
     Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, Mode, RaiseToken, Release, Renew, Target, Vote,
@@ -26,18 +26,24 @@ pub(crate) struct BatchOp {
 pub(crate) struct Encoder {
     pub(crate) client: Uuid,
     prefix: String,
-    fence_ttl: Duration,
+    /// The `fence_ttl` argument of the scripts.
+    fence_ttl: String,
+    redisson: bool,
     /// The server process that the push connection is, or will be, connected to.
     push_run_id: Mutex<Option<RunId>>,
     is_cluster: AtomicBool,
 }
 
 impl Encoder {
-    pub(crate) fn new(client: Uuid, prefix: &str, fence_ttl: Duration) -> Self {
+    pub(crate) fn new(client: Uuid, prefix: &str, fence_ttl: Duration, redisson: bool) -> Self {
+        // Redisson would restart an expired counter at 1.
+        let fence_ttl =
+            if redisson && !fence_ttl.is_zero() { "-1".into() } else { millis(fence_ttl).to_string() };
         Self {
             client,
             prefix: prefix.to_owned(),
             fence_ttl,
+            redisson,
             push_run_id: Mutex::default(),
             is_cluster: AtomicBool::new(false),
         }
@@ -72,12 +78,20 @@ impl Encoder {
         !self.prefix.contains('{') || usize::from(channel_slot()) == cluster::slot(keys)
     }
 
+    fn counter<'a>(&self, keys: &'a Keys) -> Counter<'a> {
+        if self.redisson { Counter::Redisson(keys.name()) } else { Counter::Own(keys) }
+    }
+
+    fn lock_keys(&self, args: Args, keys: &Keys) -> Args {
+        args.arg(keys.name()).arg(self.counter(keys)).args([keys.queue(), keys.waiters()])
+    }
+
     /// Starts a call with all keys of one primitive.
     fn all_keys(&self, keys: &Keys) -> Args {
         let size = (keys.kind() != Kind::Lock).then(|| keys.size());
         let absent = self.is_cluster().then(|| keys.absent());
         let count = 4 + usize::from(size.is_some()) + usize::from(absent.is_some());
-        lock_keys(Args::new(count), keys).args(size).args(absent)
+        self.lock_keys(Args::new(count), keys).args(size).args(absent)
     }
 
     /// `polls` tells the server that this client cannot receive pushes.
@@ -100,7 +114,7 @@ impl Encoder {
                 self.channel()
             },
         );
-        let args = self.all_keys(request.keys).arg(request.owner).arg(request.lease).arg(self.fence_ttl);
+        let args = self.all_keys(request.keys).arg(request.owner).arg(request.lease).arg(&*self.fence_ttl);
         let args = args.arg(request.holder_info).arg(&*slow_path);
         match request.keys.kind() {
             Kind::Lock => args,
@@ -116,8 +130,8 @@ impl Encoder {
                 self.all_keys(request.keys).arg(target)
             }
         };
-        let args = args.arg(self.fence_ttl);
-        if request.is_plain() {
+        let args = args.arg(&*self.fence_ttl);
+        if request.is_plain() && !self.redisson {
             return args;
         }
         // Zero means no tombstone.
@@ -130,8 +144,11 @@ impl Encoder {
             }
             Target::Foreign { fingerprint, .. } => args.args(["foreign", fingerprint, ""]),
         };
-        let kind = request.keys.kind();
-        args.arg(request.min_hold).args((kind != Kind::Lock).then(|| kind.letter()))
+        let last = match request.keys.kind() {
+            Kind::Lock => self.redisson.then_some("redisson"),
+            kind => Some(kind.letter()),
+        };
+        args.arg(request.min_hold).args(last)
     }
 
     /// The acquisitions must come before the releases in `ops`.
@@ -145,7 +162,7 @@ impl Encoder {
             .args(releases.iter().flat_map(|op| [op.keys.queue(), op.keys.waiters()]))
             .args(acquires.iter().map(|op| op.keys.fence()))
             .args(releases.iter().map(|op| op.keys.name()))
-            .arg(self.fence_ttl)
+            .arg(&*self.fence_ttl)
             .arg(acquires.len() as u64)
             .args(ops.iter().map(|op| op.owner));
         // The lease and holder info are sent once if all acquisitions share them.
@@ -158,9 +175,10 @@ impl Encoder {
 
     pub(crate) fn acquire_all(&self, request: &AcquireAll<'_>) -> Args {
         let locks = request.locks.iter();
-        let args = locks.clone().fold(Args::new(4 * locks.len()), |args, (keys, _)| lock_keys(args, keys));
+        let args =
+            locks.clone().fold(Args::new(4 * locks.len()), |args, (keys, _)| self.lock_keys(args, keys));
         args.arg(request.lease)
-            .arg(self.fence_ttl)
+            .arg(&*self.fence_ttl)
             .arg(request.holder_info)
             .args(locks.map(|(_, owner)| *owner))
     }
@@ -171,7 +189,7 @@ impl Encoder {
             Args::new(4).arg(keys.name()).args([keys.fence(), keys.waiters()]).arg(&*request.start_key);
         args.arg(request.owner)
             .arg(request.lease)
-            .arg(self.fence_ttl)
+            .arg(&*self.fence_ttl)
             .arg(&*request.holder_info)
             .arg(request.min_token)
     }
@@ -182,16 +200,16 @@ impl Encoder {
             .arg(request.previous_owner)
             .arg(request.previous_token)
             .arg(request.owner);
-        args.args([request.lease, request.tombstone, self.fence_ttl]).arg(request.holder_info)
+        args.args([request.lease, request.tombstone]).arg(&*self.fence_ttl).arg(request.holder_info)
     }
 
     pub(crate) fn raise_token(&self, request: &RaiseToken<'_>) -> Args {
-        let args = Args::new(2).arg(request.keys.name()).arg(request.keys.fence());
-        args.arg(request.owner).arg(self.fence_ttl).arg(request.above)
+        let args = Args::new(2).arg(request.keys.name()).arg(self.counter(request.keys));
+        args.arg(request.owner).arg(&*self.fence_ttl).arg(request.above)
     }
 
     pub(crate) fn change(&self, request: &Change<'_>) -> Args {
-        let args = self.all_keys(request.keys).arg(self.client).arg(self.fence_ttl).arg(request.owner);
+        let args = self.all_keys(request.keys).arg(self.client).arg(&*self.fence_ttl).arg(request.owner);
         let kind = request.keys.kind().letter();
         // The operation, its amount, the capacity, the expiry and the kind.
         match request.op {
@@ -248,8 +266,20 @@ pub(crate) fn inspect_shared(keys: &Keys) -> Args {
     Args::new(3).arg(keys.name()).args([keys.queue(), keys.size()]).arg(keys.kind().letter())
 }
 
-fn lock_keys(args: Args, keys: &Keys) -> Args {
-    args.arg(keys.name()).args([keys.fence(), keys.queue(), keys.waiters()])
+/// The key of a lock's token counter.
+enum Counter<'a> {
+    Own(&'a Keys),
+    Redisson(&'a str),
+}
+
+impl Arg for Counter<'_> {
+    fn write(self, buffer: &mut String) {
+        match self {
+            Self::Own(keys) => keys.fence().write(buffer),
+            Self::Redisson(name) if name.contains('{') => buffer.extend(["redisson_lock_token:", name]),
+            Self::Redisson(name) => buffer.extend(["redisson_lock_token:{", name, "}"]),
+        }
+    }
 }
 
 #[cfg(test)]

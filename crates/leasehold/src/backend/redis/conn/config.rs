@@ -32,6 +32,8 @@ pub(crate) struct NodeConfig {
     pub(crate) resubscribe_delay: Duration,
     /// How long a fencing counter outlives its last token. Zero selects plain tokens, whose counters never expire.
     pub(crate) fence_ttl: Duration,
+    /// Whether tokens come from Redisson's counters, and all of its waiters are woken.
+    pub(crate) redisson: bool,
     /// Follows `leasehold-` in the connections' name. If it is empty, the start of the client ID is used.
     pub(crate) label: String,
     /// The topology that the user has set.
@@ -58,6 +60,7 @@ impl Default for NodeConfig {
             track_changes: true,
             resubscribe_delay: Duration::from_secs(300),
             fence_ttl: Duration::from_secs(60),
+            redisson: false,
             label: String::new(),
             topology: Topology::Auto,
             is_routed: false,

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use super::extend::{self, Lookup};
 use super::push_state::PushStatus;
 use super::state::NodeState;
-use super::{acknowledge, batch};
+use super::{acknowledge, batch, tracking};
 use crate::backend::api::BackendErrorKind;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
@@ -200,8 +200,11 @@ impl Backend for RedisNode {
         let sent = clock::now();
         let value = state.call(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args).await?;
         let reply = reply::acquire(value, &request)?;
-        if let AcquireReply::Queued { subscribers, .. } = reply.body {
-            self.note_queued(keys, subscribers, sent);
+        if let AcquireReply::Queued { subscribers, contention, .. } = &reply.body {
+            self.note_queued(keys, *subscribers, sent);
+            if contention.is_foreign() {
+                tracking::track_foreign(state, keys);
+            }
         }
         Ok(reply)
     }

@@ -27,6 +27,7 @@ use crate::base::Keys;
 /// that it can report that nothing was sent.
 pub(super) fn accepts(state: &NodeState, link: Link, keys: &Keys) -> bool {
     !state.batch_queue(link).contended.contains(keys)
+        && !state.config.redisson
         && state.is_standalone()
         && state.links.pick(link).is_some()
 }

@@ -69,7 +69,7 @@ impl Connector {
         let (keys_to_track, tracking_queue) = mpsc::channel(tracking::QUEUE_CAPACITY);
         let state = Arc::new(NodeState {
             links: Links::new(foreground.as_ref().map(Handle::id), trouble),
-            encoder: Encoder::new(client, &prefix, config.fence_ttl),
+            encoder: Encoder::new(client, &prefix, config.fence_ttl, config.redisson),
             errors: self.errors(endpoint),
             connection_name: connection_name(&config, client),
             endpoint: endpoint.clone(),

@@ -1,4 +1,5 @@
-//! Has the server report when a held lock is deleted, overwritten, evicted or flushed.
+//! Has the server report when a held lock is deleted, overwritten, evicted or flushed, and when another library
+//! releases an awaited lock.
 //!
 //! After each renewal, the client reads the renewed keys with `CLIENT TRACKING` enabled. The server then sends the
 //! next change of each key to the push connection. `NOLOOP` excludes this connection's own writes, and `OPTIN`
@@ -19,6 +20,7 @@ use super::state::NodeState;
 use crate::backend::api::{BackendError, Ownership, Push, PushHandler, Renew, Result};
 use crate::backend::redis::conn::connection::{send_pipeline, to_bytes};
 use crate::backend::redis::conn::{Identity, Link};
+use crate::base::Keys;
 
 /// The number of renewal batches that can wait for their read. Keys beyond that wait for their next renewal.
 pub(super) const QUEUE_CAPACITY: usize = 1024;
@@ -34,6 +36,13 @@ pub(super) fn track(state: &NodeState, batch: &[Renew], results: &[Result<Owners
     if !keys.is_empty() {
         state.push.note_needed(batch.iter().map(|hold| hold.lease).max().unwrap_or_default());
         let _ = state.keys_to_track.try_send(to_bytes(&keys));
+    }
+}
+
+/// Queues the key of a lock that another library holds, whose release publishes no grant.
+pub(super) fn track_foreign(state: &NodeState, keys: &Keys) {
+    if state.tracks_changes() {
+        let _ = state.keys_to_track.try_send(to_bytes(&[keys.name()]));
     }
 }
 

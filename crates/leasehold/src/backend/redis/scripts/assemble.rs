@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 14] = [
+const LIBRARY: [&str; 15] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
@@ -26,6 +26,7 @@ const LIBRARY: [&str; 14] = [
     include_str!("lib/notify.lua"),
     include_str!("lib/queue.lua"),
     include_str!("lib/record.lua"),
+    include_str!("lib/redisson.lua"),
     include_str!("lib/release.lua"),
     include_str!("lib/shared_grants.lua"),
     include_str!("lib/shared_hand_over.lua"),

@@ -21,7 +21,7 @@ fn acquire_encodes_every_field() {
         max_waiters: 4,
         holder_info: "p1@a/",
     };
-    let encoder = Encoder::new(CLIENT, "", Duration::from_millis(7));
+    let encoder = Encoder::new(CLIENT, "", Duration::from_millis(7), false);
     let (lock_keys, options) = ("a|{a}:fence|{a}:queue|{a}:waiters", format!("{owner}|1000|7|p1@a/"));
     assert_eq!(
         joined(encoder.acquire(&request, false)),
@@ -40,7 +40,7 @@ fn acquire_encodes_every_field() {
 
 #[test]
 fn plain_release_omits_the_optional_arguments() {
-    let encoder = Encoder::new(CLIENT, "", Duration::from_millis(7));
+    let encoder = Encoder::new(CLIENT, "", Duration::from_millis(7), false);
     let (keys, owner) = (Keys::new("", "a").unwrap(), OwnerId { client: CLIENT, count: 3 });
     let plain =
         Release { keys: &keys, target: Target::Own(owner), tombstone: None, min_hold: Duration::ZERO };

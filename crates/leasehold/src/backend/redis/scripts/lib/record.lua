@@ -3,6 +3,7 @@
 --   owner    o<owner>
 --   f        the metadata: t<token> s<since, us> l<lease, ms>
 --   who      the holder's process, host and label
+--   mode     leasehold. Redisson's read-write lock would enter any hash that lacks this field.
 --   resting  r<us>, if the lock was released before its minimum hold time and stays taken until then
 
 -- All arguments are strings.
@@ -23,9 +24,9 @@ end
 -- Stores `owner` as the holder. If `who` or `ttl` is false or nil, that field or the expiry is left as it is.
 local function write_holder(name, owner, metadata, who, ttl)
   if who then
-    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', metadata, 'who', who)
+    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', metadata, 'mode', 'leasehold', 'who', who)
   else
-    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', metadata)
+    redis.call('HSET', name, owner, '1', 'owner', 'o' .. owner, 'f', metadata, 'mode', 'leasehold')
   end
   if ttl then
     redis.call('PEXPIRE', name, ttl)

@@ -1,5 +1,6 @@
 -- The record of a read-write lock, semaphore, latch or barrier, which is a hash with these fields:
 --   kind     leasehold:<kind>
+--   mode     leasehold, which keeps Redisson's read-write lock out
 --   used     u<sum of the shares>, or the remaining count of a latch
 --   first    e<us>, before which no hold expires
 --   born     b<us>, when a latch was closed. It distinguishes successive latches with the same name.
@@ -81,7 +82,7 @@ end
 
 -- Returns all holds if there are at most `limit`, and an empty list otherwise.
 local function holds_if_few(ctx, record, limit)
-  local fixed_fields = ctx.kind == 's' and 4 or 3
+  local fixed_fields = ctx.kind == 's' and 5 or 4
   return record.first and redis.call('HLEN', ctx.name) <= limit + fixed_fields and purge_expired(ctx, record) or {}
 end
 
@@ -137,8 +138,8 @@ local function add_hold(ctx, record, owner, state, share, lease, ttl, who)
     state = state, share = format_int(share), change = '', expires = expires, token = format_int(token),
     since = ctx.stamp, lease = lease, who = who,
   })
-  redis.call('HSET', ctx.name, 'kind', 'leasehold:' .. ctx.kind, 'used', 'u' .. format_int(record.used),
-    'first', 'e' .. format_int(record.first), owner, value)
+  redis.call('HSET', ctx.name, 'kind', 'leasehold:' .. ctx.kind, 'mode', 'leasehold',
+    'used', 'u' .. format_int(record.used), 'first', 'e' .. format_int(record.first), owner, value)
   if ctx.kind == 's' then
     redis.call('HSET', ctx.name, 'size', 'n' .. format_int(record.requested))
   end

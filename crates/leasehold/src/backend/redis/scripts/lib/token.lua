@@ -1,4 +1,5 @@
--- Fencing tokens. ISSUE and RAISE are the public fragments in `leasehold_fencing::lua`.
+-- Fencing tokens. ISSUE and RAISE are the public fragments in `leasehold_fencing::lua`. `fence_ttl` is how
+-- long the counter outlives its last token, in ms. With '-1' it never expires, and '0' also selects plain numbering.
 
 -- Returns a new token as a number, or nil and an error reply. The token is at least `now`, unless `fence_ttl` is '0'.
 -- Its first write is INCR, which a full or read-only server rejects.
@@ -33,7 +34,11 @@ local function try_clock_token(fence, fence_ttl, now, stamp)
   if type(count) ~= 'number' then
     return false
   elseif count > 0 and count <= now then
-    redis.call('SET', fence, stamp, 'PX', fence_ttl)
+    if fence_ttl == '-1' then
+      redis.call('SET', fence, stamp)
+    else
+      redis.call('SET', fence, stamp, 'PX', fence_ttl)
+    end
     return true
   end
   -- Undo the increment, as ISSUE does. A number that Lua rounds is decremented in two parts.

@@ -16,7 +16,7 @@
 --   void now                              the owner has a tombstone
 --   kind now letter                       another kind uses the name
 --   HOLDER is the four results of describe_holder. If remaining is -2, the lock is free but was not handed over, and
---   the client should recheck.
+--   the client should recheck. During a yield to Redisson there is no holder, and remaining is the rest of the yield.
 -- First write
 --   INCR for a free lock and ZADD for a new waiter, which a full server rejects. Otherwise PEXPIRE, which it accepts.
 local name, fence, queue, waiters = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
@@ -50,8 +50,12 @@ elseif fields[1] then
 end
 
 local remaining = redis.call('PTTL', name)
+local expired_grant = remaining == -2 and short_field(waiters, 'g')
+if expired_grant then
+  --@include yield_left
+  remaining = yield_left(expired_grant, now) or remaining
+end
 local free = remaining == -2
-local expired_grant = free and short_field(waiters, 'g')
 local record = not free and read_lock_record(name)
 if not free then
   if has_field(name, owner) then
@@ -127,6 +131,10 @@ if free then
   end
 else
   state, holder, metadata, holder_who = describe_holder(name, record)
+  if state == 'hash' then
+    -- Another library has used any yield, so the next release may yield again.
+    redis.call('HDEL', waiters, 'y')
+  end
 end
 
 local reply = result.failure

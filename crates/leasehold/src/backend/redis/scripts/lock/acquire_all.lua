@@ -36,6 +36,12 @@ for i = 1, lock_count do
     end
     already_held = already_held + 1
     reply[2 * i + 1], reply[2 * i + 2] = parse_token(record.metadata) or '0', redis.call('PTTL', name)
+  elseif redis.call('HEXISTS', waiters, 'g') == 1 then
+    --@include short_field yield_left
+    local remaining = yield_left(short_field(waiters, 'g'), now)
+    if remaining then
+      return {'busy', now, remaining, '', '', '', '', i - 1}
+    end
   end
 end
 if already_held == lock_count then

@@ -39,11 +39,17 @@ for i = 1, acquisitions do
   reply[i + 1] = done and 'y' or 'n'
 end
 
-local released = {}
+--@include redisson_channel
+local channels, released = {}, {}
+for i = 1, releases do
+  channels[i] = redisson_channel(KEYS[fences_offset + acquisitions + i])
+end
+-- The release script wakes Redisson's waiters. A denied command leaves the counts nil.
+local subscribers = releases > 0 and redis.pcall('PUBSUB', 'NUMSUB', unpack(channels))
 for i = 1, releases do
   local name, owner = KEYS[fences_offset + acquisitions + i], ARGV[2 + acquisitions + i]
   local waiters_index = 3 * acquisitions + 2 * i
-  local done = redis.pcall('HEXISTS', name, owner) == 1
+  local done = (subscribers[2 * i] or 0) == 0 and redis.pcall('HEXISTS', name, owner) == 1
     and (all_absent or redis.call('EXISTS', KEYS[waiters_index - 1], KEYS[waiters_index]) == 0)
   if done then
     released[#released + 1] = name

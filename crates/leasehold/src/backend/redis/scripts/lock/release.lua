@@ -1,9 +1,10 @@
 -- Releases an exclusive lock, cancels a wait or releases by force, and then hands the lock over. An unusable counter, a
 -- side key of the wrong type or a denied channel never keeps a hold from ending.
 --
--- KEYS  name, fence, queue, waiters
+-- KEYS  name, fence, queue, waiters and, in a cluster, a key that never exists
 -- ARGV  owner, fence_ttl (ms), and unless this is a plain release:
---       client, tombstone_ttl (ms, 0: none), target, expected, channel, min_hold (ms, 0: none)
+--       client, tombstone_ttl (ms, 0: none), target, expected, channel, min_hold (ms, 0: none),
+--       and optionally `redisson`, which also wakes the Redisson waiters that cannot be counted
 --       The target is one of:
 --         own      the caller's own hold or wait
 --         seen     another owner's hold, if its token is `expected`. `channel` is that of its client, or ''.
@@ -12,7 +13,7 @@
 --   'released', as a string               there is no queue and no waiters hash
 --   now, as a string                      released; there is no waiter, or another client got the lock and a message
 --   released now broken NEXT delay        broken is '', or the side key or channel that kept waiters from being served;
---                                         delay is the ms until min_hold ends, or 0
+--                                         delay is the ms until min_hold or a yield ends, or 0
 --   not now found queued before NEXT      found is absent, other or foreign; queued is 1 if a wait was cancelled;
 --                                         before is 1 if this owner had already released
 --   kind now letter                       the foreign target is a shared record, and was left alone
@@ -25,8 +26,12 @@ local owner = ARGV[1]
 -- The owner's field proves the hold: no other record has that field, and every way of ending a hold deletes it.
 local holds = redis.pcall('HEXISTS', name, owner) == 1
 
+--@include redisson_is_waiting
+local in_cluster = KEYS[5] ~= nil
+local redisson_waits = (holds or ARGV[5] == 'foreign') and redisson_is_waiting(name, in_cluster)
+
 -- The three fast paths are for a plain release by the holder. In the first, no client has waited recently.
-local plain = holds and not ARGV[3]
+local plain = holds and not ARGV[3] and not redisson_waits
 local side_keys = plain and redis.call('EXISTS', queue, waiters)
 if side_keys == 0 then
   redis.call('DEL', name)
@@ -115,6 +120,15 @@ if matches then
     redis.call('DEL', name)
   end
   local has_queue, broken = record_release(ctx, request)
+  if redisson_waits or ARGV[9] then
+    --@include wake_redisson wake_fair_waiter start_yield
+    -- They also need the message at the start of a rest, to read the new expiry.
+    local woken = wake_redisson(redisson_channel(name), in_cluster) and redisson_waits
+    woken = ARGV[9] and wake_fair_waiter(name, in_cluster) or woken
+    if woken and delay == 0 and broken == '' then
+      delay = start_yield(ctx)
+    end
+  end
   local result = {}
   if has_queue and delay > 0 then
     broken = announce_rest(ctx, delay) or broken

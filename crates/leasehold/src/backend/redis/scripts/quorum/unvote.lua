@@ -1,4 +1,4 @@
--- Releases a lock on one server of a quorum, if it has no queue there. This is a cheaper form of lock/release.lua.
+-- Releases a lock on one server of a quorum, if it has no waiters there. This is a cheaper form of lock/release.lua.
 --
 -- KEYS  name, queue
 -- ARGV  owner
@@ -8,7 +8,9 @@
 -- First write
 --   DEL, which a full server accepts.
 local name, queue, owner = KEYS[1], KEYS[2], ARGV[1]
-if redis.pcall('HEXISTS', name, owner) ~= 1 or redis.call('EXISTS', queue) == 1 then
+--@include redisson_is_waiting
+if redis.pcall('HEXISTS', name, owner) ~= 1 or redis.call('EXISTS', queue) == 1
+  or redisson_is_waiting(name, false) then
   return 0
 end
 return redis.call('DEL', name)

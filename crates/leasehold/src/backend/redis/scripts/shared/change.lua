@@ -113,7 +113,7 @@ local function change_latch()
     redis.call('DEL', name)
     return accept(0)
   end
-  redis.call('HSET', name, 'kind', 'leasehold:' .. kind, 'used', 'u' .. format_int(record.used))
+  redis.call('HSET', name, 'kind', 'leasehold:' .. kind, 'mode', 'leasehold', 'used', 'u' .. format_int(record.used))
   if not was_closed then
     record.born = now
     redis.call('HSET', name, 'born', 'b' .. stamp)

@@ -1,0 +1,60 @@
+-- Sharing an exclusive lock with Redisson. Its waiters subscribe to a channel of the lock, and try to acquire when they
+-- receive '0'. This library never subscribes there, so the subscribers are exactly the waiting Redisson clients.
+
+-- Derives the name of one of Redisson's keys or channels.
+local function redisson_name(prefix, name)
+  if string.find(name, '{', 1, true) then
+    return prefix .. name
+  end
+  return prefix .. '{' .. name .. '}'
+end
+
+local function redisson_channel(name)
+  return redisson_name('redisson_lock__channel:', name)
+end
+
+-- Returns whether a Redisson client on this server waits for the lock. In a cluster it uses a shard channel, unless it
+-- or the server is too old. A denied command counts as no waiter.
+local function redisson_is_waiting(name, in_cluster)
+  local channel = redisson_channel(name)
+  return (redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or 0) > 0
+    or in_cluster and redis.REDIS_VERSION_NUM and (redis.pcall('PUBSUB', 'SHARDNUMSUB', channel)[2] or 0) > 0
+end
+
+-- Wakes the subscribers of one of Redisson's channels. Returns false if the ACL denies it.
+local function wake_redisson(channel, in_cluster)
+  local published = type(redis.pcall('PUBLISH', channel, '0')) == 'number'
+  return in_cluster and redis.REDIS_VERSION_NUM and type(redis.pcall('SPUBLISH', channel, '0')) == 'number' or published
+end
+
+-- Wakes the first waiter of an RFairLock, which has a channel of its own. Returns whether there was one.
+local function wake_fair_waiter(name, in_cluster)
+  local head = redis.pcall('LINDEX', redisson_name('redisson_lock_queue:', name), '0')
+  return type(head) == 'string' and wake_redisson(redisson_channel(name) .. ':' .. head, in_cluster)
+end
+
+-- Redisson's waiters are not in the queue and would never find the lock free, so a release that wakes them yields: it
+-- leaves the lock free for this many milliseconds. The waiters hash records that in two fields:
+--   g  y<start, us>. The field usually names an unclaimed grant, so it keeps every client off the fast path.
+--   y  when the last yield began, until a waiter sees that another library has taken the lock
+local function yield_time()
+  return 50
+end
+
+-- Starts a yield, unless one went unused in the last second. Returns its length in ms, or 0.
+local function start_yield(ctx)
+  local last = tonumber(short_field(ctx.waiters, 'y') or '')
+  if last and last <= ctx.now and ctx.now < last + 1000000 then
+    return 0
+  end
+  redis.call('HSET', ctx.waiters, 'g', 'y' .. ctx.stamp, 'y', ctx.stamp)
+  extend_expiry(ctx.waiters, 1000)
+  return yield_time()
+end
+
+-- Returns the milliseconds left of a yield, or nil if there is none. `grant` is the field g, or false.
+local function yield_left(grant, now)
+  local start = tonumber(string.match(grant or '', '^y(%d+)$') or '')
+  local left = start and start <= now and time_left(yield_time(), start, now) or 0
+  return left > 0 and left or nil
+end
