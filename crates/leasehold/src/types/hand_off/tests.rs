@@ -61,7 +61,7 @@ proptest! {
     fn every_hand_off_round_trips(
         name in ".{1,40}",
         sequence in 0..=Token::MAX_SEQUENCE,
-        (client, count, millis): (u128, u64, u64),
+        (client, count, millis) in any::<(u128, u64, u64)>(),
     ) {
         let owner = OwnerId { client: uuid::Uuid::from_u128(client), count };
         let token = Token::new(&*name, sequence, owner.holder()).unwrap();
