@@ -88,7 +88,7 @@ fn invalidate(context: &Context, locks: &[String]) {
     for owner in owners {
         table.update_hold(owner, |hold| hold.schedule.invalidate(now));
     }
-    for keys in locks.iter().filter_map(|lock| Keys::new("", lock).ok()) {
+    for keys in locks.iter().filter_map(|lock| Keys::from_key(lock)) {
         timers::recheck_foreign(context, &mut table, &keys);
     }
     drop(table);
