@@ -79,6 +79,16 @@ impl Held {
         matches!(self.state(), HoldState::Safe | HoldState::AtRisk { .. })
     }
 
+    /// Returns the number of guards that share this hold, which grows with each [re-entry](crate::Guard::reenter).
+    /// Sends nothing.
+    ///
+    /// The count is zero after the last release or a hand-off. A loss does not change it.
+    #[doc(alias("getHoldCount"))]
+    #[must_use]
+    pub fn hold_count(&self) -> u32 {
+        self.record.guards()
+    }
+
     /// Returns how long the hold is certain to last if it is not renewed, or zero if it has ended.
     ///
     /// Margins for clock drift and late timers are already subtracted. The result never exceeds what is left of

@@ -245,6 +245,10 @@ impl Record {
         status.guards > 0
     }
 
+    pub(crate) fn guards(&self) -> u32 {
+        self.status.lock().guards
+    }
+
     /// Removes a guard, and returns whether it was the last one. A hold that was handed off has none.
     pub(crate) fn remove_guard(&self) -> bool {
         let mut status = self.status.lock();
