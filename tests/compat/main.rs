@@ -10,6 +10,7 @@ mod old;
 mod push;
 mod quorum;
 mod record;
+mod redisson;
 mod shared;
 mod snapshot;
 mod timeout;

@@ -44,6 +44,7 @@ mod port;
 mod process;
 mod proxy;
 mod random;
+pub mod redisson;
 mod relay;
 mod reply;
 mod runtime;

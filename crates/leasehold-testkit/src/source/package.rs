@@ -79,7 +79,7 @@ async fn run(mut command: Command, name: &str) -> Result<(), Error> {
 }
 
 /// Returns the target directory that contains the current program, so that `cargo clean` also removes the server.
-fn target_dir() -> PathBuf {
+pub(crate) fn target_dir() -> PathBuf {
     let exe = std::env::current_exe().unwrap_or_default();
     // Cargo writes the tag only if it created the directory, so also accept the default name.
     let is_target = |dir: &&Path| dir.join("CACHEDIR.TAG").is_file() || dir.ends_with("target");

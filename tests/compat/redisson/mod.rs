@@ -1,0 +1,10 @@
+//! Shares locks with real Redisson clients. Every test runs against both jars.
+
+mod exclusion;
+mod fleet;
+mod hold_count;
+mod measure;
+mod set_nx;
+mod tokens;
+mod turns;
+mod wake_ups;

@@ -1,0 +1,96 @@
+//! Neither library starves the other.
+
+use std::cell::RefCell;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use leasehold_testkit::redisson::JavaKind;
+use leasehold_testkit::{eventually, scale_timeout};
+use leasehold_tests::ms;
+use tokio::time::sleep;
+
+use super::fleet::{Fleet, Setup};
+use crate::timeout::TIMEOUT;
+
+const HOLD: Duration = ms(20);
+
+/// When each library has acquired the lock.
+#[derive(Default)]
+pub(super) struct Turns {
+    pub(super) rust: Vec<Instant>,
+    pub(super) java: Vec<Instant>,
+}
+
+impl Turns {
+    /// Returns how often a turn of leasehold's was followed by one of Redisson's.
+    fn alternations(&self) -> usize {
+        let has_java_turn =
+            |pair: &&[Instant]| self.java.iter().any(|turn| (pair[0]..pair[1]).contains(turn));
+        self.rust.windows(2).filter(has_java_turn).count()
+    }
+}
+
+/// Lets contenders, each with its own client, acquire one lock without a pause until `is_done`.
+pub(super) async fn contend(
+    fleet: &Fleet,
+    (rust_count, java_count): (usize, usize),
+    kind: JavaKind,
+    is_done: impl Fn(&Turns) -> bool,
+) -> Turns {
+    let name = format!("{kind:?}-{rust_count}-{java_count}");
+    let rust = join_all((0..rust_count).map(|_| fleet.rust())).await;
+    let java = join_all((0..java_count).map(|_| fleet.java())).await;
+    let turns = RefCell::new(Turns::default());
+    let rust = rust.iter().map(async |client| {
+        let lock = client.lock(&name).unwrap();
+        loop {
+            let guard = lock.acquire().await.unwrap();
+            turns.borrow_mut().rust.push(Instant::now());
+            sleep(HOLD).await;
+            let _outcome = guard.release().await.unwrap();
+        }
+    });
+    let java = java.iter().map(async |client| {
+        let lock = fleet.java_lock(client, kind, &name);
+        lock.lock().await;
+        loop {
+            turns.borrow_mut().java.push(Instant::now());
+            sleep(HOLD).await;
+            lock.relock().await;
+        }
+    });
+    let condition = format!("{:?}: both libraries get turns at {name}", fleet.jar);
+    tokio::select! {
+        _ = join_all(rust) => {}
+        _ = join_all(java) => {}
+        () = eventually(&condition, TIMEOUT, async || is_done(&turns.borrow())) => {}
+    }
+    turns.take()
+}
+
+async fn assert_alternation(setup: Setup, contenders: (usize, usize), kind: JavaKind) {
+    Fleet::standalone(setup, async |fleet| {
+        let (start, limit) = (Instant::now(), scale_timeout(Duration::from_secs(50)));
+        let turns =
+            contend(&fleet, contenders, kind, |turns| turns.alternations() >= 8 || start.elapsed() > limit);
+        let turns = turns.await;
+        let counts = (turns.rust.len(), turns.java.len());
+        assert!(turns.alternations() >= 8, "{:?}: turns of leasehold and Redisson: {counts:?}", fleet.jar);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn redisson_gets_turns_against_three_leasehold_clients() {
+    assert_alternation(Setup::Default, (3, 1), JavaKind::Plain).await;
+}
+
+#[tokio::test]
+async fn leasehold_gets_turns_against_three_redisson_clients() {
+    assert_alternation(Setup::Default, (1, 3), JavaKind::Plain).await;
+}
+
+#[tokio::test]
+async fn a_fair_redisson_lock_takes_turns_with_the_option() {
+    assert_alternation(Setup::WithOption, (2, 2), JavaKind::Fair).await;
+}
