@@ -55,6 +55,7 @@ async fn on_owner<T>(
         let issuer = Issuer::new(connection.client())
             .timeout(connect::raw_timeout(settings))
             .keep_counters(KEEP_RAISED);
+        let issuer = if settings.redisson { issuer.redisson() } else { issuer };
         match operation(&issuer).await {
             Ok(result) => Ok(Some((result, connection))),
             Err(IssueError::Server(error)) if is_redirection(error.details()) => Ok(None),

@@ -46,6 +46,13 @@ pub(crate) struct Server {
     )]
     pub(crate) replicas: Option<u32>,
 
+    /// Share fencing tokens with Redisson's fenced locks, and wake the waiters of its fair locks. All leasehold
+    /// clients of a lock must use the same setting
+    #[arg(
+        long, global = true, value_parser = value::switch, env = "LEASEHOLD_REDISSON", hide_env_values = true
+    )]
+    pub(crate) redisson: bool,
+
     /// PEM file of CA certificates, or of the server's self-signed certificate, to trust for rediss://
     /// [default: the system's trust store]
     #[arg(

@@ -80,6 +80,15 @@ pub(super) fn count(text: &str) -> Result<u32, &'static str> {
     clean(text).parse().map_err(|_| "expected a whole number, for example 1")
 }
 
+/// Parses the environment variable of a flag.
+pub(super) fn switch(text: &str) -> Result<bool, &'static str> {
+    match clean(text).to_ascii_lowercase().as_str() {
+        "true" | "yes" | "on" | "1" => Ok(true),
+        "false" | "no" | "off" | "0" => Ok(false),
+        _ => Err("expected true or false"),
+    }
+}
+
 /// A fencing token, in any form that the command prints.
 #[derive(Clone)]
 pub(crate) struct TokenArg {

@@ -109,7 +109,8 @@ async fn check_servers(settings: &Settings, lease: Duration) -> Result<Vec<Findi
 /// Acquires and releases a lock.
 async fn test_lock(settings: &Settings) -> Finding {
     const WHAT: &str = "a lock";
-    let name = format!("leasehold-doctor-{}", std::process::id());
+    // Redisson's counters never expire, so with that option every run uses the same one.
+    let name = format!("leasehold-doctor-{}", if settings.redisson { 0 } else { std::process::id() });
     let lock = async {
         let lock = connect::client(settings).await?.lock(&name)?;
         let started = Instant::now();

@@ -3,13 +3,21 @@
 use leasehold_fencing::layout;
 
 /// The fields of leasehold's hashes other than owner IDs. Those from `kind` on belong to shared records.
-const METADATA_FIELDS: [&str; 9] = ["owner", "f", "who", "resting", "kind", "used", "first", "born", "size"];
+const METADATA_FIELDS: [&str; 10] =
+    ["owner", "f", "who", "resting", "mode", "kind", "used", "first", "born", "size"];
 
 /// Every lock record has this field.
 pub(super) const LOCK_FIELD: &str = "f";
 
 /// Every record of a read-write lock, semaphore or latch has this field.
 pub(super) const SHARED_FIELD: &str = "used";
+
+/// Every read-write lock of Redisson has this field.
+pub(super) const MODE_FIELD: &str = "mode";
+
+/// The beginnings of Redisson's side keys.
+const REDISSON_PREFIXES: [&str; 4] =
+    ["redisson_lock_token:", "redisson_lock_queue:", "redisson_lock_timeout:", "redisson_unlock_latch:"];
 
 /// A hash with more fields is not a lock, though it may be a semaphore or a read-write lock.
 pub(super) const MAX_LOCK_FIELDS: u64 = 16;
@@ -43,13 +51,18 @@ pub(super) fn is_lock_name(name: &[u8]) -> bool {
 
 /// Whether the key is named like a side key. It is then listed only if it contains another library's lock.
 pub(super) fn is_side_key(key: &[u8]) -> bool {
-    layout::name_of(&String::from_utf8_lossy(key)).is_none()
+    let key = String::from_utf8_lossy(key);
+    // Redisson has one such key for each read hold.
+    let is_read_hold = key.trim_end_matches(|c: char| c.is_ascii_digit()).ends_with(":rwlock_timeout:");
+    is_read_hold
+        || REDISSON_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
+        || layout::name_of(&key).is_none()
 }
 
 /// Returns the keys at which a lock with this full name can be: its record and, if that is another key because the
 /// name looks like a side key, the name itself, which another library may use.
 pub(super) fn keys_of(name: &str) -> Vec<Vec<u8>> {
-    let other = is_side_key(name.as_bytes()).then(|| name.to_owned());
+    let other = layout::name_of(name).is_none().then(|| name.to_owned());
     std::iter::once(layout::record_key(name)).chain(other).map(String::into_bytes).collect()
 }
 
@@ -85,7 +98,7 @@ pub(super) fn redisson_owner<'a>(kind: &str, preview: &'a str) -> Option<&'a str
 }
 
 /// Whether a hash field is an owner ID in the format of leasehold and Redisson.
-fn is_owner_id(field: &str) -> bool {
+pub(super) fn is_owner_id(field: &str) -> bool {
     let Some((uuid, thread)) = field.split_once(':') else { return false };
     let dashes = [8, 13, 18, 23];
     let is_uuid = uuid.len() == 36

@@ -6,13 +6,14 @@ use leasehold::{Remaining, SeenHold};
 use serde::Serialize;
 
 /// The JSON output for one hold of a read-write lock or semaphore. Fields may be added but never removed.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(crate) struct Holder {
     pub(super) owner: String,
     pub(super) label: Option<String>,
     pub(super) host: Option<String>,
     pub(super) process: Option<u32>,
-    pub(super) token: u64,
+    /// `None` for a hold of Redisson, which stores only the owner.
+    pub(super) token: Option<u64>,
     pub(super) since: Option<String>,
     pub(super) held_ms: Option<u64>,
     pub(super) lease_ms: Option<u64>,
@@ -30,7 +31,7 @@ impl Holder {
             label: holder.label().map(str::to_owned),
             host: holder.host().map(str::to_owned),
             process: holder.process(),
-            token: holder.token(),
+            token: Some(holder.token()),
             since: holder.since().map(|since| humantime::format_rfc3339_millis(since).to_string()),
             held_ms: holder.held_for().map(millis),
             lease_ms: holder.lease().map(millis),
@@ -41,6 +42,10 @@ impl Holder {
             renewed_ms_ago: hold.renewed_ago().map(millis),
             permits: if hold.is_writer() { 1 } else { hold.permits() },
         }
+    }
+
+    pub(super) fn of_redisson(owner: String) -> Self {
+        Self { owner, permits: 1, ..Self::default() }
     }
 
     pub(super) fn describe(&self) -> String {

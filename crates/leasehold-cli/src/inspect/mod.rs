@@ -1,11 +1,13 @@
 //! The subcommands that observe locks: `list`, `show`, `wait`, `watch` and `top`.
 
 mod classify;
+mod evaluator;
 mod holder;
 mod list;
 mod pattern;
 mod poller;
 mod reader;
+mod redisson;
 mod row;
 mod scan;
 mod shard;

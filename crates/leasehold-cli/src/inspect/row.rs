@@ -22,7 +22,7 @@ pub(crate) enum State {
     RwLock,
     Semaphore,
     Latch,
-    /// A Redisson lock.
+    /// A Redisson lock. It is a read-write lock if the row has a mode.
     Redisson,
     /// Any other value.
     Foreign,
@@ -69,7 +69,10 @@ pub(crate) struct Row {
     /// Whether the key has no expiry.
     pub(crate) no_expiry: bool,
     pub(crate) renewed_ms_ago: Option<u64>,
+    /// The waiters of both libraries.
     pub(crate) waiters: u64,
+    /// The waiting Redisson clients, or threads for a fair lock.
+    pub(crate) redisson_waiters: u64,
     pub(crate) mode: Option<Mode>,
     /// The number of readers or writers, the permits in use, or a latch's remaining count.
     pub(crate) count: Option<u64>,
@@ -100,6 +103,7 @@ impl Row {
             no_expiry: false,
             renewed_ms_ago: None,
             waiters: 0,
+            redisson_waiters: 0,
             mode: None,
             count: None,
             size: None,
@@ -144,7 +148,7 @@ impl Row {
             label: holder.label,
             host: holder.host,
             process: holder.process,
-            token: Some(holder.token),
+            token: holder.token,
             since: holder.since,
             held_ms: holder.held_ms,
             lease_ms: holder.lease_ms,
@@ -249,6 +253,9 @@ impl Row {
             State::Free => "-".to_owned(),
             State::Resting => "none (minimum hold time)".to_owned(),
             State::Held => describe(owner, self.label.as_deref(), self.host.as_deref(), self.process),
+            State::Redisson if self.mode.is_some() => {
+                format!("Redisson, {}: {}", self.usage(), summarize(self.holders()))
+            }
             State::Redisson => format!("Redisson {owner}"),
             State::Foreign => format!("foreign {owner}"),
             State::Latch => format!("a latch, {}", self.usage()),

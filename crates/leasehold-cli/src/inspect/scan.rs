@@ -154,7 +154,8 @@ impl HashFilter<'_> {
         }
         let mut rest = self.without_field(unsure, classify::LOCK_FIELD, &mut locks).await?;
         rest.extend(large);
-        self.without_field(rest, classify::SHARED_FIELD, &mut locks).await?;
+        let rest = self.without_field(rest, classify::SHARED_FIELD, &mut locks).await?;
+        self.without_field(rest, classify::MODE_FIELD, &mut locks).await?;
         Ok(locks)
     }
 

@@ -67,6 +67,13 @@ fn print_details(row: &Row) -> Result<(), Failure> {
             }
             print_line(&format!("  expires in  {}", row.remaining()))?;
         }
+        State::Redisson if row.mode.is_some() => {
+            print_line(&format!("{} is a read-write lock of Redisson: {}", row.name, row.usage()))?;
+            for holder in row.holders() {
+                print_line(&format!("  held by     {}", holder.owner))?;
+            }
+            print_line(&format!("  lease left  {}", row.remaining()))?;
+        }
         State::Redisson => {
             print_line(&format!("{} is held by {}", row.name, row.held_by()))?;
             print_line(&format!("  lease left  {}", row.remaining()))?;
@@ -79,7 +86,11 @@ fn print_details(row: &Row) -> Result<(), Failure> {
         }
     }
     if row.state != State::Free || row.waiters > 0 {
-        print_line(&format!("  waiting     {}", row.waiters))?;
+        let redisson = match row.redisson_waiters {
+            0 => String::new(),
+            count => format!(" ({count} in Redisson)"),
+        };
+        print_line(&format!("  waiting     {}{redisson}", row.waiters))?;
     }
     Ok(())
 }
@@ -97,7 +108,7 @@ fn print_holder(holder: &Holder, state: State) -> Result<(), Failure> {
         time(holder.held_ms)
     ))?;
     print_line(&format!("    lease left  {}", time(holder.remaining_ms)))?;
-    print_line(&format!("    token       {}", holder.token))?;
+    print_line(&format!("    token       {}", holder.token.unwrap_or_default()))?;
     print_line(&format!("    owner       {}", holder.owner))
 }
 

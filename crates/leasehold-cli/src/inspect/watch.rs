@@ -96,8 +96,12 @@ fn changes<'a>(before: Option<&'a Snapshot>, after: &'a Snapshot, now: BootTime)
 }
 
 fn same_shares(a: &Row, b: &Row) -> bool {
-    let holds =
-        |row: &Row| row.holders().iter().map(|holder| (holder.token, holder.permits)).collect::<Vec<_>>();
+    let holds = |row: &Row| {
+        row.holders()
+            .iter()
+            .map(|holder| (holder.owner.clone(), holder.token, holder.permits))
+            .collect::<Vec<_>>()
+    };
     (a.mode, a.count, a.size, holds(a)) == (b.mode, b.count, b.size, holds(b))
 }
 

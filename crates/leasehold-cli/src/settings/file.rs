@@ -26,6 +26,7 @@ pub(crate) struct File {
     pub(super) sentinel_password_file: Option<PathBuf>,
     #[serde(deserialize_with = "count")]
     pub(super) replicas: Option<u32>,
+    pub(super) redisson: bool,
     pub(super) ca: Option<PathBuf>,
     pub(super) cert: Option<PathBuf>,
     pub(super) key: Option<PathBuf>,

@@ -34,6 +34,8 @@ pub(crate) struct Settings {
     sentinel_password: Option<PasswordFile>,
     /// The number of replicas that must acknowledge a hold.
     pub(crate) replicas: u32,
+    /// Whether tokens come from Redisson's counters.
+    pub(crate) redisson: bool,
     pub(crate) prefix: String,
     /// The timeout for connecting and for each command, if the user has set one.
     pub(crate) timeout: Option<Duration>,
@@ -116,6 +118,10 @@ impl Settings {
             password: password.or(url_password.or(no_password).map(Password::Fixed)),
             sentinel_password,
             replicas: server.replicas.or(address.info.replicas()).or(file.replicas).unwrap_or(0),
+            redisson: match matches.value_source("redisson") {
+                Some(ValueSource::CommandLine | ValueSource::EnvVariable) => server.redisson,
+                _ => file.redisson,
+            },
             address,
             prefix: server.prefix.clone().or_else(|| file.prefix.clone()).unwrap_or_default(),
             timeout: server.timeout.or(file.timeout),
@@ -136,9 +142,11 @@ impl Settings {
 
     /// Returns a builder for a library client.
     pub(crate) fn builder(&self) -> ClientBuilder {
+        let builder = self.builder_for_reading();
+        let builder = if self.redisson { builder.redisson() } else { builder };
         match self.replicas {
-            0 => self.builder_for_reading(),
-            count => self.builder_for_reading().acknowledge(Ack::replicas(count)),
+            0 => builder,
+            count => builder.acknowledge(Ack::replicas(count)),
         }
     }
 

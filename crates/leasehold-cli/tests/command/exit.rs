@@ -178,7 +178,7 @@ async fn foreign_value_exits_73_and_is_kept() {
     for wait_option in ["-n", "--wait=10s"] {
         let output = execute(&mut leasehold(&server, &["run", "taken", wait_option, "true"])).await;
         assert_eq!(output.code, Some(73), "{output:?}");
-        assert!(output.err.contains("not a leasehold or Redisson lock"), "{output:?}");
+        assert!(output.err.contains("value with no expiry"), "{output:?}");
     }
     assert_eq!(admin.call(&["GET", &key]).await.text(), "precious");
 }

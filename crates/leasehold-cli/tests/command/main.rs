@@ -16,6 +16,7 @@ mod leftovers;
 mod listing;
 mod live;
 mod login;
+mod redisson;
 mod replicas;
 mod saved_files;
 mod secrets;

@@ -4,13 +4,14 @@ use leasehold_testkit::Server;
 
 use crate::support::{execute, leasehold, temp_dir, unconfigured};
 
-const VARIABLES: [&str; 15] = [
+const VARIABLES: [&str; 16] = [
     "URL",
     "USER",
     "PASSWORD",
     "PASSWORD_FILE",
     "SENTINEL_PASSWORD_FILE",
     "REPLICAS",
+    "REDISSON",
     "CA",
     "CERT",
     "KEY",
@@ -64,6 +65,7 @@ async fn quotes_and_line_ends_from_an_environment_file_are_removed_or_named() {
         ("USER", user),
         ("PASSWORD_FILE", "~/password"),
         ("REPLICAS", "0"),
+        ("REDISSON", "False"),
         ("TIMEOUT", "1m"),
         ("CONFIG", "/dev/null"),
         ("TTL", "77S"),

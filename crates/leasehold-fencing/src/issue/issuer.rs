@@ -61,6 +61,7 @@ pub struct Issuer {
     timeout: Duration,
     /// How long counters are kept, or `None` for plain numbering.
     keep: Option<Duration>,
+    redisson: bool,
 }
 
 impl Issuer {
@@ -68,7 +69,7 @@ impl Issuer {
     /// with `max_redirections = 0`, or a slot migration can stop it permanently.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self { client, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS) }
+        Self { client, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS), redisson: false }
     }
 
     /// Selects plain numbering: 1, 2, 3, ... with a counter that never expires.
@@ -86,6 +87,14 @@ impl Issuer {
     #[must_use]
     pub fn plain(mut self) -> Self {
         self.keep = None;
+        self
+    }
+
+    /// Uses the counter of Redisson's `RFencedLock`, as a lock client with its `redisson` option does. That counter
+    /// never expires.
+    #[must_use]
+    pub fn redisson(mut self) -> Self {
+        self.redisson = true;
         self
     }
 
@@ -130,7 +139,7 @@ impl Issuer {
     #[doc(alias = "next_token")]
     pub async fn issue(&self, resource: impl Into<Arc<str>>, holder: [u8; 16]) -> Result<Token, IssueError> {
         let resource = resource.into();
-        let key = counter_key(&resource)?;
+        let key = self.key(&resource)?;
         let ttl = self.ttl_argument();
         let (keys, arguments) = ([key.as_bytes()], [ttl.as_bytes()]);
         let reply = ISSUE.call(self.sender(), &keys, &arguments).await;
@@ -164,7 +173,7 @@ impl Issuer {
     /// # Ok(()) }
     /// ```
     pub async fn raise(&self, resource: &str, at_least: u64) -> Result<u64, IssueError> {
-        let key = counter_key(resource)?;
+        let key = self.key(resource)?;
         let (ttl, least) = (self.ttl_argument(), at_least.to_string());
         let arguments = [ttl.as_bytes(), least.as_bytes()];
         match RAISE.call(self.sender(), &[key.as_bytes()], &arguments).await {
@@ -200,7 +209,7 @@ impl Issuer {
     /// # Ok(()) }
     /// ```
     pub async fn current(&self, resource: &str) -> Result<Option<u64>, IssueError> {
-        let key = counter_key(resource)?;
+        let key = self.key(resource)?;
         let invalid = || IssueError::BrokenCounter(format!("{key} is not a counter"));
         // GET would copy a large unrelated value. The ACL does not have to allow STRLEN.
         match self.read("STRLEN", &key).await {
@@ -228,8 +237,20 @@ impl Issuer {
         Sender { client: &self.client, timeout: self.timeout, repeat: Repeat::Harmless }
     }
 
+    fn key(&self, resource: &str) -> Result<String, IssueError> {
+        let own = counter_key(resource)?;
+        Ok(match (self.redisson, resource.contains('{')) {
+            (false, _) => own,
+            (true, true) => format!("redisson_lock_token:{resource}"),
+            (true, false) => format!("redisson_lock_token:{{{resource}}}"),
+        })
+    }
+
     fn ttl_argument(&self) -> String {
-        self.keep.map_or(0, |keep| keep.as_millis()).to_string()
+        match self.keep {
+            Some(_) if self.redisson => "-1".to_owned(),
+            keep => keep.map_or(0, |keep| keep.as_millis()).to_string(),
+        }
     }
 }
 
@@ -258,6 +279,7 @@ impl fmt::Debug for Issuer {
         f.debug_struct("Issuer")
             .field("timeout", &self.timeout)
             .field("keep", &self.keep)
+            .field("redisson", &self.redisson)
             .finish_non_exhaustive()
     }
 }
