@@ -1,10 +1,12 @@
 //! A job keeps its lock whatever its runtime does, and however slow the server is.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests fail by panicking")]
 
+mod barrier_outage;
 mod blocked_runtime;
 mod connections;
 mod exit;
 mod late_server;
+mod multi_lock;
 mod own_holds;
 mod sharding_proxy;
 mod slow_link;

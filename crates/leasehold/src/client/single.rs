@@ -120,12 +120,10 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// See [`lock`](Self::lock). It also fails for no names, more than 64, or a duplicate.
+    /// See [`lock`](Self::lock). It also fails for no names, more than 1,000, or a duplicate.
     #[doc(alias("multi_lock", "getMultiLock"))]
     pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
-        let locks: Result<Vec<Lock>, Error> =
-            names.into_iter().map(|name| self.handles.named(name.as_ref(), Kind::Lock)).collect();
-        AllLocks::new(locks?)
+        AllLocks::new(names.into_iter().map(|name| self.handles.named(name.as_ref(), Kind::Lock)))
     }
 
     /// Takes over a hold that another process has [handed off](Guard::hand_off), with this client's default options.

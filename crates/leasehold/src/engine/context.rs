@@ -91,7 +91,7 @@ impl Context {
         self.settings.backoff.delay(retry, &self.rng)
     }
 
-    pub(super) async fn back_off(&self, retry: u32) {
+    pub(crate) async fn back_off(&self, retry: u32) {
         tokio::time::sleep(self.retry_delay(retry)).await;
     }
 

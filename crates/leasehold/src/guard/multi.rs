@@ -12,6 +12,10 @@ use super::single::Guard;
 use crate::base::{HoldState, LostReason, Outcome};
 use crate::types::Error;
 
+/// The most requests that one operation has in flight. With more, the last ones could spend their whole timeout waiting
+/// behind the others.
+const MAX_IN_FLIGHT: usize = 64;
+
 /// A view of several holds that does not keep them alive. See [`AllLocks`](crate::AllLocks) for an example.
 ///
 /// [`AllGuard`] dereferences to it, and [`AllLocks::run`](crate::AllLocks::run) passes one to the work.
@@ -66,7 +70,10 @@ impl AllHeld {
     /// Checks with the server that all of the locks are still held, and returns the shortest remaining time.
     #[doc = behaves_like!("Held::confirm")]
     pub async fn confirm(&self) -> Result<Duration, Error> {
-        shortest(join_all(self.holds().map(Held::confirm)).await)
+        for holds in self.0.chunks(MAX_IN_FLIGHT) {
+            first_error(join_all(holds.iter().map(Held::confirm)).await)?;
+        }
+        Ok(self.remaining())
     }
 
     /// Runs `work` in a scope where this client re-enters any of these holds. See [`Held::scope`].
@@ -79,8 +86,8 @@ impl AllHeld {
     }
 }
 
-fn shortest(durations: Vec<Result<Duration, Error>>) -> Result<Duration, Error> {
-    durations.into_iter().try_fold(Duration::MAX, |shortest, duration| Ok(shortest.min(duration?)))
+fn first_error(results: Vec<Result<Duration, Error>>) -> Result<(), Error> {
+    results.into_iter().try_for_each(|result| result.map(drop))
 }
 
 /// Several held locks, which count as lost when any one is lost. Dropping the guard releases them in the background.
@@ -114,15 +121,27 @@ impl AllGuard {
     /// Extends each hold, and returns the shortest remaining time. If one fails, the others may still be extended.
     #[doc = behaves_like!("Guard::extend_to")]
     pub async fn extend_to(&self, duration: Duration) -> Result<Duration, Error> {
-        shortest(join_all(self.guards.iter().map(|guard| guard.extend_to(duration))).await)
+        for guards in self.guards.chunks(MAX_IN_FLIGHT) {
+            first_error(join_all(guards.iter().map(|guard| guard.extend_to(duration))).await)?;
+        }
+        Ok(self.remaining())
     }
 
-    /// Releases all of the locks concurrently, and returns the worst outcome. If one fails, the others are still
-    /// released.
+    /// Releases all of the locks, 64 at a time, and returns the worst outcome. If one fails, the others are still
+    /// released. After an [unknown](Outcome::Unknown) outcome, the rest are released in the background.
     #[doc = behaves_like!("Guard::release")]
     #[doc(alias("unlock"))]
     pub async fn release(self) -> Result<Outcome, Error> {
-        let outcomes = join_all(self.guards.into_iter().map(Guard::release)).await;
+        let (mut guards, mut outcomes) = (self.guards, Vec::new());
+        while !guards.is_empty() && !outcomes.iter().any(|outcome| matches!(outcome, Ok(Outcome::Unknown))) {
+            let rest = guards.split_off(guards.len().min(MAX_IN_FLIGHT));
+            let next = std::mem::replace(&mut guards, rest);
+            outcomes.extend(join_all(next.into_iter().map(Guard::release)).await);
+        }
+        outcomes.extend(guards.iter().filter_map(|guard| match guard.state() {
+            HoldState::Lost(reason) => Some(Ok(Outcome::Lost(reason))),
+            _ => None,
+        }));
         let severity = |outcome: &Outcome| match outcome {
             Outcome::Released => 0,
             Outcome::StillHeld => 1,

@@ -164,6 +164,11 @@ impl Schedule {
         }
     }
 
+    /// Changes whether later requests extend the lease.
+    pub(crate) fn set_kind(&mut self, kind: LeaseKind) {
+        self.kind = kind;
+    }
+
     fn set_next(&mut self, time: Moment) {
         self.next = time.min(self.deadline);
     }

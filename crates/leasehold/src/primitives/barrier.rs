@@ -39,7 +39,10 @@ impl Barrier {
     ///
     /// # Errors
     ///
-    /// See [`Latch::wait`](crate::Latch::wait).
+    /// See [`Latch::wait`](crate::Latch::wait). The server remembers for a minute that a party has passed. A party that
+    /// is out of contact for longer, and is then no longer queued, fails with
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost): the barrier may or may not have opened, and the party does not
+    /// count towards the next group.
     ///
     /// # Cancel safety
     ///

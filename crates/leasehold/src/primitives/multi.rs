@@ -1,9 +1,8 @@
 //! Several locks that are acquired together.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
-
-use futures_util::future::join_all;
 
 use super::lock::Lock;
 use super::shared_options::shared_options;
@@ -11,15 +10,19 @@ use crate::base::{AcquireTimer, HoldState, LostReason, Moment, clock};
 use crate::engine::{self, Acquired};
 use crate::guard::held::while_held;
 use crate::guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard};
+use crate::lease::LeaseKind;
 use crate::types::{Done, Error, ErrorKind};
 
-/// The most locks that one script call acquires.
-const MAX_LOCKS: usize = 64;
+/// The most locks in a set. One script may acquire them all, and blocks the server meanwhile.
+const MAX_LOCKS: usize = 1_000;
 
 /// Several locks that are held together or not at all. Created by [`Client::all`](crate::Client::all). Cheap to clone.
 ///
 /// If all are free, one command acquires them. Otherwise the client waits for each in turn and keeps those it already
 /// has. It always waits in order of name, so overlapping sets cannot deadlock.
+///
+/// A [`fixed`](Self::fixed) lease and [`max_hold`](Self::max_hold) count from when all of the locks are held. Until
+/// then the client renews those it has, so they are free within one lease if it crashes.
 ///
 /// ```no_run
 /// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
@@ -38,15 +41,17 @@ pub struct AllLocks {
 }
 
 impl AllLocks {
-    pub(crate) fn new(mut locks: Vec<Lock>) -> Result<Self, Error> {
+    pub(crate) fn new(locks: impl Iterator<Item = Result<Lock, Error>>) -> Result<Self, Error> {
+        let mut locks = locks.take(MAX_LOCKS + 1).collect::<Result<Vec<_>, _>>()?;
+        if locks.is_empty() || locks.len() > MAX_LOCKS {
+            let found = if locks.is_empty() { "none" } else { "more" };
+            return Err(Error::invalid(format!(
+                "a multi-lock needs 1 to {MAX_LOCKS} names, but has {found}"
+            )));
+        }
         locks.sort_by(|a, b| a.name().cmp(b.name()));
         if let Some(pair) = locks.windows(2).find(|pair| pair[0].name() == pair[1].name()) {
             return Err(pair[0].invalid("the name is listed twice".to_owned()));
-        } else if locks.is_empty() || locks.len() > MAX_LOCKS {
-            return Err(Error::invalid(format!(
-                "a multi-lock needs 1 to {MAX_LOCKS} names, but has {}",
-                locks.len()
-            )));
         }
         Ok(Self { locks })
     }
@@ -70,7 +75,7 @@ impl AllLocks {
     /// Acquires all of the locks if all are free. Otherwise it holds none, and reports the holder of one.
     ///
     /// This is one command, except in a cluster or behind a proxy when the names have different hash tags. The locks
-    /// are then tried in order, and released again at the first one that is busy.
+    /// are then tried in order, with a round trip each, and released again at the first one that is busy.
     #[doc = behaves_like!("Lock::try_acquire")]
     #[doc(alias("try_lock"))]
     #[tracing::instrument(level = "debug", skip_all, fields(locks = ?self))]
@@ -121,17 +126,40 @@ impl AllLocks {
                 Err(error) => return Err(error),
             }
         }
+        let mut fresh = Vec::with_capacity(specs.len());
         for spec in &specs {
-            match engine::try_acquire(&driver.context, spec).await? {
-                Acquired::Held(record) => guards.push(hold(record)),
+            match engine::try_acquire(&driver.context, &Arc::new(spec.provisional())).await? {
+                Acquired::Held(record) => {
+                    let guard = hold(record);
+                    fresh.push(guard.held());
+                    guards.push(guard);
+                }
                 Acquired::Busy(busy) => {
                     // A release that fails is retried in the background.
-                    join_all(guards.into_iter().map(Guard::release)).await;
+                    drop(AllGuard::new(guards).release().await);
                     return Ok(AllAttempt::Busy(busy));
                 }
             }
         }
-        Ok(AllAttempt::Acquired(AllGuard::new(guards)))
+        let (all, fresh) = (AllGuard::new(guards), AllHeld(fresh));
+        if self.is_fixed() {
+            fresh.confirm().await?;
+        }
+        self.start_terms(all, &fresh)
+    }
+
+    fn is_fixed(&self) -> bool {
+        self.locks[0].spec.lease_kind == LeaseKind::Fixed
+    }
+
+    /// Completes an acquisition that took the locks one by one. `fresh` has the holds that were not re-entered.
+    fn start_terms(&self, all: AllGuard, fresh: &AllHeld) -> Result<AllAttempt, Error> {
+        let Lock { driver, spec, .. } = &self.locks[0];
+        engine::start_terms(&driver.context, fresh.holds().map(|held| &*held.record), spec);
+        match all.state() {
+            HoldState::Lost(reason) => Err(lost_error(&all, reason)),
+            _ => Ok(AllAttempt::Acquired(all)),
+        }
     }
 
     /// Waits for all of the locks.
@@ -148,6 +176,8 @@ impl AllLocks {
     }
 
     /// Waits for all of the locks for at most `within` in total. [`Duration::ZERO`] makes one try.
+    ///
+    /// Restarting a fixed lease after a wait adds a round trip, which may end after `within`.
     #[doc = behaves_like!("Lock::acquire_within")]
     #[tracing::instrument(level = "debug", skip_all, fields(locks = ?self, ?within))]
     pub async fn acquire_within(&self, within: Duration) -> Result<AllAttempt, Error> {
@@ -186,8 +216,13 @@ impl AllLocks {
             }
         }
         // An early return drops the guards, which releases them.
-        let mut guards = Vec::with_capacity(self.locks.len());
+        let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
+            if let Some(entered) = Guard::from_scope(&lock.driver, &lock.spec) {
+                guards.push(entered?);
+                continue;
+            }
+            let lock = lock.clone().with(|spec| *spec = spec.provisional());
             let next = match deadline {
                 None => lock.acquire().await?,
                 Some(deadline) => {
@@ -199,17 +234,42 @@ impl AllLocks {
                     }
                 }
             };
+            fresh.push(next.held());
             guards.push(next);
         }
         let all = AllGuard::new(guards);
-        // One hold may have been lost during the wait for another. A missing reply is left to the renewal task.
-        match until(deadline, all.confirm()).await {
-            Some(Err(error)) if !error.is_temporary() => Err(error),
-            _ => match all.state() {
-                HoldState::Lost(reason) => Err(lost_error(&all, reason)),
-                _ => Ok(AllAttempt::Acquired(all)),
-            },
+        if self.is_fixed() {
+            self.restart_leases(&all, deadline).await?;
+        } else if let Some(Err(error)) = until(deadline, all.confirm()).await
+            // One hold may have been lost during the wait for another. A missing reply is left to the renewal task.
+            && !error.is_temporary()
+        {
+            return Err(error);
         }
+        self.start_terms(all, &AllHeld(fresh))
+    }
+
+    /// Renews the holds for the last time before their leases become fixed. Retries until `deadline` or a loss.
+    async fn restart_leases(&self, all: &AllHeld, deadline: Option<Moment>) -> Result<(), Error> {
+        let context = &self.locks[0].driver.context;
+        // The last lock may have been acquired just before the deadline.
+        let deadline = deadline.map(|deadline| deadline.max(clock::now() + context.settings.command_timeout));
+        let renew = async {
+            let mut retry = 0;
+            loop {
+                match all.confirm().await {
+                    Err(error) if error.is_temporary() => context.back_off(retry).await,
+                    result => return result.map(drop),
+                }
+                retry += 1;
+            }
+        };
+        until(deadline, renew).await.unwrap_or_else(|| {
+            let message = "the server did not confirm the locks in time";
+            Err(Error::new(ErrorKind::TimedOut, message)
+                .with_lock(self.locks[0].name())
+                .with_may_have_run(true))
+        })
     }
 }
 

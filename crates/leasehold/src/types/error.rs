@@ -30,7 +30,7 @@ pub enum ErrorKind {
     QueueFull,
     /// The client was closed.
     Closed,
-    /// The hold is lost. Stop the protected work.
+    /// The hold is lost. Stop the protected work. At a [barrier](crate::Barrier::wait), the party's place is lost.
     Lost,
     /// The server sent a reply that this version does not understand.
     Protocol,
@@ -163,7 +163,11 @@ impl Error {
     }
 
     pub(crate) fn lost(reason: LostReason) -> Self {
-        let mut error = Self::new(ErrorKind::Lost, format!("the lock was lost: {reason}"));
+        Self::lost_with(reason, format!("the lock was lost: {reason}"))
+    }
+
+    pub(crate) fn lost_with(reason: LostReason, message: impl Into<String>) -> Self {
+        let mut error = Self::new(ErrorKind::Lost, message);
         error.0.lost = Some(reason);
         error
     }

@@ -46,7 +46,8 @@ pub(crate) enum AcquireReply {
     Busy(Busy),
     /// The lock is held, and the queue has reached `max_waiters`. The owner did not join it.
     QueueFull(Busy),
-    /// The owner has a tombstone, so it can never hold the lock.
+    /// The owner has a tombstone, so it can never hold the lock. At a barrier, the server no longer knows whether the
+    /// owner has passed.
     OwnerEnded,
 }
 

@@ -47,6 +47,19 @@ pub(crate) struct Acquire<'a> {
     pub(crate) max_waiters: u32,
     /// The label, host and process that other clients see. Starts with a letter, and has at most 64 bytes.
     pub(crate) holder_info: &'a str,
+    pub(crate) last_contact: LastContact,
+}
+
+/// Since when a waiter at a latch or barrier may have missed its release.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum LastContact {
+    /// No earlier request can have queued the waiter.
+    #[default]
+    None,
+    /// The waiter was still queued at this server time, in microseconds.
+    QueuedAt(u64),
+    /// A request that may have queued the waiter was sent this long ago, and no reply has reported a ticket.
+    Unanswered(Duration),
 }
 
 /// What an acquisition does if the lock is held.

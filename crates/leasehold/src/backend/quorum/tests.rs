@@ -61,6 +61,7 @@ impl Fixture {
             claim_lease: LEASE,
             mode,
             max_recheck_delay: LEASE,
+            last_contact: crate::backend::api::LastContact::None,
             max_waiters: 0,
             holder_info: "wtest",
         };

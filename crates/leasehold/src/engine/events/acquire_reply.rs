@@ -7,8 +7,10 @@ use tracing::{debug, trace};
 
 use super::grant;
 use super::timers::{self, MIN_INTERVAL, RecheckPolicy};
-use crate::backend::api::{Acquire, AcquireReply, BackendError, BackendErrorKind, Call, Mode, Reply};
-use crate::base::{Moment, OwnerId, clock};
+use crate::backend::api::{
+    Acquire, AcquireReply, BackendError, BackendErrorKind, Call, LastContact, Mode, Reply,
+};
+use crate::base::{Kind, Moment, OwnerId, clock};
 use crate::engine::context::Context;
 use crate::engine::state::{ReleaseJob, Spec, Stage, Table, Win};
 use crate::lease::{self, Anchor, GrantSource, GrantedLease, RunId};
@@ -35,6 +37,7 @@ pub(crate) struct AcquireCall {
     /// The server process that will reply, or an earlier one whose grants have expired.
     run_id: Option<RunId>,
     was_queued: bool,
+    last_contact: LastContact,
 }
 
 impl AcquireCall {
@@ -43,13 +46,14 @@ impl AcquireCall {
     pub(crate) fn begin(context: &Context, owner: OwnerId, purpose: Purpose) -> Option<Self> {
         let mut table = context.table();
         let pending = table.pending(owner.count).filter(|pending| pending.is_idle())?;
-        let first_sent = pending.begin_request(clock::now());
+        let now = clock::now();
+        let (first_sent, last_contact) = (pending.begin_request(now), pending.last_contact(now));
         pending.is_recheck = purpose == Purpose::Recheck;
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
         let (spec, was_queued) = (pending.spec.clone(), pending.queued);
         let liveness_interval = RecheckPolicy::of(context, &table, &spec.keys).liveness_interval();
         let run_id = context.backend.status(&spec.keys).run_id;
-        Some(Self { owner, spec, mode, liveness_interval, first_sent, run_id, was_queued })
+        Some(Self { owner, spec, mode, liveness_interval, first_sent, run_id, was_queued, last_contact })
     }
 
     pub(crate) fn send<'a>(&'a self, context: &'a Context) -> Call<'a, Reply<AcquireReply>> {
@@ -64,6 +68,7 @@ impl AcquireCall {
             max_recheck_delay: self.liveness_interval,
             max_waiters: spec.max_waiters,
             holder_info: &spec.holder_info,
+            last_contact: self.last_contact,
         };
         context.backend.acquire(request, context.settings.command_timeout)
     }
@@ -73,7 +78,8 @@ impl AcquireCall {
         let (keys, owner) = (&self.spec.keys, self.owner.count);
         let mut table = context.table();
         let is_pending = table.pending(owner).is_some();
-        let queue_lost = self.was_queued && result.as_ref().is_ok_and(|reply| shows_lost_queue(&reply.body));
+        let queue_lost =
+            self.was_queued && result.as_ref().is_ok_and(|reply| shows_lost_queue(&reply.body, keys.kind()));
         let mut is_stale = false;
         if let Some(lock) = table.waiters.get_mut(keys) {
             is_stale = lock.missed_push_since(self.first_sent);
@@ -131,6 +137,9 @@ impl AcquireCall {
                     .wants_busy
                     .then(|| Box::new(Busy { place: Some(position + 1), ..contention.clone() }));
                 table.set_ticket(owner, *ticket);
+                if keys.kind() == Kind::Barrier {
+                    table.confirm_queued(keys, owner, reply.at.0);
+                }
                 let delay = if is_stale {
                     MIN_INTERVAL
                 } else {
@@ -203,8 +212,12 @@ impl AcquireCall {
 
 /// Whether the reply to a queued owner shows that the server has lost the queue, or that the owner's grant was
 /// missed. Either may affect the client's other waiters too. A normal hand-over is still unclaimed.
-fn shows_lost_queue(reply: &AcquireReply) -> bool {
-    matches!(reply, AcquireReply::Queued { requeued: true, .. } | AcquireReply::Held { unclaimed: false, .. })
+fn shows_lost_queue(reply: &AcquireReply, kind: Kind) -> bool {
+    match reply {
+        AcquireReply::Queued { requeued: true, .. } | AcquireReply::Held { unclaimed: false, .. } => true,
+        AcquireReply::OwnerEnded => kind == Kind::Barrier,
+        _ => false,
+    }
 }
 
 /// Returns an error message if the key holds foreign data that is not worth waiting for: a value that is not a

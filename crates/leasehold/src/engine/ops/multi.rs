@@ -1,4 +1,4 @@
-//! Acquires several locks with one script: all of them or none.
+//! Acquires several locks with one script, or starts their terms together after separate acquisitions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -85,6 +85,19 @@ pub(crate) async fn try_acquire_all(
         context.back_off(retry).await;
         retry += 1;
     }
+}
+
+/// Gives holds that were acquired on [provisional](Spec::provisional) terms the lease kind and limit of `spec`, from
+/// now. The caller must have just renewed them if the lease is fixed.
+pub(crate) fn start_terms<'a>(context: &Context, records: impl Iterator<Item = &'a Record>, spec: &Spec) {
+    let limit = spec.limit(clock::now());
+    for record in records {
+        context.table().update_hold(record.owner.count, |hold| {
+            hold.schedule.set_kind(spec.lease_kind);
+            record.set_limit(limit);
+        });
+    }
+    context.wake_renewal.notify_one();
 }
 
 /// Starts all holds or none. The inner error means that the reply came too late, which is worth a retry.

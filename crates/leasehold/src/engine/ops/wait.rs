@@ -15,6 +15,7 @@ use super::claim::accept_win;
 use super::release::send_release;
 use super::retry::may_retry;
 use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::base::{Kind, LostReason};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::Purpose;
 use crate::engine::state::{Record, ReleaseJob, ServerResidue, Spec, Stage, Win};
@@ -97,6 +98,7 @@ pub(crate) async fn wait_until_free(
     if spec.share.count == 0 && acquisition.last_error().is_none() && check_turn(&acquisition).await? {
         return Ok(true);
     }
+    fail_if_forgotten(&acquisition, &acquisition.stage())?;
     match acquisition.last_error() {
         Some(error) => Err(acquisition.error(error)),
         None if acquisition.with_pending(|pending| pending.queued || pending.busy.is_some())? => Ok(false),
@@ -225,6 +227,7 @@ fn next_stage(
 
 /// Prepares the acquisition for another request, or returns the error that ends the wait.
 async fn recover(acquisition: &mut Acquisition<'_>, stage: Stage, retry: &mut u32) -> Result<(), Error> {
+    fail_if_forgotten(acquisition, &stage)?;
     match stage {
         Stage::Failed(error) => {
             if error.kind == BackendErrorKind::Unacknowledged {
@@ -242,6 +245,16 @@ async fn recover(acquisition: &mut Acquisition<'_>, stage: Stage, retry: &mut u3
         Stage::Closed => Err(acquisition.closed_error()),
         Stage::Tombstoned | Stage::Waiting | Stage::Won(_) => acquisition.restart(),
     }
+}
+
+/// Fails for a barrier party that may or may not have passed. If it queued again, it could count towards two groups.
+fn fail_if_forgotten(acquisition: &Acquisition<'_>, stage: &Stage) -> Result<(), Error> {
+    if !matches!(stage, Stage::Tombstoned) || acquisition.spec.keys.kind() != Kind::Barrier {
+        return Ok(());
+    }
+    let message =
+        "this party was out of contact with the server for too long to learn whether the barrier opened";
+    Err(acquisition.annotate(Error::lost_with(LostReason::Unreachable, message).with_may_have_run(true)))
 }
 
 /// Sleeps before a retry. Fails if the error is permanent or the client is closed meanwhile.

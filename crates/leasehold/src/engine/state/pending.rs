@@ -5,7 +5,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use super::spec::Spec;
-use crate::backend::api::{BackendError, Ticket};
+use crate::backend::api::{BackendError, LastContact, Ticket};
 use crate::base::Moment;
 use crate::lease::GrantedLease;
 use crate::types::Busy;
@@ -27,6 +27,10 @@ pub(crate) struct PendingAcquire {
     first_sent: Option<Moment>,
     /// The server reported the owner as queued, and no grant has arrived since.
     pub(crate) queued: bool,
+    /// The latest server time at which a barrier party is known to have been queued, or zero.
+    pub(crate) queued_at: u64,
+    /// When the first request with an unknown outcome was sent, or [`Moment::NEVER`].
+    unanswered_since: Moment,
     /// The token of the latest grant, used to ignore duplicate messages.
     pub(crate) granted_token: Option<u64>,
     pub(crate) waker: Option<Waker>,
@@ -58,7 +62,8 @@ pub(crate) enum Stage {
     Won(Win),
     /// A request failed, and the recheck task will not retry it.
     Failed(BackendError),
-    /// The server has a tombstone for this owner, so it can never acquire the lock.
+    /// The server has a tombstone for this owner, so it can never acquire the lock. At a barrier, the server no longer
+    /// knows whether the owner has passed.
     Tombstoned,
     /// The key holds foreign data that is not worth waiting for. Contains the error message.
     Foreign(&'static str),
@@ -88,6 +93,8 @@ impl PendingAcquire {
             residue: ServerResidue::None,
             first_sent: None,
             queued: false,
+            queued_at: 0,
+            unanswered_since: Moment::NEVER,
             granted_token: None,
             waker: None,
             busy: None,
@@ -125,6 +132,7 @@ impl PendingAcquire {
         self.in_flight -= 1;
         if error.is_some_and(|error| error.may_have_run) {
             self.residue = ServerResidue::Unknown;
+            self.unanswered_since = self.unanswered_since.min(self.first_sent.unwrap_or(Moment::NEVER));
         } else if self.in_flight == 0 {
             self.first_sent = None;
         }
@@ -139,6 +147,17 @@ impl PendingAcquire {
     pub(crate) fn wrote_nothing(&mut self) {
         if self.in_flight == 0 && self.ticket.is_none() && self.residue == ServerResidue::Known {
             self.residue = ServerResidue::None;
+        }
+    }
+
+    /// Returns since when this owner may have missed its release from a latch or barrier.
+    pub(crate) fn last_contact(&self, now: Moment) -> LastContact {
+        if self.queued_at > 0 {
+            LastContact::QueuedAt(self.queued_at)
+        } else if self.spec.share.count == 0 && self.ticket.is_none() && self.unanswered_since <= now {
+            LastContact::Unanswered(now.since(self.unanswered_since))
+        } else {
+            LastContact::None
         }
     }
 

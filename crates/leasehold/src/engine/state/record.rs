@@ -25,8 +25,6 @@ pub(crate) struct Record {
     pub(crate) class: Class,
     pub(crate) acquired_at: Moment,
     pub(crate) min_hold: Duration,
-    /// When `max_hold` ends the hold, even if it is still being renewed.
-    pub(super) limit: Moment,
     pub(super) holder: HolderKey,
     status: Mutex<Status>,
     /// Created on first use, since most holds are never observed.
@@ -39,6 +37,8 @@ struct Status {
     /// The sequence number of the fencing token.
     sequence: u64,
     deadline: Moment,
+    /// When `max_hold` ends the hold, even if it is still being renewed.
+    limit: Moment,
     renewal_failed: bool,
     guards: u32,
     share: u64,
@@ -88,12 +88,12 @@ impl Record {
             class: spec.class.clone(),
             acquired_at: now,
             min_hold: spec.min_hold,
-            limit: spec.max_hold.map_or(Moment::NEVER, |max_hold| now + max_hold),
             holder: HolderKey::current(&spec.keys),
             status: Mutex::new(Status {
                 phase: Phase::Safe,
                 sequence,
                 deadline,
+                limit: spec.limit(now),
                 renewal_failed: false,
                 guards: 1,
                 share: spec.share.count,
@@ -123,9 +123,18 @@ impl Record {
         self.status.lock().deadline
     }
 
+    pub(super) fn limit(&self) -> Moment {
+        self.status.lock().limit
+    }
+
+    /// Must be called within `Table::update_hold`, because the limit determines when the hold is due.
+    pub(crate) fn set_limit(&self, limit: Moment) {
+        self.status.lock().limit = limit;
+    }
+
     /// Returns how long the hold lasts if it is not renewed.
     pub(crate) fn remaining(&self, now: Moment) -> Duration {
-        self.deadline().min(self.limit).since(now)
+        self.deadline().min(self.limit()).since(now)
     }
 
     pub(crate) fn share(&self) -> u64 {
@@ -174,7 +183,7 @@ impl Record {
 
     /// Returns the reason to report if the hold has reached `max_hold` or its deadline.
     pub(crate) fn expired(&self, now: Moment) -> Option<LostReason> {
-        if now >= self.limit {
+        if now >= self.limit() {
             return Some(LostReason::MaxHold);
         }
         (now >= self.deadline()).then(|| self.expiry_reason())

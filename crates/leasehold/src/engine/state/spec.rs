@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::backend::api::{Claim, Share};
-use crate::base::{Class, Keys, OwnerId};
+use crate::base::{Class, Keys, Moment, OwnerId};
 use crate::lease::LeaseKind;
 
 /// Which lock to acquire, and on what terms.
@@ -39,6 +39,23 @@ impl Spec {
             confirm_first: false,
             holder_info,
             class: Class::default(),
+        }
+    }
+
+    /// Returns when `max_hold` ends a hold that starts at `now`.
+    pub(crate) fn limit(&self, now: Moment) -> Moment {
+        self.max_hold.map_or(Moment::NEVER, |max_hold| now + max_hold)
+    }
+
+    /// Returns the terms for a lock that a multi-lock holds while it acquires others: the lease is renewed, and there
+    /// is no limit.
+    pub(crate) fn provisional(&self) -> Self {
+        Self {
+            lease_kind: LeaseKind::Renewed,
+            max_hold: None,
+            // A claim in the background would extend the lease after it has become fixed.
+            confirm_first: self.confirm_first || self.lease_kind == LeaseKind::Fixed,
+            ..self.clone()
         }
     }
 

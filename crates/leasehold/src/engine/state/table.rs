@@ -10,7 +10,7 @@ use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spec::Spec;
 use super::tracked::Tracked;
-use super::waiters::{Waiters, position};
+use super::waiters::{AwaitedLock, Waiters, position};
 use crate::backend::api::{Renew, Ticket};
 use crate::base::{Keys, Kind, LostReason, Moment, metrics};
 use crate::lease::{self, Schedule, Step};
@@ -36,7 +36,7 @@ pub(crate) struct Hold {
 
 impl Hold {
     fn wake_at(&self) -> Moment {
-        self.schedule.wake_at().min(self.record.limit)
+        self.schedule.wake_at().min(self.record.limit())
     }
 }
 
@@ -126,6 +126,19 @@ impl Table {
 
     pub(crate) fn set_ticket(&mut self, owner: u64, ticket: Ticket) {
         self.update_pending(owner, |pending| pending.ticket = Some(ticket));
+    }
+
+    /// Records that a barrier party was queued at the server's `time`. Only the client's first party is rechecked, but
+    /// parties pass in ticket order, so none of the others has passed either.
+    pub(crate) fn confirm_queued(&mut self, keys: &Keys, owner: u64, time: u64) {
+        let lock = self.waiters.get(keys).filter(|lock| lock.waiting().next() == Some(owner));
+        for owner in lock.into_iter().flat_map(AwaitedLock::waiting).chain([owner]) {
+            if let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner)
+                && pending.ticket.is_some()
+            {
+                pending.queued_at = time;
+            }
+        }
     }
 
     /// Changes a pending owner's stage or ticket, and updates its position among the lock's waiters.
@@ -281,7 +294,7 @@ impl Table {
 fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked, due: &mut Due) {
     let Hold { record, schedule, .. } = hold;
     match schedule.step(now) {
-        _ if now >= record.limit => due.expired.push((record.clone(), LostReason::MaxHold)),
+        _ if now >= record.limit() => due.expired.push((record.clone(), LostReason::MaxHold)),
         Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
         Step::Renew | Step::Wait(_) => {

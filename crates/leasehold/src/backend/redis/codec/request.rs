@@ -9,7 +9,8 @@ use uuid::Uuid;
 use super::args::{Arg, Args, millis};
 use super::{channel, cluster};
 use crate::backend::api::{
-    Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, Mode, RaiseToken, Release, Renew, Target, Vote,
+    Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, LastContact, Mode, RaiseToken, Release, Renew,
+    Target, Vote,
 };
 use crate::base::{Keys, Kind, OwnerId};
 use crate::lease::RunId;
@@ -118,7 +119,14 @@ impl Encoder {
         let args = args.arg(request.holder_info).arg(&*slow_path);
         match request.keys.kind() {
             Kind::Lock => args,
-            kind => args.arg(kind.letter()).arg(request.share.count).arg(request.share.capacity),
+            kind => {
+                let args = args.arg(kind.letter()).arg(request.share.count).arg(request.share.capacity);
+                match request.last_contact {
+                    LastContact::None => args,
+                    LastContact::QueuedAt(time) => args.arg("queued").arg(time),
+                    LastContact::Unanswered(age) => args.arg("unanswered").arg(age),
+                }
+            }
         }
     }
 

@@ -197,6 +197,7 @@ fn acquire_request(keys: &Keys, owner: OwnerId, mode: Mode) -> Acquire<'_> {
         claim_lease: CLAIM,
         mode,
         max_recheck_delay: LEASE,
+        last_contact: crate::backend::api::LastContact::None,
         max_waiters: 0,
         holder_info: "wtest",
     }

@@ -103,6 +103,7 @@ fn attempt(keys: &Keys) -> Acquire<'_> {
         claim_lease: LEASE,
         mode: Mode::Try,
         max_recheck_delay: LEASE,
+        last_contact: crate::backend::api::LastContact::None,
         max_waiters: 0,
         holder_info: "p1@host/",
     }

@@ -18,6 +18,7 @@ fn acquire_encodes_every_field() {
         claim_lease: Duration::from_secs(2),
         mode: Mode::Wait(Some(Ticket(5))),
         max_recheck_delay: Duration::from_secs(3),
+        last_contact: crate::backend::api::LastContact::None,
         max_waiters: 4,
         holder_info: "p1@a/",
     };

@@ -61,16 +61,21 @@ local function store_grants(ctx, outcome)
 end
 
 -- Reads the calling client's `mailbox` and removes the grants that were claimed or have expired. The others stay in
--- case the reply is lost, those without a hold for three recheck intervals. `has_record` is false if the name is used
--- by another kind. Returns the grants to the client's other owners, and whether the calling owner has passed its latch
--- or barrier.
+-- case the reply is lost, those without a hold for three recheck intervals, which keeps the mailbox short. A barrier
+-- party gets a mark for the rest of its minute. `has_record` is false if the name is used by another kind. Returns the
+-- grants to the client's other owners, and whether the calling owner has passed its latch or barrier.
 local function read_mailbox(ctx, request, mailbox, has_record)
-  local grants, kept, passed = {}, {}, false
+  local grants, kept, marks, passed = {}, {}, {}, false
   for owner, token_str, expires_str in string.gmatch(mailbox, '(%S+) (%d+) (%d+)') do
     local expires = tonumber(expires_str)
     local valid = expires > ctx.now
     if token_str == '0' then
-      expires = math.min(expires, ctx.now + request.check_max * 3000)
+      local shortened = ctx.now + request.check_max * 3000
+      if ctx.kind == 'b' and shortened < expires then
+        marks[#marks + 1] = 'o:' .. owner
+        marks[#marks + 1] = expires_str
+      end
+      expires = math.min(expires, shortened)
     elseif valid then
       local hold = has_record and parse_hold(redis.call('HGET', ctx.name, owner))
       valid = hold and hold.state == 'g' and hold.token == token_str
@@ -86,6 +91,8 @@ local function read_mailbox(ctx, request, mailbox, has_record)
   end
   -- Lets a full server accept the HSET.
   require_writable(ctx.name)
+  -- The chunks have an even size, so they keep each field with its value.
+  call_in_chunks('HSET', ctx.waiters, marks)
   if #kept > 0 then
     redis.call('HSET', ctx.waiters, 'm:' .. ctx.client, table.concat(kept))
   else

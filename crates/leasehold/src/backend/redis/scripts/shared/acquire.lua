@@ -3,16 +3,22 @@
 -- KEYS  name, fence, queue, waiters, size
 -- ARGV  the five arguments of lock/acquire.lua, then kind, share, capacity (as this client knows it)
 --       The share is 0 for a latch or barrier. The capacity of a barrier is its number of parties.
+--       A latch or barrier waiter that may have been queued before adds one of:
+--         queued <us>      when it was last known to be in the queue
+--         unanswered <ms>  how long ago it sent a request whose reply was lost, if it has no ticket
 -- Replies
 --   The same list replies as lock/acquire.lua. All but `kind` have two more fields after `now`:
 --     more    1 if the client should run a release, because more waiters can be served
 --     grants  the grants to other owners of this client (see lib/shared_grants.lua)
 --   The state in HOLDER is `several` if the holders were not read.
+--   `void` is also the reply to a barrier party that may have passed so long ago that its mark has expired.
 -- First write
 --   As in lock/acquire.lua, unless the script first purges expired holds or reads a mailbox.
 local name, queue, waiters = KEYS[1], KEYS[3], KEYS[4]
 local owner, lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
 local kind, share, requested_capacity = ARGV[6], tonumber(ARGV[7]), ARGV[8]
+local queued_at = ARGV[9] == 'queued' and tonumber(ARGV[10])
+local unanswered_for = ARGV[9] == 'unanswered' and tonumber(ARGV[10])
 
 --@include server_time parse_acquire new_context key_error require_writable ms_until format_int read_ticket
 --@include load_record parse_hold effective_capacity add_hold
@@ -51,6 +57,13 @@ elseif wrong_kind then
   return wrong_kind
 end
 
+-- The mark of a party that has passed lasts a minute. `unanswered_for` omits this request's time in transit.
+local mark_may_have_expired = (queued_at and now - queued_at >= 60000000) or (unanswered_for or 0) >= 50000
+if kind == 'b' and not queued_ticket and mark_may_have_expired then
+  require_writable(name)
+  return {'void', now, 0, grants}
+end
+
 local own_hold = parse_hold(redis.call('HGET', name, owner))
 if own_hold then
   --@include list_caller_grants new_outcome holds_if_few
@@ -61,8 +74,10 @@ end
 
 local capacity = effective_capacity(ctx, record, requested_capacity)
 local queued = redis.call('ZCARD', queue)
--- A ticket older than this latch belongs to an earlier latch of the same name, which has opened.
-local latch_opened = kind == 'l' and request.ticket and tonumber(request.ticket) < record.born
+-- A waiter that is older than this latch waited for an earlier latch of the same name, which has opened. The age of a
+-- waiter without a ticket is reduced by a tenth, because the client's clock may run faster.
+local arrived = request.ticket and tonumber(request.ticket) or unanswered_for and now - unanswered_for * 900
+local latch_opened = kind == 'l' and arrived and arrived < record.born
 if latch_opened or (queued == 0 and record.used + share <= capacity and kind ~= 'b') then
   if share > 0 then
     local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)

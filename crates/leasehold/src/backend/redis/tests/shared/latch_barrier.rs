@@ -208,3 +208,24 @@ async fn barrier_supports_more_clients_than_the_scan_limit() {
     }
     assert_eq!(admin_call(&mut admin, &["ZCARD", &keys.queue().concat()]).await.int(), 0);
 }
+
+/// The party may have completed a group with its first request, whose reply was lost.
+#[tokio::test]
+async fn party_without_a_ticket_is_refused_after_a_long_outage() {
+    use crate::backend::api::LastContact;
+
+    let server = TestServer::start().await;
+    let keys = keys(&server, "outage").of_kind(Kind::Barrier);
+    let mut client = Client::new(&server).await;
+    let owner = client.new_owner();
+    let resend = async |seconds| {
+        let last_contact = LastContact::Unanswered(Duration::from_secs(seconds));
+        let request =
+            Acquire { share: permits(0, 2), last_contact, ..acquire_request(&keys, owner, Mode::Wait(None)) };
+        client.server.acquire(request, TIMEOUT).await.unwrap().body
+    };
+    assert!(matches!(resend(60).await, AcquireReply::OwnerEnded));
+    assert_eq!(client.snapshot(&keys).await.waiters(), 0);
+    assert!(matches!(resend(20).await, AcquireReply::Queued { .. }));
+    assert!(matches!(resend(60).await, AcquireReply::Queued { .. }), "a queued party has not passed");
+}
