@@ -63,7 +63,7 @@ async fn multi_lock_leaves_the_terms_of_a_reentered_hold() {
     let client = client(&server).await;
     let outer = acquire_free(&client.lock("a").unwrap()).await;
     let all = client.all(["a", "b"]).unwrap().max_hold(LIMIT).unwrap();
-    let guard = outer.scope(acquire_after(&server, &all, Duration::ZERO)).await;
+    let guard = outer.scope(Box::pin(acquire_after(&server, &all, Duration::ZERO))).await;
     assert!(guard.remaining() <= LIMIT);
     assert!(outer.remaining() > LIMIT);
 }

@@ -31,7 +31,6 @@ const HARMLESS: [Signal; 4] = [Signal::SIGCHLD, Signal::SIGCONT, Signal::SIGURG,
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// The signals that this process has blocked in order to read them.
-#[derive(Clone, Copy)]
 pub(crate) struct BlockedSignals {
     set: SigSet,
     ignored: u64,

@@ -75,9 +75,8 @@ impl Layout {
                         }
                     }
                     Some((option, rest)) if option.get_id() == "wait" => {
-                        if is_time(rest, true) {
-                            layout.attached_time = Some((index, current.len() - rest.len()));
-                        }
+                        let attached = is_time(rest, true).then(|| (index, current.len() - rest.len()));
+                        layout.attached_time = attached.or(layout.attached_time);
                     }
                     Some((option, rest)) => {
                         has_line |= option.get_short() == Some('c');

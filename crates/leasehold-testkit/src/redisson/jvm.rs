@@ -114,7 +114,7 @@ impl Jvm {
             match tokio::time::timeout(scale_timeout(TIMEOUT), receiver).await {
                 Ok(Ok(reply)) => reply,
                 Ok(Err(_)) => panic!("the Java process exited during {operation}"),
-                Err(_) => panic!("{operation} did not return in Java"),
+                Err(elapsed) => panic!("{operation} did not return in Java: {elapsed}"),
             }
         }
     }
