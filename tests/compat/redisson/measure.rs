@@ -41,7 +41,7 @@ async fn measure(fleet: &Fleet, topology: &str) {
         let (start, end) = (*start.get().unwrap(), Instant::now());
         for (library, count, turns) in [("leasehold", contenders.0, rust), ("Redisson", contenders.1, java)] {
             let gap = longest_gap(start, &turns, end);
-            println!("{label}: {count} of 4 in {library}: {} turns, at most {gap:.0?} apart", turns.len());
+            println!("{label}: {count} of 4 in {library}: {} turns, at most {gap:.1?} apart", turns.len());
         }
     }
 }

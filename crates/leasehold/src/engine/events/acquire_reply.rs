@@ -146,10 +146,13 @@ impl AcquireCall {
                     let remaining = timers::time_until_free(keys, contention.remaining);
                     RecheckPolicy::of(context, table, keys).delay(remaining, *position == 0, &context.rng)
                 };
-                if let Some(lock) = table.waiters.get_mut(keys) {
+                let in_burst = table.waiters.get_mut(keys).is_some_and(|lock| {
                     lock.is_foreign = contention.is_foreign();
-                }
-                let delay = if contention.is_foreign() {
+                    lock.is_foreign && *position == 0 && lock.lost_races.continue_burst(clock::now())
+                });
+                let delay = if in_burst {
+                    Duration::ZERO
+                } else if contention.is_foreign() {
                     delay.min(timers::foreign_interval(context, keys, *position == 0))
                 } else {
                     delay

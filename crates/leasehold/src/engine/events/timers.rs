@@ -98,8 +98,9 @@ pub(super) fn foreign_interval(context: &Context, keys: &Keys, first_in_queue: b
 
 /// Rechecks a lock at once if it is awaited and another library has changed it.
 pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys) {
-    if table.waiters.get(keys).is_some_and(|lock| lock.is_foreign) {
+    if let Some(lock) = table.waiters.get_mut(keys).filter(|lock| lock.is_foreign) {
         let now = clock::now();
+        lock.lost_races.record_change(now);
         // A reply that is still on its way may predate the change, and must not postpone the recheck.
         table.waiters.missed_push(keys, now);
         if table.waiters.recheck_by(keys, now) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use super::lost_races::LostRaces;
 use crate::backend::api::Ticket;
 use crate::base::{Keys, Kind, Moment};
 use crate::lease::Anchors;
@@ -29,6 +30,7 @@ pub(crate) struct AwaitedLock {
     pub(crate) queue_uncertain: bool,
     /// Whether another library held the lock at the last reply.
     pub(crate) is_foreign: bool,
+    pub(crate) lost_races: LostRaces,
     recheck_at: Option<Moment>,
     /// When this client's latest release of the lock was answered.
     pub(crate) released_at: Moment,

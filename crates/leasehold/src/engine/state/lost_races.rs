@@ -1,0 +1,76 @@
+//! Detects that a waiter keeps losing a lock to another library's clients.
+//!
+//! A Redisson thread that locks again right after its unlock leaves the lock free for one round trip. A waiter that
+//! reacts to the unlock can be too late every time, but a request that is already on its way is not.
+
+use std::time::Duration;
+
+use crate::base::Moment;
+
+/// Changes that are further apart are renewals or long holds, whose end a burst would rarely meet.
+const MAX_PAUSE: Duration = Duration::from_millis(250);
+
+/// How long the lock must keep changing before each burst.
+const PATIENCE: Duration = Duration::from_millis(200);
+
+/// A burst ends after this time or this many requests.
+const BURST: Duration = Duration::from_millis(100);
+const BURST_REQUESTS: u32 = 500;
+
+#[derive(Debug, Default)]
+pub(crate) struct LostRaces {
+    /// When the current series of changes began, or the last burst ended.
+    since: Moment,
+    last_change: Option<Moment>,
+    requests_left: u32,
+}
+
+impl LostRaces {
+    /// Records that another library has changed the lock.
+    pub(crate) fn record_change(&mut self, now: Moment) {
+        if self.last_change.replace(now).is_none_or(|last| now.since(last) > MAX_PAUSE) {
+            (self.since, self.requests_left) = (now, 0);
+        } else if now.since(self.since) >= PATIENCE {
+            (self.since, self.requests_left) = (now + BURST, BURST_REQUESTS);
+        }
+    }
+
+    /// Returns whether to send the next request without a pause, and counts it.
+    pub(crate) fn continue_burst(&mut self, now: Moment) -> bool {
+        let continues = now < self.since && self.requests_left > 0;
+        self.requests_left -= u32::from(continues);
+        continues
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the milliseconds of two seconds in which a request is sent without a pause.
+    fn bursts(change_every: u64) -> Vec<u64> {
+        let mut races = LostRaces::default();
+        let in_burst = |millis: &u64| {
+            let now = Moment::from_micros(millis * 1000);
+            if millis.is_multiple_of(change_every) {
+                races.record_change(now);
+            }
+            races.continue_burst(now)
+        };
+        (0..2000).filter(in_burst).collect()
+    }
+
+    #[test]
+    fn only_a_series_of_quick_changes_starts_bursts() {
+        assert!(bursts(20).into_iter().eq((0..2000).filter(|millis| millis % 300 >= 200)));
+        assert!(bursts(300).is_empty());
+    }
+
+    #[test]
+    fn a_burst_has_a_limited_number_of_requests() {
+        let (mut races, later) = (LostRaces::default(), Moment::default() + PATIENCE);
+        races.record_change(Moment::default());
+        races.record_change(later);
+        assert_eq!((0..1000).filter(|_| races.continue_burst(later)).count(), 500);
+    }
+}
