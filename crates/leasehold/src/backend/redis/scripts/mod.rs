@@ -28,24 +28,24 @@ pub(super) struct Script {
 
 /// The scripts that exist once for exclusive locks and once for the shared kinds.
 pub(super) struct HoldScripts {
-    pub(super) acquire: Script,
-    pub(super) claim: Script,
-    pub(super) renew: Script,
-    pub(super) release: Script,
-    pub(super) raise: Script,
+    pub(super) acquire: LazyLock<Script>,
+    pub(super) claim: LazyLock<Script>,
+    pub(super) renew: LazyLock<Script>,
+    pub(super) release: LazyLock<Script>,
+    pub(super) raise: LazyLock<Script>,
 }
 
 pub(super) struct Scripts {
     lock: HoldScripts,
     shared: HoldScripts,
-    pub(super) batch: Script,
-    pub(super) acquire_all: Script,
-    pub(super) vote: Script,
-    pub(super) unvote: Script,
-    pub(super) adopt: Script,
-    pub(super) change: Script,
-    pub(super) inspect: Script,
-    pub(super) inspect_shared: Script,
+    pub(super) batch: LazyLock<Script>,
+    pub(super) acquire_all: LazyLock<Script>,
+    pub(super) vote: LazyLock<Script>,
+    pub(super) unvote: LazyLock<Script>,
+    pub(super) adopt: LazyLock<Script>,
+    pub(super) change: LazyLock<Script>,
+    pub(super) inspect: LazyLock<Script>,
+    pub(super) inspect_shared: LazyLock<Script>,
 }
 
 impl Scripts {
@@ -54,34 +54,40 @@ impl Scripts {
     }
 }
 
-pub(super) static SCRIPTS: LazyLock<Scripts> = LazyLock::new(|| {
-    let library = Library::load();
-    let script = |name, source| Script::new(&library, name, source);
-    Scripts {
-        lock: HoldScripts {
-            acquire: script("take", include_str!("lock/acquire.lua")),
-            claim: script("claim", include_str!("lock/claim.lua")),
-            renew: script("renew", include_str!("lock/renew.lua")),
-            release: script("pass", include_str!("lock/release.lua")),
-            raise: script("raise", include_str!("lock/raise.lua")),
-        },
-        shared: HoldScripts {
-            acquire: script("take", include_str!("shared/acquire.lua")),
-            claim: script("claim", include_str!("shared/claim.lua")),
-            renew: script("renew", include_str!("shared/renew.lua")),
-            release: script("pass", include_str!("shared/release.lua")),
-            raise: script("raise", include_str!("shared/raise.lua")),
-        },
-        batch: script("gather", include_str!("lock/batch.lua")),
-        acquire_all: script("take_all", include_str!("lock/acquire_all.lua")),
-        vote: script("vote", include_str!("quorum/vote.lua")),
-        unvote: script("unvote", include_str!("quorum/unvote.lua")),
-        adopt: script("adopt", include_str!("lock/adopt.lua")),
-        change: script("change", include_str!("shared/change.lua")),
-        inspect: script("look", include_str!("lock/inspect.lua")),
-        inspect_shared: script("look", include_str!("shared/inspect.lua")),
-    }
-});
+/// Each script is assembled at its first use. Assembling all of them takes longer than a short-lived process needs
+/// to acquire and release a lock.
+macro_rules! script {
+    ($name:literal, $file:literal) => {
+        LazyLock::new(|| Script::new(&LIBRARY, $name, include_str!($file)))
+    };
+}
+
+static LIBRARY: LazyLock<Library> = LazyLock::new(Library::load);
+
+pub(super) static SCRIPTS: Scripts = Scripts {
+    lock: HoldScripts {
+        acquire: script!("take", "lock/acquire.lua"),
+        claim: script!("claim", "lock/claim.lua"),
+        renew: script!("renew", "lock/renew.lua"),
+        release: script!("pass", "lock/release.lua"),
+        raise: script!("raise", "lock/raise.lua"),
+    },
+    shared: HoldScripts {
+        acquire: script!("take", "shared/acquire.lua"),
+        claim: script!("claim", "shared/claim.lua"),
+        renew: script!("renew", "shared/renew.lua"),
+        release: script!("pass", "shared/release.lua"),
+        raise: script!("raise", "shared/raise.lua"),
+    },
+    batch: script!("gather", "lock/batch.lua"),
+    acquire_all: script!("take_all", "lock/acquire_all.lua"),
+    vote: script!("vote", "quorum/vote.lua"),
+    unvote: script!("unvote", "quorum/unvote.lua"),
+    adopt: script!("adopt", "lock/adopt.lua"),
+    change: script!("change", "shared/change.lua"),
+    inspect: script!("look", "lock/inspect.lua"),
+    inspect_shared: script!("look", "shared/inspect.lua"),
+};
 
 impl Script {
     fn new(library: &Library, name: &'static str, source: &str) -> Self {
