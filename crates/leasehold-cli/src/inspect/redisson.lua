@@ -5,7 +5,7 @@
 -- Reply waiters, followed by the mode and the other fields if the key may be a read-write lock
 local name, max_fields, max_bytes = KEYS[1], tonumber(ARGV[1]), tonumber(ARGV[2])
 
--- Returns nil if the command fails. Asking first keeps denials out of the server's ACL log.
+-- Returns nil if the command fails. Checking first keeps denials out of the server's ACL log.
 local function try(...)
   local known, allowed = pcall(redis.acl_check_cmd, ...)
   local reply = (known and allowed or not redis.acl_check_cmd) and redis.pcall(...)

@@ -13,7 +13,7 @@ use super::ipc::Status;
 use super::{process_tree, sys};
 use crate::clock::BootTime;
 
-/// How long leftover processes run before the user is told why the command has not exited.
+/// How long leftover processes run before a message explains why the command has not exited.
 const NOTICE_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) struct Leftovers {
@@ -90,7 +90,7 @@ impl Leftovers {
         self.notice_at.min(self.timeout_at)
     }
 
-    /// Returns `true`, once, when the user should be told about the wait.
+    /// Returns `true`, once, when the wait should be logged.
     pub(super) fn take_notice(&mut self, now: BootTime) -> bool {
         take_if_due(&mut self.notice_at, now)
     }

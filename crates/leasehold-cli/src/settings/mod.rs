@@ -199,7 +199,7 @@ impl Settings {
     }
 }
 
-/// An empty URL is usually a missing secret, and a lock on any other server would exclude nobody.
+/// An empty URL is usually a missing secret, and a lock on any other server would exclude no other job.
 fn empty_url(variable: &str) -> Failure {
     Failure::new(exit::CONFIG, format!("{variable} is empty; set it to the server's URL, or unset it"))
 }
