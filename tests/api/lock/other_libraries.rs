@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use fred::interfaces::ClientLike as _;
+use fred::types::{Builder, config::Config};
 use futures_util::future::join_all;
 use leasehold::{Client, ErrorKind, Holder, Outcome, QuorumClient};
+use leasehold_fencing::Issuer;
 use leasehold_testkit::{Admin, Server, eventually};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
 use leasehold_tests::{acquire_free, client, client_without_push, ms};
@@ -116,6 +119,50 @@ async fn release_leaves_the_lock_to_redisson_before_the_next_waiter() {
     let yielded_at: u64 =
         admin.call(&["HGET", &side_key(&server, "a", "waiters"), "y"]).await.text().parse().unwrap();
     assert!(acquired_at >= yielded_at + 50_000, "acquired {} µs after the release", acquired_at - yielded_at);
+}
+
+/// The first waiters may leave while Redisson holds the lock, and the last one must not sleep through the previous lease.
+#[tokio::test]
+async fn yield_is_announced_to_every_waiting_client() {
+    if skip_on(NOT_STANDALONE, "the stand-in subscribes on one server") {
+        return;
+    }
+    let server = Server::dedicated().await;
+    let (holder, first, last) =
+        (unrestricted_client(&server).await, client(&server).await, client(&server).await);
+    let _waiter = redisson_waiter(&server, &["a".into()]).await;
+    let lock = holder.lock("a").unwrap();
+    let guard = acquire_free(&lock).await;
+    let mut waiters = tokio::task::JoinSet::new();
+    for (queued, client) in (1..).zip(std::iter::repeat_n(&first, 9).chain([&last])) {
+        let waiting = client.lock("a").unwrap();
+        waiters.spawn(async move { waiting.acquire().await });
+        until_queued(&lock, queued).await;
+    }
+    let mut monitor = server.admin().await;
+    monitor.call(&["PSUBSCRIBE", &format!("{}push:*", server.prefix())]).await;
+    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+    for _ in [&first, &last] {
+        let message = timeout(TIMEOUT, monitor.next()).await.expect("each client gets a message");
+        assert!(message.array()[3].text().starts_with("r "), "{message:?}");
+    }
+}
+
+#[tokio::test]
+async fn issuer_and_lock_use_the_same_redisson_counter() {
+    if skip_on(NOT_STANDALONE, "the issuer has a plain connection") {
+        return;
+    }
+    let server = Server::start().await;
+    let client =
+        Client::builder(&server.admin_url()).prefix(server.prefix()).redisson().connect().await.unwrap();
+    let redis = Builder::from_config(Config::from_url(&server.admin_url()).unwrap()).build().unwrap();
+    redis.init().await.unwrap();
+    let issuer = Issuer::new(redis).redisson();
+    for name in ["a", "a:{b}", "{a}:queue"] {
+        let token = acquire_free(&client.lock(name).unwrap()).await.token();
+        assert_eq!(issuer.current(token.resource()).await.unwrap(), Some(token.sequence()), "{name}");
+    }
 }
 
 #[tokio::test]

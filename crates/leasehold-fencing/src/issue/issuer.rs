@@ -241,7 +241,7 @@ impl Issuer {
         let own = counter_key(resource)?;
         Ok(match (self.redisson, resource.contains('{')) {
             (false, _) => own,
-            (true, true) => format!("redisson_lock_token:{resource}"),
+            (true, true) => format!("redisson_lock_token:{}", crate::layout::record_key(resource)),
             (true, false) => format!("redisson_lock_token:{{{resource}}}"),
         })
     }

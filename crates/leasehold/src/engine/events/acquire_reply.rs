@@ -148,7 +148,7 @@ impl AcquireCall {
                 };
                 let in_burst = table.waiters.get_mut(keys).is_some_and(|lock| {
                     lock.is_foreign = contention.is_foreign();
-                    lock.is_foreign && *position == 0 && lock.lost_races.continue_burst(clock::now())
+                    lock.is_foreign && lock.lost_races.continue_burst(clock::now(), *position == 0)
                 });
                 let delay = if in_burst {
                     Duration::ZERO

@@ -17,27 +17,35 @@ const PATIENCE: Duration = Duration::from_millis(200);
 const BURST: Duration = Duration::from_millis(100);
 const BURST_REQUESTS: u32 = 500;
 
+/// A waiter that is not first in the queue joins only one in this many bursts. It cannot leave them all to the first,
+/// which may have crashed.
+const LATER_WAITER_PERIOD: u32 = 4;
+
 #[derive(Debug, Default)]
 pub(crate) struct LostRaces {
     /// When the current series of changes began, or the last burst ended.
     since: Moment,
     last_change: Option<Moment>,
     requests_left: u32,
+    /// The number of bursts in this series.
+    bursts: u32,
 }
 
 impl LostRaces {
     /// Records that another library has changed the lock.
     pub(crate) fn record_change(&mut self, now: Moment) {
         if self.last_change.replace(now).is_none_or(|last| now.since(last) > MAX_PAUSE) {
-            (self.since, self.requests_left) = (now, 0);
+            (self.since, self.requests_left, self.bursts) = (now, 0, 0);
         } else if now.since(self.since) >= PATIENCE {
             (self.since, self.requests_left) = (now + BURST, BURST_REQUESTS);
+            self.bursts = self.bursts.wrapping_add(1);
         }
     }
 
     /// Returns whether to send the next request without a pause, and counts it.
-    pub(crate) fn continue_burst(&mut self, now: Moment) -> bool {
-        let continues = now < self.since && self.requests_left > 0;
+    pub(crate) fn continue_burst(&mut self, now: Moment, first_in_queue: bool) -> bool {
+        let takes_part = first_in_queue || self.bursts.is_multiple_of(LATER_WAITER_PERIOD);
+        let continues = takes_part && now < self.since && self.requests_left > 0;
         self.requests_left -= u32::from(continues);
         continues
     }
@@ -48,22 +56,27 @@ mod tests {
     use super::*;
 
     /// Returns the milliseconds of two seconds in which a request is sent without a pause.
-    fn bursts(change_every: u64) -> Vec<u64> {
+    fn bursts(change_every: u64, first_in_queue: bool) -> Vec<u64> {
         let mut races = LostRaces::default();
         let in_burst = |millis: &u64| {
             let now = Moment::from_micros(millis * 1000);
             if millis.is_multiple_of(change_every) {
                 races.record_change(now);
             }
-            races.continue_burst(now)
+            races.continue_burst(now, first_in_queue)
         };
         (0..2000).filter(in_burst).collect()
     }
 
     #[test]
     fn only_a_series_of_quick_changes_starts_bursts() {
-        assert!(bursts(20).into_iter().eq((0..2000).filter(|millis| millis % 300 >= 200)));
-        assert!(bursts(300).is_empty());
+        assert!(bursts(20, true).into_iter().eq((0..2000).filter(|millis| millis % 300 >= 200)));
+        assert!(bursts(300, true).is_empty());
+    }
+
+    #[test]
+    fn a_later_waiter_joins_every_fourth_burst() {
+        assert!(bursts(20, false).into_iter().eq(1100..1200));
     }
 
     #[test]
@@ -71,6 +84,6 @@ mod tests {
         let (mut races, later) = (LostRaces::default(), Moment::default() + PATIENCE);
         races.record_change(Moment::default());
         races.record_change(later);
-        assert_eq!((0..1000).filter(|_| races.continue_burst(later)).count(), 500);
+        assert_eq!((0..1000).filter(|_| races.continue_burst(later, true)).count(), 500);
     }
 }

@@ -101,16 +101,16 @@ local function hand_over(ctx, caller)
   return grant
 end
 
--- Tells the clients of the next eight waiters to recheck in `delay` ms, when a resting lock becomes free. One would not
--- be enough, because it may cancel, crash or miss the message. The calling client learns the delay from its reply.
--- Returns a channel that was denied, or nil.
-local function announce_rest(ctx, delay)
+-- Tells the clients of the next `count` waiters, at most 512, to recheck in `delay` ms, when a rest or a yield ends. One
+-- would not be enough, because it may cancel, crash or miss the message. The calling client learns the delay from its
+-- reply. Returns a channel that was denied, or nil.
+local function announce_rest(ctx, delay, count)
   local waiter = find_next_waiter(ctx, new_client_cache(ctx, 512))
   if not waiter then
     return nil
   end
   local rank = redis.call('ZRANK', ctx.queue, waiter.owner)
-  local owners = redis.call('ZRANGE', ctx.queue, rank, rank + 7)
+  local owners = redis.call('ZRANGE', ctx.queue, rank, rank + count - 1)
   local cache, clients = classify_owners(ctx, owners)
   local notified, denied = {}, nil
   for i, client in ipairs(clients) do

@@ -120,18 +120,20 @@ if matches then
     redis.call('DEL', name)
   end
   local has_queue, broken = record_release(ctx, request)
+  local to_notify = 8
   if redisson_waits or ARGV[9] then
     --@include wake_redisson wake_fair_waiter start_yield
     -- They also need the message at the start of a rest, to read the new expiry.
     local woken = wake_redisson(redisson_channel(name), in_cluster) and redisson_waits
     woken = ARGV[9] and wake_fair_waiter(name, in_cluster) or woken
     if woken and delay == 0 and broken == '' then
-      delay = start_yield(ctx)
+      -- Redisson's release sends no grant, so every waiting client has to learn that it may be the holder.
+      delay, to_notify = start_yield(ctx), 512
     end
   end
   local result = {}
   if has_queue and delay > 0 then
-    broken = announce_rest(ctx, delay) or broken
+    broken = announce_rest(ctx, delay, to_notify) or broken
   elseif has_queue then
     result = hand_over(ctx, nil)
     broken = publish(result.channel, result.message) or broken
