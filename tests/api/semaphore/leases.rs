@@ -101,7 +101,7 @@ async fn twenty_thousand_abandoned_permits_are_reclaimed() {
     let all = acquired(pool.try_acquire_many(19_999).await.unwrap());
     assert!(pool.try_acquire().await.unwrap().is_busy());
     assert_eq!(pool.inspect().await.unwrap().holds().len(), 2);
-    assert_eq!(admin.call(&["HLEN", pool.name()]).await.int(), 5);
+    assert_eq!(admin.call(&["HLEN", pool.name()]).await.int(), 7, "two holds and five other fields");
     for guard in [kept, all] {
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }

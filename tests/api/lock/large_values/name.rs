@@ -130,6 +130,12 @@ async fn a_quorum_vote_does_not_read_a_large_value() {
     let servers = [Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     let (server, client) = (&servers[0], quorum_client(&servers).await);
     let mut admin = server.admin().await;
+    // `connect` returns once a majority is connected, which may not include this server.
+    leasehold_testkit::eventually("the first server votes", crate::lock::support::TIMEOUT, async || {
+        drop(client.lock("first").unwrap().try_acquire().await);
+        admin.call(&["EXISTS", &key(server, "leasehold:born")]).await.int() == 1
+    })
+    .await;
     let side_keys = [key(server, "leasehold:born"), side_key(server, "1", "fence")];
     let cases = side_keys.into_iter().map(|key| (key, Value::String));
     let names = VALUES.into_iter().enumerate().map(|(n, value)| (key(server, &(n + 2).to_string()), value));

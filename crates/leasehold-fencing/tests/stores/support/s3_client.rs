@@ -1,6 +1,7 @@
 //! S3 clients for the test server, and a proxy that changes or rejects their requests.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -34,9 +35,18 @@ impl Transport {
 #[async_trait::async_trait]
 impl HttpService for Transport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let response = self.0.request(request.map(Body::new)).await;
-        let (head, body) =
-            response.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?.into_parts();
+        // SeaweedFS occasionally fails a put with 500 under load, and S3 clients are expected to repeat it. The
+        // client's own retries are off, because they would also repeat the failures that tests inject.
+        let mut retries = 0;
+        let (head, body) = loop {
+            let response = self.0.request(request.clone().map(Body::new)).await;
+            let response = response.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?;
+            if response.status() != StatusCode::INTERNAL_SERVER_ERROR || retries == 5 {
+                break response.into_parts();
+            }
+            retries += 1;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        };
         let body = to_bytes(Body::new(body), usize::MAX).await;
         let body = body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
         Ok(HttpResponse::from_parts(head, body.into()))

@@ -17,7 +17,8 @@ async fn writes_metadata_and_expiry() {
 
     let hash = admin_call(&mut admin, &["HGETALL", keys.name()]).await.pairs();
     let value_of = |name: &str| hash.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone());
-    assert_eq!(hash.len(), 4);
+    assert_eq!(hash.len(), 5);
+    assert_eq!(value_of("mode").as_deref(), Some("leasehold"));
     assert_eq!(value_of(&owner.to_string()).as_deref(), Some("1"), "the field that Redisson uses");
     assert_eq!(value_of("owner"), Some(format!("o{owner}")));
     assert_eq!(value_of("f"), Some(format!("t{token} s{token} l30000")));

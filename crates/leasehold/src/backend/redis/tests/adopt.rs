@@ -29,7 +29,7 @@ async fn replaces_owner_token_and_lease_but_keeps_the_start_time() {
         (owner.to_string(), given, "wadopted"),
         "the start time is that of the giver's hold"
     );
-    assert_eq!(admin_call(&mut admin, &["HLEN", keys.name()]).await.int(), 4, "the giver's field is removed");
+    assert_eq!(admin_call(&mut admin, &["HLEN", keys.name()]).await.int(), 5, "the giver's field is removed");
     assert_eq!(a.renew(&keys, giver, LEASE).await.unwrap(), Ownership::NotHeld(Found::Other));
 
     // A repeated request returns the same hold and extends it again.

@@ -17,7 +17,8 @@ async fn each_hold_has_its_own_metadata_and_expiry() {
     hash.sort();
     let value_of = |name: &str| hash.iter().find(|(field, _)| field == name).unwrap().1.clone();
     let end = first + 30_000_000;
-    assert_eq!(hash.len(), 5);
+    assert_eq!(hash.len(), 6);
+    assert_eq!(value_of("mode"), "leasehold");
     assert_eq!(value_of("kind"), "leasehold:r");
     assert_eq!(value_of("used"), "u2");
     assert_eq!(value_of("first"), format!("e{end}"));
@@ -228,6 +229,6 @@ async fn raised_token_is_written_in_place() {
     assert!(
         matches!(client.renew(&keys, writer, LEASE).await, Ok(Ownership::Held { token, .. }) if token == mark + 1)
     );
-    assert_eq!(admin_call(&mut admin, &["HLEN", keys.name()]).await.int(), 4);
+    assert_eq!(admin_call(&mut admin, &["HLEN", keys.name()]).await.int(), 5);
     assert_all_expire(&server).await;
 }
