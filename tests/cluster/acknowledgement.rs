@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Ack, Client, ErrorKind, LostReason, Outcome, QuorumClient};
+use leasehold::{Ack, Client, ErrorKind, Guard, Lock, LostReason, Outcome, QuorumClient};
 use leasehold_testkit::{Cluster, Failover, Relay, Replicated, Sentinel, Server, eventually, stats};
 use leasehold_tests::kinds::KINDS;
 use leasehold_tests::{acquire_free, ms};
@@ -21,6 +21,11 @@ async fn acknowledged(url: &str, prefix: &str, ack: Ack) -> Client {
 fn assert_unacknowledged(error: &leasehold::Error) {
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
     assert!(error.to_string().contains("1 of 2 replicas acknowledged"), "{error}");
+}
+
+/// Acquires a free lock. Unlike a try, this repeats the request if a busy machine delays its acknowledgement.
+async fn acquire(lock: &Lock) -> Guard {
+    finish("the acquisition", lock.acquire()).await.unwrap()
 }
 
 #[tokio::test]
@@ -64,7 +69,7 @@ async fn a_frozen_replica_prevents_every_new_hold() {
     let client = acknowledged(&url, prefix, Ack::replicas(2).timeout(ms(200))).await;
     let unacknowledged = builder(&url, prefix).lease(LONG).connect().await.unwrap();
     let (handed_off, shared) =
-        (acquire_free(&client.lock("hand-off").unwrap()).await, client.rw_lock("rw").unwrap());
+        (acquire(&client.lock("hand-off").unwrap()).await, client.rw_lock("rw").unwrap());
     let reader = shared.read().await.unwrap();
     servers.replicas()[0].pause().await;
 
@@ -100,7 +105,7 @@ async fn a_hold_without_acknowledged_renewals_ends_at_its_old_deadline() {
         builder(&servers.url(), servers.prefix()).lease(LONG).acknowledge(Ack::replicas(2).timeout(TIMEOUT));
     let patient = patient.connect().await.unwrap();
     let released = acquire_free(&patient.lock("released").unwrap()).await;
-    let guard = acquire_free(&client.lock("job").unwrap().renewed(ms(3_000)).unwrap()).await;
+    let guard = acquire(&client.lock("job").unwrap().renewed(ms(3_000)).unwrap()).await;
     servers.replicas()[0].pause().await;
 
     assert_unacknowledged(&guard.extend_to(LONG).await.unwrap_err());
@@ -135,7 +140,7 @@ async fn cluster_failovers_give_no_second_holder() {
         [("forced", first, second), ("partitioned", second, first), ("killed", first, second)]
     {
         workload.wait_for_progress().await;
-        let before = acquire_free(&clients[0].lock(fault).unwrap().renewed(LONG).unwrap()).await;
+        let before = acquire(&clients[0].lock(fault).unwrap().renewed(LONG).unwrap()).await;
         match fault {
             "partitioned" => {
                 // The old primary keeps granting locks that its replica never receives.
@@ -168,7 +173,7 @@ async fn sentinel_failover_gives_no_second_holder() {
     let (url, prefix, ack) = (group.url(), group.prefix(), Ack::replicas(1).timeout(ms(300)));
     let stale = acknowledged(&group.primary().await.url(), prefix, ack).await;
     let clients = [acknowledged(&url, prefix, ack).await, stale];
-    let guard = acquire_free(&clients[0].lock("job").unwrap().renewed(LONG).unwrap()).await;
+    let guard = acquire(&clients[0].lock("job").unwrap().renewed(LONG).unwrap()).await;
     let mut workload = Workload::start(&clients[..1], ms(3_000)).await;
     workload.wait_for_progress().await;
 
