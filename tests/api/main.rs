@@ -7,6 +7,7 @@ mod all_kinds;
 mod barrier;
 mod cancel;
 mod docs;
+mod health;
 mod latch;
 mod lock;
 mod multi;

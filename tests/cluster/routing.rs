@@ -140,3 +140,17 @@ async fn waiters_poll_if_the_prefix_puts_their_channel_into_another_slot() {
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert!(finish("the waiter", waiter).await.unwrap().is_held());
 }
+
+#[tokio::test]
+async fn health_checks_every_primary() {
+    let Some(cluster) = Cluster::start(3, 0).await else { return };
+    let builder = builder(&cluster.seeds_url(), cluster.prefix());
+    let client = builder.command_timeout(ms(300)).connect_lazy().unwrap();
+    for primary in cluster.primaries().await {
+        eventually("the client is ready", TIMEOUT, async || client.health().await.is_ready()).await;
+        primary.pause().await;
+        let health = client.health().await;
+        primary.resume().await;
+        assert!(!health.is_reachable(), "{} is paused", primary.address());
+    }
+}

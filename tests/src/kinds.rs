@@ -150,6 +150,12 @@ impl Handle {
         map_handle!(self, inner => inner.max_hold(limit).expect("invalid limit"))
     }
 
+    /// Ends a hold that reports no progress.
+    #[must_use]
+    pub fn stall_after(self, limit: Duration) -> Self {
+        map_handle!(self, inner => inner.stall_after(limit).expect("invalid limit"))
+    }
+
     /// Sets the maximum number of waiters.
     #[must_use]
     pub fn max_waiters(self, limit: u32) -> Self {

@@ -4,5 +4,6 @@
 mod acl;
 mod connection;
 mod error_messages;
+mod health;
 mod proxies;
 mod quorum;

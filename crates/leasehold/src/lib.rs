@@ -68,8 +68,8 @@ pub use guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard, Held, Owner};
 pub use leasehold_fencing::Token;
 pub use primitives::{AllLocks, Barrier, Latch, Lock, RwLock, Semaphore};
 pub use types::{
-    Ack, Busy, ClientHolder, Credentials, Done, Error, ErrorKind, Evicted, HandOff, Holder, Phase, Remaining,
-    Seen, SeenForeign, SeenHold, SeenShares, Topology,
+    Ack, Busy, ClientHolder, Credentials, Done, Error, ErrorKind, Evicted, HandOff, Health, Holder, Phase,
+    Remaining, Seen, SeenForeign, SeenHold, SeenShares, Topology,
 };
 
 /// Compiles the examples in the manual.

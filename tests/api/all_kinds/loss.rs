@@ -102,6 +102,16 @@ async fn max_hold_ends_every_kind() {
 }
 
 #[tokio::test]
+async fn stall_ends_every_kind() {
+    for_each_kind(|fixture: Fixture| async move {
+        let hold = fixture.handle().stall_after(Duration::from_millis(400)).acquire_free().await;
+        assert_lost(hold, LostReason::Stalled).await;
+        fixture.until_free().await;
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn close_ends_holds_and_waits_of_every_kind() {
     for_each_kind(|mut fixture: Fixture| async move {
         let hold = fixture.handle().acquire_free().await;

@@ -16,6 +16,7 @@ mod min_hold;
 mod other_libraries;
 mod owners;
 mod reentry;
+mod stall;
 mod support;
 mod tokens;
 mod validation;

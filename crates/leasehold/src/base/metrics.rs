@@ -90,6 +90,7 @@ pub(crate) fn lost(class: &Class, reason: LostReason) {
         LostReason::Taken => "taken",
         LostReason::Gone => "gone",
         LostReason::MaxHold => "max_hold",
+        LostReason::Stalled => "stalled",
         LostReason::Closed => "closed",
         LostReason::Released => "released",
     };

@@ -40,6 +40,9 @@ pub enum LostReason {
     /// [`Held::timeout`](crate::Held::timeout). Other async methods do not report a release as a loss.
     #[error("the hold was released")]
     Released,
+    /// The holder reported no [progress](crate::Held::progress) for [`stall_after`](crate::Lock::stall_after).
+    #[error("the holder stopped reporting progress")]
+    Stalled,
 }
 
 /// The state of a hold, from [`Held::state`](crate::Held::state).

@@ -7,7 +7,7 @@ use super::multi::AllLocks;
 use super::primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
 use crate::base::background::block_on;
 use crate::client::connect::start_background;
-use crate::{ClientBuilder, ConnectionInfo, Error, HandOff, Topology};
+use crate::{ClientBuilder, ConnectionInfo, Error, HandOff, Health, Topology};
 
 /// A blocking client of a server, cluster or Sentinel group. Cheap to clone. See [`Client`](crate::Client).
 #[derive(Debug, Clone)]
@@ -86,6 +86,12 @@ impl Client {
         wait fn primaries() -> Vec<ConnectionInfo>;
     }
 
+    /// Checks that the server replies. See [`Client::health`](crate::Client::health).
+    #[must_use]
+    pub fn health(&self) -> Health {
+        block_on(self.0.health())
+    }
+
     /// Ends all waits, releases all holds and disconnects, taking at most `within`. See
     /// [`Client::close_within`](crate::Client::close_within).
     pub fn close_within(&self, within: Duration) {
@@ -136,6 +142,12 @@ impl QuorumClient {
         handle fn lock(name: &str) -> Lock;
         /// Returns the servers' hosts and ports.
         get fn addresses() -> &str;
+    }
+
+    /// Checks that a majority of the servers replies. See [`Client::health`](crate::Client::health).
+    #[must_use]
+    pub fn health(&self) -> Health {
+        block_on(self.0.health())
     }
 
     /// Closes the client. See [`Client::close_within`].

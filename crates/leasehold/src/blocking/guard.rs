@@ -96,6 +96,8 @@ impl Held {
         get fn token() -> Token;
         /// Returns `true` while the lock is certain to be held. Sends nothing.
         get fn is_held() -> bool;
+        /// Reports that the work is still advancing, which `stall_after` requires.
+        get fn progress() -> ();
         /// Returns the number of guards that share this hold.
         get fn hold_count() -> u32;
         /// Returns how long the hold is certain to last if it is not renewed.

@@ -69,6 +69,8 @@ impl AllHeld {
         get fn token(lock: &str) -> Option<Token>;
         /// Returns `true` while all of the locks are certain to be held.
         get fn is_held() -> bool;
+        /// Reports progress for all of the holds.
+        get fn progress() -> ();
         /// Returns the shortest remaining time of the holds.
         get fn remaining() -> Duration;
         /// Returns the worst state of the holds.

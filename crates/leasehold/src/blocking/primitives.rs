@@ -15,6 +15,8 @@ macro_rules! hold_options {
             checked fn fixed(lease: Duration);
             /// Limits how long a hold may last, which bounds the effect of a job that hangs.
             checked fn max_hold(limit: Duration);
+            /// Ends a hold that reports no progress for `limit`.
+            checked fn stall_after(limit: Duration);
             /// Limits the length of the queue.
             checked fn max_waiters(limit: u32);
             /// Sets the label that other clients see while a hold lasts.

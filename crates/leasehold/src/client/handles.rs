@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::{Keys, Kind};
-use crate::engine::Driver;
+use crate::engine::{self, Driver};
 use crate::primitives::Lock;
-use crate::types::Error;
+use crate::types::{Error, Health};
 
 #[derive(Clone)]
 pub(super) struct Handles {
@@ -32,6 +32,10 @@ impl Handles {
 
     pub(super) fn for_keys(&self, keys: Keys) -> Lock {
         Lock::new(self.driver.clone(), keys, self.defaults.lease, &self.defaults.label)
+    }
+
+    pub(super) async fn health(&self) -> Health {
+        engine::health(&self.driver.context, &self.defaults.prefix).await
     }
 
     pub(super) fn address(&self) -> &str {

@@ -7,7 +7,7 @@ use crate::client::builder::ClientBuilder;
 use crate::client::handles::Handles;
 use crate::engine;
 use crate::primitives::Lock;
-use crate::types::Error;
+use crate::types::{Error, Health};
 
 /// A client whose locks are held on a majority of independent servers: the Redlock algorithm, with a queue, renewal
 /// and fencing tokens. Cheap to clone.
@@ -65,6 +65,15 @@ impl QuorumClient {
     #[must_use]
     pub fn addresses(&self) -> &str {
         self.0.address()
+    }
+
+    /// Checks that a majority of the servers replies. See [`Client::health`](crate::Client::health).
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn health(&self) -> Health {
+        self.0.health().await
     }
 
     /// Cancels all waits, releases all holds and disconnects, taking at most `within`.

@@ -12,7 +12,7 @@ use crate::client::handles::Handles;
 use crate::engine;
 use crate::guard::Guard;
 use crate::primitives::{AllLocks, Barrier, Latch, Lock, RwLock, Semaphore};
-use crate::types::{Error, HandOff, Topology};
+use crate::types::{Error, HandOff, Health, Topology};
 
 /// A client of a Redis or Valkey server, cluster or Sentinel group. Cheap to clone; all clones share connections and
 /// tasks.
@@ -167,6 +167,26 @@ impl Client {
     /// This method is cancel safe.
     pub async fn primaries(&self) -> Result<Vec<ConnectionInfo>, Error> {
         Ok(self.router.primaries().await?.into_iter().map(ConnectionInfo).collect())
+    }
+
+    /// Checks that the server replies and can notify waiters, and counts the holds at risk. Meant for readiness probes.
+    ///
+    /// It sends one read to each primary, and opens the push connection if that is closed. It returns within about one
+    /// [command timeout](ClientBuilder::command_timeout). It writes nothing, so it does not detect a server that is
+    /// full or read-only.
+    ///
+    /// ```no_run
+    /// # async fn doc(client: leasehold::Client) {
+    /// let health = client.health().await;
+    /// assert!(health.is_ready(), "{health}");
+    /// # }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn health(&self) -> Health {
+        self.handles.health().await
     }
 
     /// Cancels all waits, releases all holds and disconnects, taking at most `within`. This closes every clone.

@@ -45,6 +45,7 @@ pub(crate) use ops::acquisition::Acquired;
 pub(crate) use ops::change::{change, change_share};
 pub(crate) use ops::confirm::{confirm, reissue};
 pub(crate) use ops::hand_off::{adopt, hand_off};
+pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared};
 pub(crate) use ops::multi::{start_terms, try_acquire_all};
 pub(crate) use ops::release::{release, release_in_background};

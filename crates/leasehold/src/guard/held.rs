@@ -79,6 +79,14 @@ impl Held {
         matches!(self.state(), HoldState::Safe | HoldState::AtRisk { .. })
     }
 
+    /// Reports that the work is still advancing, which restarts the [`stall_after`](crate::Lock::stall_after) timer.
+    ///
+    /// It sends nothing, and is cheap enough to call for every item. It has no effect without that option, or once the
+    /// hold has stalled.
+    pub fn progress(&self) {
+        self.record.progress(clock::now());
+    }
+
     /// Returns the number of guards that share this hold, which grows with each [re-entry](crate::Guard::reenter).
     /// Sends nothing.
     ///
@@ -92,7 +100,7 @@ impl Held {
     /// Returns how long the hold is certain to last if it is not renewed, or zero if it has ended.
     ///
     /// Margins for clock drift and late timers are already subtracted. The result never exceeds what is left of
-    /// [`max_hold`](crate::Lock::max_hold).
+    /// [`max_hold`](crate::Lock::max_hold) or [`stall_after`](crate::Lock::stall_after).
     #[doc(alias("ttl"))]
     #[must_use]
     pub fn remaining(&self) -> Duration {

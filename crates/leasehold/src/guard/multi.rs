@@ -40,6 +40,11 @@ impl AllHeld {
         self.holds().all(Held::is_held)
     }
 
+    /// Reports [progress](Held::progress) for all of the holds.
+    pub fn progress(&self) {
+        self.holds().for_each(Held::progress);
+    }
+
     /// Returns the shortest [remaining](Held::remaining) time of the holds.
     #[must_use]
     pub fn remaining(&self) -> Duration {

@@ -53,6 +53,21 @@ impl Lock {
         Ok(self.with(|spec| spec.max_hold = Some(limit)))
     }
 
+    /// Ends a hold that goes for `limit` without a call to [`progress`](crate::Held::progress), counted from its
+    /// acquisition or the last call. By default a hold needs no progress.
+    ///
+    /// Renewal then stops, and the hold is lost with [`LostReason::Stalled`](crate::LostReason::Stalled) and released.
+    /// Unlike [`max_hold`](Self::max_hold), this does not limit a job that is slow but still working.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `limit` is below 200 ms.
+    #[doc(alias("heartbeat"))]
+    pub fn stall_after(self, limit: Duration) -> Result<Self, Error> {
+        limits::check("stall_after", limit, limits::MAX_HOLDS).map_err(|message| self.invalid(message))?;
+        Ok(self.with(|spec| spec.stall_after = Some(limit)))
+    }
+
     /// Keeps the lock reserved until `minimum` after its acquisition, even if it is released earlier.
     ///
     /// Use this for a job that each machine starts by its own clock, so that a late machine does not run it again.

@@ -6,6 +6,7 @@ macro_rules! shared_options {
         shared_options!(@fallible renewed(lease: Duration), "Renews each hold while its guard lives.");
         shared_options!(@fallible fixed(lease: Duration), "Ends each hold after `lease`, without renewing it.");
         shared_options!(@fallible max_hold(limit: Duration), "Limits how long a hold may last.");
+        shared_options!(@fallible stall_after(limit: Duration), "Ends a hold that reports no progress for `limit`.");
         shared_options!(@fallible max_waiters(limit: u32), "Limits the length of the queue.");
         shared_options!(@fallible label(label: &str), "Sets the label that other clients see while a hold lasts.");
 

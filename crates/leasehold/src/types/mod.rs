@@ -5,6 +5,7 @@ pub(crate) mod credentials;
 pub(crate) mod done;
 pub(crate) mod error;
 pub(crate) mod hand_off;
+mod health;
 pub(crate) mod limits;
 #[cfg(feature = "serde")]
 mod serde;
@@ -16,5 +17,6 @@ pub use credentials::Credentials;
 pub use done::Done;
 pub use error::{Error, ErrorKind, Phase};
 pub use hand_off::HandOff;
+pub use health::Health;
 pub use snapshot::{Evicted, Seen, SeenForeign, SeenHold, SeenShares};
 pub use topology::{Ack, Topology};

@@ -73,6 +73,11 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Returns the state of the shard that stores this lock.
     fn status(&self, keys: &Keys) -> ShardStatus;
 
+    /// Returns one of `names` for each shard that stores any of them.
+    fn one_per_shard(&self, names: &mut dyn Iterator<Item = Keys>) -> Vec<Keys> {
+        names.take(1).collect()
+    }
+
     fn capabilities(&self) -> Capabilities {
         Capabilities::default()
     }

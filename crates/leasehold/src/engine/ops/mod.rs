@@ -5,6 +5,7 @@ pub(super) mod change;
 pub(super) mod claim;
 pub(super) mod confirm;
 pub(super) mod hand_off;
+pub(super) mod health;
 pub(super) mod inspect;
 pub(super) mod multi;
 pub(super) mod release;

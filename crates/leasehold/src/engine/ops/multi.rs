@@ -94,7 +94,7 @@ pub(crate) fn start_terms<'a>(context: &Context, records: impl Iterator<Item = &
     for record in records {
         context.table().update_hold(record.owner.count, |hold| {
             hold.schedule.set_kind(spec.lease_kind);
-            record.set_limit(limit);
+            record.set_limit(limit.clone());
         });
     }
     context.wake_renewal.notify_one();

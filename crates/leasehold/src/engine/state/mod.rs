@@ -3,6 +3,7 @@
 mod cleanup_queue;
 mod holders;
 mod lateness;
+mod limit;
 mod lost_races;
 mod pending;
 mod pending_releases;

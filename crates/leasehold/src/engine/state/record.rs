@@ -9,6 +9,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::holders::HolderKey;
+use super::limit::Limit;
 use super::spec::Spec;
 use crate::base::{Class, HoldState, Keys, LostReason, Moment, OwnerId, clock, metrics};
 use crate::lease::LeaseKind;
@@ -37,8 +38,7 @@ struct Status {
     /// The sequence number of the fencing token.
     sequence: u64,
     deadline: Moment,
-    /// When `max_hold` ends the hold, even if it is still being renewed.
-    limit: Moment,
+    limit: Limit,
     renewal_failed: bool,
     guards: u32,
     share: u64,
@@ -123,18 +123,33 @@ impl Record {
         self.status.lock().deadline
     }
 
-    pub(super) fn limit(&self) -> Moment {
-        self.status.lock().limit
+    /// Returns when the renewal task must check the hold's limits.
+    pub(super) fn limit_check_at(&self) -> Moment {
+        self.status.lock().limit.check_at()
+    }
+
+    /// Returns the reason if the hold has reached a limit, and reschedules the check. The hold must not be in the
+    /// renewal queue meanwhile.
+    pub(super) fn check_limit(&self, now: Moment) -> Option<LostReason> {
+        let limit = &mut self.status.lock().limit;
+        limit.reschedule();
+        let (end, reason) = limit.end();
+        (now >= end).then_some(reason)
+    }
+
+    pub(crate) fn progress(&self, now: Moment) {
+        self.status.lock().limit.progress(now);
     }
 
     /// Must be called within `Table::update_hold`, because the limit determines when the hold is due.
-    pub(crate) fn set_limit(&self, limit: Moment) {
+    pub(crate) fn set_limit(&self, limit: Limit) {
         self.status.lock().limit = limit;
     }
 
     /// Returns how long the hold lasts if it is not renewed.
     pub(crate) fn remaining(&self, now: Moment) -> Duration {
-        self.deadline().min(self.limit()).since(now)
+        let status = self.status.lock();
+        status.deadline.min(status.limit.end().0).since(now)
     }
 
     pub(crate) fn share(&self) -> u64 {
@@ -181,10 +196,11 @@ impl Record {
         if self.status.lock().renewal_failed { LostReason::Unreachable } else { LostReason::Expired }
     }
 
-    /// Returns the reason to report if the hold has reached `max_hold` or its deadline.
+    /// Returns the reason to report if the hold has reached a limit or its deadline.
     pub(crate) fn expired(&self, now: Moment) -> Option<LostReason> {
-        if now >= self.limit() {
-            return Some(LostReason::MaxHold);
+        let (end, reason) = self.status.lock().limit.end();
+        if now >= end {
+            return Some(reason);
         }
         (now >= self.deadline()).then(|| self.expiry_reason())
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::limit::Limit;
 use crate::backend::api::{Claim, Share};
 use crate::base::{Class, Keys, Moment, OwnerId};
 use crate::lease::LeaseKind;
@@ -14,6 +15,7 @@ pub(crate) struct Spec {
     pub(crate) lease: Duration,
     pub(crate) lease_kind: LeaseKind,
     pub(crate) max_hold: Option<Duration>,
+    pub(crate) stall_after: Option<Duration>,
     /// The lock stays unavailable for this long after it was acquired, even if it is released.
     pub(crate) min_hold: Duration,
     /// The caller does not join a queue of this length. Zero means no limit.
@@ -34,6 +36,7 @@ impl Spec {
             lease,
             lease_kind: LeaseKind::Renewed,
             max_hold: None,
+            stall_after: None,
             min_hold: Duration::ZERO,
             max_waiters: 0,
             confirm_first: false,
@@ -42,9 +45,9 @@ impl Spec {
         }
     }
 
-    /// Returns when `max_hold` ends a hold that starts at `now`.
-    pub(crate) fn limit(&self, now: Moment) -> Moment {
-        self.max_hold.map_or(Moment::NEVER, |max_hold| now + max_hold)
+    /// Returns the limits of a hold that starts at `now`.
+    pub(crate) fn limit(&self, now: Moment) -> Limit {
+        Limit::new(now, self.max_hold, self.stall_after)
     }
 
     /// Returns the terms for a lock that a multi-lock holds while it acquires others: the lease is renewed, and there
@@ -53,6 +56,7 @@ impl Spec {
         Self {
             lease_kind: LeaseKind::Renewed,
             max_hold: None,
+            stall_after: None,
             // A claim in the background would extend the lease after it has become fixed.
             confirm_first: self.confirm_first || self.lease_kind == LeaseKind::Fixed,
             ..self.clone()

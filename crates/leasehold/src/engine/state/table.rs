@@ -36,7 +36,7 @@ pub(crate) struct Hold {
 
 impl Hold {
     fn wake_at(&self) -> Moment {
-        self.schedule.wake_at().min(self.record.limit())
+        self.schedule.wake_at().min(self.record.limit_check_at())
     }
 }
 
@@ -293,8 +293,10 @@ impl Table {
 /// Advances the schedule of a hold whose bucket is due, and adds any resulting work to `due`.
 fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked, due: &mut Due) {
     let Hold { record, schedule, .. } = hold;
+    if let Some(reason) = record.check_limit(now) {
+        return due.expired.push((record.clone(), reason));
+    }
     match schedule.step(now) {
-        _ if now >= record.limit() => due.expired.push((record.clone(), LostReason::MaxHold)),
         Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
         Step::Renew | Step::Wait(_) => {

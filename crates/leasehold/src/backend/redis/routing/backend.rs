@@ -1,5 +1,6 @@
 //! Implements the backend traits by routing each call, and has new holds acknowledged before it returns them.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -179,6 +180,13 @@ impl Backend for Router {
     fn status(&self, keys: &Keys) -> ShardStatus {
         let map = self.routes.map.borrow();
         map.owner(keys).and_then(|shard| Some(shard.opened()?.status(keys))).unwrap_or_default()
+    }
+
+    fn one_per_shard(&self, names: &mut dyn Iterator<Item = Keys>) -> Vec<Keys> {
+        let map = self.routes.map.borrow();
+        let mut seen = HashSet::new();
+        let is_first = |keys: &Keys| seen.insert(map.owner(keys).map(Arc::as_ptr));
+        names.filter(is_first).take(map.primaries().len().max(1)).collect()
     }
 
     fn extended(&self) -> Option<&dyn ExtendedOps> {

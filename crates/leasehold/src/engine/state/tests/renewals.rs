@@ -126,3 +126,18 @@ fn hold_is_tracked_once_there_is_room() {
     table.remove(1);
     assert!(table.tracked.has_room());
 }
+
+#[test]
+fn progress_postpones_a_stall_but_does_not_undo_one() {
+    let mut table = Table::default();
+    insert_with(&mut table, &Spec { stall_after: Some(Duration::from_millis(300)), ..spec("a") }, 1);
+    let record = table.hold(1).unwrap().record.clone();
+    record.progress(at(200));
+    assert!(due_at(&mut table, 300).expired.is_empty());
+    assert_eq!(table.next_renewal(at(300)), at(500));
+    assert_eq!(record.expired(at(499)), None);
+
+    record.progress(at(500));
+    assert_eq!(record.expired(at(500)), Some(LostReason::Stalled));
+    assert!(matches!(&due_at(&mut table, 500).expired[..], [(_, LostReason::Stalled)]));
+}

@@ -1,0 +1,66 @@
+//! The result of a health check.
+
+use std::fmt;
+
+use super::error::Error;
+
+/// The state of a client and its servers, from [`Client::health`](crate::Client::health).
+///
+/// It displays as one line, such as `reachable, push working, 3 holds, 0 at risk`.
+#[derive(Debug, Clone)]
+pub struct Health {
+    pub(crate) error: Option<Error>,
+    pub(crate) push: bool,
+    pub(crate) holds: usize,
+    pub(crate) holds_at_risk: usize,
+}
+
+impl Health {
+    /// Returns `true` if the server replied. In a cluster every primary must reply, and in a quorum a majority.
+    #[must_use]
+    pub fn is_reachable(&self) -> bool {
+        self.error.is_none()
+    }
+
+    /// Returns why the server is not [reachable](Self::is_reachable).
+    #[must_use]
+    pub fn error(&self) -> Option<&Error> {
+        self.error.as_ref()
+    }
+
+    /// Returns `true` if the server is reachable and can notify waiters. Otherwise waiters poll, which is slower.
+    #[must_use]
+    pub fn is_push_working(&self) -> bool {
+        self.push
+    }
+
+    /// Returns the number of this client's holds.
+    #[must_use]
+    pub fn holds(&self) -> usize {
+        self.holds
+    }
+
+    /// Returns the number of holds that are [at risk](crate::HoldState::AtRisk), because their last renewal failed.
+    #[must_use]
+    pub fn holds_at_risk(&self) -> usize {
+        self.holds_at_risk
+    }
+
+    /// Returns `true` if the server is reachable and no hold is at risk. Locks work without push, so it is not required.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.is_reachable() && self.holds_at_risk == 0
+    }
+}
+
+impl fmt::Display for Health {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.error {
+            Some(error) => write!(f, "unreachable ({error})")?,
+            None if self.push => f.write_str("reachable, push working")?,
+            None => f.write_str("reachable, waiters poll")?,
+        }
+        let plural = if self.holds == 1 { "" } else { "s" };
+        write!(f, ", {} hold{plural}, {} at risk", self.holds, self.holds_at_risk)
+    }
+}
