@@ -15,6 +15,8 @@ use tracing::Dispatch;
 use tracing::instrument::WithSubscriber as _;
 use tracing::subscriber::NoSubscriber;
 
+use super::clock::Clock;
+
 static THREAD: Mutex<Weak<Thread>> = Mutex::new(Weak::new());
 
 /// A handle to the background thread. The thread runs while a handle, or a task spawned through one, exists.
@@ -23,6 +25,7 @@ pub(crate) struct Background {
     thread: Arc<Thread>,
     /// The subscriber that was current when the client was created, so that a scoped one receives its events.
     subscriber: Option<Dispatch>,
+    clock: Clock,
 }
 
 struct Thread {
@@ -42,18 +45,38 @@ impl Background {
             _ => Arc::new(Thread::spawn()?),
         };
         *running = Arc::downgrade(&thread);
+        Ok(Self::new(thread, Clock::System))
+    }
+
+    /// Returns a handle for an in-memory client, which runs its tasks on the current runtime and follows that
+    /// runtime's clock. Without a runtime, it uses the thread.
+    #[cfg(feature = "memory")]
+    pub(crate) fn following_caller() -> io::Result<Self> {
+        let background = THREAD.lock().upgrade().map(|thread| thread.runtime.id());
+        let thread = match Handle::try_current() {
+            Ok(current) if Some(current.id()) != background => Thread::borrowed(current),
+            _ => Self::start()?.thread,
+        };
+        let clock = Clock::of_runtime(&thread.runtime);
+        Ok(Self::new(thread, clock))
+    }
+
+    fn new(thread: Arc<Thread>, clock: Clock) -> Self {
         let subscriber = tracing::dispatcher::get_default(|current| {
             // Capturing "no subscriber" would hide a global one that is installed later.
             (!current.is::<NoSubscriber>()).then(|| current.clone())
         });
-        Ok(Self { thread, subscriber })
+        Self { thread, subscriber, clock }
     }
 
     /// Uses the test's own runtime in place of the thread, so that the test controls the order of events.
     #[cfg(test)]
     pub(crate) fn on_current_runtime() -> Self {
-        let thread = Thread { runtime: Handle::current(), process_id: 0, _stop: oneshot::channel().0 };
-        Self { thread: Arc::new(thread), subscriber: None }
+        Self { thread: Thread::borrowed(Handle::current()), subscriber: None, clock: Clock::System }
+    }
+
+    pub(crate) fn clock(&self) -> &Clock {
+        &self.clock
     }
 
     pub(crate) fn runtime(&self) -> &Handle {
@@ -62,7 +85,7 @@ impl Background {
 
     /// Runs `task` on the thread, which stays alive until the task ends.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-        let Self { thread, subscriber } = self.clone();
+        let Self { thread, subscriber, .. } = self.clone();
         self.runtime().spawn(async move {
             let _thread = thread;
             match subscriber {
@@ -94,6 +117,12 @@ pub(crate) fn block_on<F: Future<Output: Send> + Send>(future: F) -> F::Output {
 }
 
 impl Thread {
+    /// Wraps a runtime that belongs to the caller.
+    #[cfg(any(test, feature = "memory"))]
+    fn borrowed(runtime: Handle) -> Arc<Self> {
+        Arc::new(Self { runtime, process_id: 0, _stop: oneshot::channel().0 })
+    }
+
     fn spawn() -> io::Result<Self> {
         let (stop, stopped) = oneshot::channel::<()>();
         let (started, runtime) = mpsc::sync_channel(1);

@@ -44,7 +44,60 @@ pub(crate) fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Reads the clock.
+/// The clock of one client. The engine and the layers above it read no other.
+#[derive(Debug, Clone, Default)]
+pub(crate) enum Clock {
+    /// The machine's clock, which [`now`] reads.
+    #[default]
+    System,
+    /// The clock of a tokio runtime, which a test can pause and advance.
+    #[cfg(feature = "memory")]
+    Runtime { runtime: tokio::runtime::Handle, origin: (tokio::time::Instant, Moment) },
+}
+
+impl Clock {
+    #[cfg(feature = "memory")]
+    pub(crate) fn of_runtime(runtime: &tokio::runtime::Handle) -> Self {
+        Self::Runtime { runtime: runtime.clone(), origin: (instant_of(runtime), now()) }
+    }
+
+    /// Reads the clock, with the same result on every thread.
+    pub(crate) fn now(&self) -> Moment {
+        match self {
+            Self::System => now(),
+            #[cfg(feature = "memory")]
+            Self::Runtime { runtime, origin } => origin.1 + instant_of(runtime).duration_since(origin.0),
+        }
+    }
+
+    pub(crate) async fn sleep_until(&self, at: Moment) {
+        match self {
+            #[cfg(feature = "memory")]
+            Self::Runtime { .. } if at != Moment::NEVER => tokio::time::sleep(at.since(self.now())).await,
+            _ => sleep_until(at).await,
+        }
+    }
+}
+
+/// Reads the clock of `runtime`. tokio only offers that of the current runtime.
+#[cfg(feature = "memory")]
+fn instant_of(runtime: &tokio::runtime::Handle) -> tokio::time::Instant {
+    let enter_and_read = || {
+        let _context = runtime.enter();
+        tokio::time::Instant::now()
+    };
+    match tokio::runtime::Handle::try_current() {
+        Ok(current) if current.id() == runtime.id() => tokio::time::Instant::now(),
+        // Called from the destructor of a thread-local value, where `enter` would panic.
+        Err(error) if error.is_thread_local_destroyed() => {
+            let read = std::thread::scope(|threads| threads.spawn(enter_and_read).join());
+            read.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        }
+        _ => enter_and_read(),
+    }
+}
+
+/// Reads the machine's clock.
 #[cfg(target_os = "linux")]
 pub(crate) fn now() -> Moment {
     let at = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
@@ -53,7 +106,7 @@ pub(crate) fn now() -> Moment {
     Moment(seconds * 1_000_000 + nanos / 1_000)
 }
 
-/// Reads the clock. Outside Linux this is `Instant`, which counts a suspend on Windows but not on macOS.
+/// Reads the machine's clock. Outside Linux this is `Instant`, which counts a suspend on Windows but not on macOS.
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn now() -> Moment {
     static START: std::sync::LazyLock<std::time::Instant> = std::sync::LazyLock::new(std::time::Instant::now);

@@ -4,19 +4,21 @@
 //! there can be millions of them.
 #![cfg_attr(not(feature = "metrics"), allow(unused, reason = "`record!` discards its arguments"))]
 
-use super::clock::{self, Moment};
+use super::clock::{Clock, Moment};
 use super::outcome::LostReason;
 
 /// Calls the application's recorder. If it panics, only the sample is lost; the panic hook has reported it.
 macro_rules! record {
     ($metric:ident!($($name:tt)*).$method:ident($value:expr)) => {{
         #[cfg(feature = "metrics")]
-        let _ = std::panic::catch_unwind(|| ::metrics::$metric!($($name)*).$method($value));
+        let _ = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+            ::metrics::$metric!($($name)*).$method($value)
+        }));
     }};
 }
 
-fn seconds_since(start: Moment) -> f64 {
-    clock::now().since(start).as_secs_f64()
+fn seconds_since(clock: &Clock, start: Moment) -> f64 {
+    clock.now().since(start).as_secs_f64()
 }
 
 /// The optional `class` label of a lock's metrics.
@@ -43,7 +45,7 @@ pub(crate) struct AcquireTimer<'a> {
 
 impl<'a> AcquireTimer<'a> {
     pub(crate) fn begin(class: &'a Class) -> Self {
-        Self { class, started: clock::now(), outcome: "cancelled" }
+        Self { class, started: Clock::System.now(), outcome: "cancelled" }
     }
 
     pub(crate) fn end(mut self, outcome: &'static str) {
@@ -61,7 +63,10 @@ impl Drop for AcquireTimer<'_> {
         let Self { class, started, outcome } = *self;
         record!(counter!("leasehold_acquisitions_total", class.labels(&[("outcome", outcome)])).increment(1));
         if outcome == "acquired" {
-            record!(histogram!("leasehold_wait_seconds", class.labels(&[])).record(seconds_since(started)));
+            record!(
+                histogram!("leasehold_wait_seconds", class.labels(&[]))
+                    .record(seconds_since(&Clock::System, started))
+            );
         }
     }
 }
@@ -78,9 +83,9 @@ pub(crate) fn hold_started(class: &Class) {
     record!(gauge!("leasehold_holds", class.labels(&[])).increment(1));
 }
 
-pub(crate) fn hold_ended(class: &Class, since: Moment) {
+pub(crate) fn hold_ended(class: &Class, clock: &Clock, since: Moment) {
     record!(gauge!("leasehold_holds", class.labels(&[])).decrement(1));
-    record!(histogram!("leasehold_hold_seconds", class.labels(&[])).record(seconds_since(since)));
+    record!(histogram!("leasehold_hold_seconds", class.labels(&[])).record(seconds_since(clock, since)));
 }
 
 pub(crate) fn lost(class: &Class, reason: LostReason) {
@@ -107,8 +112,8 @@ pub(crate) fn renewal(outcome: &'static str) {
 }
 
 /// The renewal timer, which was set for `due`, has just fired.
-pub(crate) fn renewal_timer(due: Moment) {
-    record!(histogram!("leasehold_renewal_lateness_seconds").record(seconds_since(due)));
+pub(crate) fn renewal_timer(clock: &Clock, due: Moment) {
+    record!(histogram!("leasehold_renewal_lateness_seconds").record(seconds_since(clock, due)));
 }
 
 pub(crate) fn script_call(script: &'static str, replied: bool) {

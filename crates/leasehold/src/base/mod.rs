@@ -14,7 +14,7 @@ pub(crate) mod seed;
 
 pub(crate) use background::Background;
 pub(crate) use backoff::{Backoff, Rng};
-pub(crate) use clock::{Moment, ServerTime};
+pub(crate) use clock::{Clock, Moment, ServerTime};
 pub(crate) use holder_info::MAX_LABEL_BYTES;
 pub(crate) use key::{Keys, Kind, Side};
 pub(crate) use metrics::{AcquireTimer, Class};

@@ -5,14 +5,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use tokio::runtime;
 use tokio::sync::{Notify, mpsc};
 use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
 use super::state::{CleanupQueue, Lateness, PendingReleases, ReleaseJob, Table};
 use crate::backend::api::{Backend, BackendError};
-use crate::base::{Backoff, Keys, Moment, OwnerId, Rng, clock};
+use crate::base::{Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, Phase};
 
 /// The client options that the engine uses.
@@ -28,6 +27,7 @@ pub(crate) struct Settings {
 pub(crate) struct Context {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) settings: Settings,
+    pub(crate) clock: Clock,
     pub(crate) releases: Arc<PendingReleases>,
     pub(super) client_id: Uuid,
     pub(super) rng: Rng,
@@ -49,13 +49,15 @@ impl Context {
         client_id: Uuid,
         settings: Settings,
         jobs: mpsc::UnboundedSender<ReleaseJob>,
-        background: runtime::Id,
+        background: &Background,
     ) -> Self {
-        let (table, releases) = (Arc::default(), Arc::default());
+        let clock = background.clock().clone();
+        let (table, releases) = (Arc::new(Mutex::new(Table::new(clock.clone()))), Arc::default());
         Self {
             hooks: Arc::new(ShutdownHooks::new(Arc::clone(&table), Arc::clone(&releases), background)),
             backend,
             settings,
+            clock,
             releases,
             client_id,
             rng: Rng::new(client_id.as_u64_pair().1),
@@ -66,6 +68,11 @@ impl Context {
             table,
             next_owner: AtomicU64::new(1),
         }
+    }
+
+    /// Reads the client's clock.
+    pub(crate) fn now(&self) -> Moment {
+        self.clock.now()
     }
 
     pub(super) fn table(&self) -> MutexGuard<'_, Table> {
@@ -122,6 +129,6 @@ impl Context {
 
     /// Adds the lock, phase, server address and elapsed time to an error.
     pub(super) fn annotate(&self, error: Error, keys: &Keys, phase: Phase, started: Moment) -> Error {
-        error.with_lock(keys.full_name()).at(phase, self.backend.address(), clock::now().since(started))
+        error.with_lock(keys.full_name()).at(phase, self.backend.address(), self.now().since(started))
     }
 }

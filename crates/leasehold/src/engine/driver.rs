@@ -37,7 +37,7 @@ impl Driver {
         background: Background,
     ) -> Arc<Self> {
         let (sender, mut jobs) = mpsc::unbounded_channel();
-        let context = Arc::new(Context::new(backend, client_id, settings, sender, background.runtime().id()));
+        let context = Arc::new(Context::new(backend, client_id, settings, sender, &background));
         push::register(&context, pushes);
         context.hooks.install();
         let stop = CancellationToken::new();

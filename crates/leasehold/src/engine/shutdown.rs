@@ -17,6 +17,7 @@ use tokio::runtime::{Handle, Id};
 use tokio_util::sync::CancellationToken;
 
 use super::state::{PendingReleases, Table};
+use crate::base::{Background, Clock};
 
 /// The longest time that releases delay the shutdown of one runtime, for all clients together.
 pub(crate) const SHUTDOWN_WAIT: Duration = Duration::from_secs(2);
@@ -31,16 +32,23 @@ pub(super) struct ShutdownHooks {
     releases: Arc<PendingReleases>,
     /// The runtimes that have a hook, or need none.
     runtimes: Mutex<HashSet<Id>>,
+    /// `false` for an in-memory client, whose holds end with the process anyway.
+    enabled: bool,
     /// Cancelled when the client has no releases left to send. The hooks then end without waiting.
     pub(super) finished: CancellationToken,
 }
 
 impl ShutdownHooks {
-    pub(super) fn new(table: Arc<Mutex<Table>>, releases: Arc<PendingReleases>, background: Id) -> Self {
+    pub(super) fn new(
+        table: Arc<Mutex<Table>>,
+        releases: Arc<PendingReleases>,
+        background: &Background,
+    ) -> Self {
         Self {
             table,
             releases,
-            runtimes: Mutex::new([background].into()),
+            runtimes: Mutex::new([background.runtime().id()].into()),
+            enabled: matches!(background.clock(), Clock::System),
             finished: CancellationToken::new(),
         }
     }
@@ -48,7 +56,7 @@ impl ShutdownHooks {
     /// Gives the current runtime a hook, if there is a runtime and it has none. The table must not be locked.
     pub(super) fn install(self: &Arc<Self>) {
         let Ok(runtime) = Handle::try_current() else { return };
-        if self.runtimes.lock().insert(runtime.id()) {
+        if self.enabled && self.runtimes.lock().insert(runtime.id()) {
             let hook = Hook { hooks: Arc::downgrade(self), runtime: runtime.id() };
             let finished = self.finished.clone();
             runtime.spawn(async move {

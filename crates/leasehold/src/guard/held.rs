@@ -10,7 +10,7 @@ use std::time::Duration;
 use leasehold_fencing::Token;
 use tokio_util::sync::CancellationToken;
 
-use crate::base::{HoldState, LostReason, States, clock};
+use crate::base::{HoldState, LostReason, States};
 use crate::engine::{self, Driver, Record};
 use crate::types::Error;
 
@@ -104,7 +104,7 @@ impl Held {
     #[doc(alias("ttl"))]
     #[must_use]
     pub fn remaining(&self) -> Duration {
-        if self.is_held() { self.record.remaining(clock::now()) } else { Duration::ZERO }
+        if self.is_held() { self.record.remaining(self.driver.context.now()) } else { Duration::ZERO }
     }
 
     /// Returns the current state of the hold.
@@ -118,7 +118,7 @@ impl Held {
     pub fn states(&self) -> States {
         // Reading the state records an expiry whose timer has not fired yet.
         let _ = self.state();
-        States::new(self.record.states(clock::now()))
+        States::new(self.record.states(self.driver.context.now()))
     }
 
     /// Returns a token that is cancelled when the hold is lost. A release does not cancel it.
@@ -217,7 +217,7 @@ impl fmt::Debug for Held {
         f.debug_struct("Held")
             .field("lock", &self.lock())
             .field("token", &self.record.sequence())
-            .field("state", &self.record.state(clock::now()))
+            .field("state", &self.record.state(self.driver.context.now()))
             .finish_non_exhaustive()
     }
 }

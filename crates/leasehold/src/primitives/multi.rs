@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::lock::Lock;
 use super::shared_options::shared_options;
-use crate::base::{AcquireTimer, HoldState, LostReason, Moment, clock};
+use crate::base::{AcquireTimer, HoldState, LostReason, Moment};
 use crate::engine::{self, Acquired};
 use crate::guard::held::while_held;
 use crate::guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard};
@@ -184,7 +184,7 @@ impl AllLocks {
         if within.is_zero() {
             return self.try_acquire().await;
         }
-        self.wait(Some(clock::now() + within)).await
+        self.wait(Some(self.now() + within)).await
     }
 
     /// Runs `work` with all of the locks, and drops it if any of them is lost.
@@ -203,7 +203,7 @@ impl AllLocks {
 
     async fn wait(&self, deadline: Option<Moment>) -> Result<AllAttempt, Error> {
         let timers = self.start_timers();
-        match until(deadline, self.try_once()).await {
+        match self.until(deadline, self.try_once()).await {
             // The waits below record their own metrics, and retry during an outage.
             None | Some(Ok(AllAttempt::Busy(_))) => timers.into_iter().for_each(AcquireTimer::forget),
             Some(Err(error)) if error.is_temporary() => timers.into_iter().for_each(AcquireTimer::forget),
@@ -227,7 +227,7 @@ impl AllLocks {
                 None => lock.acquire().await?,
                 Some(deadline) => {
                     // Zero would make a try, which can take three command timeouts.
-                    let left = deadline.since(clock::now()).max(Duration::from_millis(1));
+                    let left = deadline.since(self.now()).max(Duration::from_millis(1));
                     match lock.acquire_within(left).await? {
                         Attempt::Acquired(guard) => guard,
                         Attempt::Busy(busy) => return Ok(AllAttempt::Busy(busy)),
@@ -240,7 +240,7 @@ impl AllLocks {
         let all = AllGuard::new(guards);
         if self.is_fixed() {
             self.restart_leases(&all, deadline).await?;
-        } else if let Some(Err(error)) = until(deadline, all.confirm()).await
+        } else if let Some(Err(error)) = self.until(deadline, all.confirm()).await
             // One hold may have been lost during the wait for another. A missing reply is left to the renewal task.
             && !error.is_temporary()
         {
@@ -253,7 +253,8 @@ impl AllLocks {
     async fn restart_leases(&self, all: &AllHeld, deadline: Option<Moment>) -> Result<(), Error> {
         let context = &self.locks[0].driver.context;
         // The last lock may have been acquired just before the deadline.
-        let deadline = deadline.map(|deadline| deadline.max(clock::now() + context.settings.command_timeout));
+        let deadline =
+            deadline.map(|deadline| deadline.max(context.now() + context.settings.command_timeout));
         let renew = async {
             let mut retry = 0;
             loop {
@@ -264,20 +265,24 @@ impl AllLocks {
                 retry += 1;
             }
         };
-        until(deadline, renew).await.unwrap_or_else(|| {
+        self.until(deadline, renew).await.unwrap_or_else(|| {
             let message = "the server did not confirm the locks in time";
             Err(Error::new(ErrorKind::TimedOut, message)
                 .with_lock(self.locks[0].name())
                 .with_may_have_run(true))
         })
     }
-}
 
-/// Runs `work`, or returns `None` if `deadline` passes first.
-async fn until<F: Future>(deadline: Option<Moment>, work: F) -> Option<F::Output> {
-    match deadline {
-        None => Some(work.await),
-        Some(deadline) => tokio::time::timeout(deadline.since(clock::now()), work).await.ok(),
+    /// Runs `work`, or returns `None` if `deadline` passes first.
+    async fn until<F: Future>(&self, deadline: Option<Moment>, work: F) -> Option<F::Output> {
+        match deadline {
+            None => Some(work.await),
+            Some(deadline) => tokio::time::timeout(deadline.since(self.now()), work).await.ok(),
+        }
+    }
+
+    fn now(&self) -> Moment {
+        self.locks[0].driver.context.now()
     }
 }
 

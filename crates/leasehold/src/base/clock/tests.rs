@@ -1,4 +1,4 @@
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::*;
@@ -12,22 +12,37 @@ async fn sleep_ends_soon_after_a_suspend() {
     assert!(slept.await.is_ok());
 }
 
-#[test]
-fn the_crate_never_reads_the_wall_clock() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let (mut folders, mut files) = (vec![source], 0);
+/// Returns the path and text of each file below `src/<folder>`.
+fn sources(folder: &str) -> Vec<(PathBuf, String)> {
+    let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(folder)];
+    let mut files = Vec::new();
     while let Some(folder) = folders.pop() {
         for entry in folder.read_dir().unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
                 folders.push(path);
-                continue;
+            } else {
+                files.push((path.clone(), std::fs::read_to_string(path).unwrap()));
             }
-            let text = std::fs::read_to_string(&path).unwrap();
-            // Split in two so that this file does not match.
-            assert!(!text.contains(concat!("SystemTime", "::now")), "{}", path.display());
-            files += 1;
         }
     }
-    assert!(files > 50, "{files} files");
+    assert!(!files.is_empty());
+    files
+}
+
+#[test]
+fn the_crate_never_reads_the_wall_clock() {
+    for (path, text) in sources("") {
+        // Split in two so that this file does not match.
+        assert!(!text.contains(concat!("SystemTime", "::now")), "{}", path.display());
+    }
+}
+
+#[test]
+fn the_engine_and_the_layers_above_read_only_the_clients_clock() {
+    for (path, text) in ["engine", "guard", "primitives", "blocking"].into_iter().flat_map(sources) {
+        let is_test = path.parent().unwrap().ends_with("tests") || path.ends_with("tests.rs");
+        let reads_global = text.contains("clock::now") || text.contains("clock::sleep_until");
+        assert!(is_test || !reads_global, "{} must use `Context::now` or `Context::clock`", path.display());
+    }
 }

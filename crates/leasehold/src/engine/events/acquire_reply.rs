@@ -10,7 +10,7 @@ use super::timers::{self, MIN_INTERVAL, RecheckPolicy};
 use crate::backend::api::{
     Acquire, AcquireReply, BackendError, BackendErrorKind, Call, LastContact, Mode, Reply,
 };
-use crate::base::{Kind, Moment, OwnerId, clock};
+use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::state::{ReleaseJob, Spec, Stage, Table, Win};
 use crate::lease::{self, Anchor, GrantSource, GrantedLease, RunId};
@@ -46,7 +46,7 @@ impl AcquireCall {
     pub(crate) fn begin(context: &Context, owner: OwnerId, purpose: Purpose) -> Option<Self> {
         let mut table = context.table();
         let pending = table.pending(owner.count).filter(|pending| pending.is_idle())?;
-        let now = clock::now();
+        let now = context.now();
         let (first_sent, last_contact) = (pending.begin_request(now), pending.last_contact(now));
         pending.is_recheck = purpose == Purpose::Recheck;
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
@@ -148,7 +148,7 @@ impl AcquireCall {
                 };
                 let in_burst = table.waiters.get_mut(keys).is_some_and(|lock| {
                     lock.is_foreign = contention.is_foreign();
-                    lock.is_foreign && lock.lost_races.continue_burst(clock::now(), *position == 0)
+                    lock.is_foreign && lock.lost_races.continue_burst(context.now(), *position == 0)
                 });
                 let delay = if in_burst {
                     Duration::ZERO
@@ -196,7 +196,7 @@ impl AcquireCall {
     }
 
     fn schedule_recheck(&self, context: &Context, table: &mut Table, delay: Duration) {
-        if table.waiters.recheck_after_reply(&self.spec.keys, self.owner.count, clock::now() + delay) {
+        if table.waiters.recheck_after_reply(&self.spec.keys, self.owner.count, context.now() + delay) {
             context.wake_recheck.notify_one();
         }
     }

@@ -4,7 +4,7 @@ use tracing::{debug, trace};
 
 use super::timers;
 use crate::backend::api::{Grant, Reply};
-use crate::base::{Keys, Kind, Moment, clock};
+use crate::base::{Keys, Kind, Moment};
 use crate::engine::context::Context;
 use crate::engine::state::{ReleaseJob, Stage, Table, Win};
 use crate::lease::{GrantSource, GrantedLease};
@@ -21,7 +21,7 @@ pub(crate) fn handle_reply_grants<T>(context: &Context, keys: &Keys, reply: &Rep
 }
 
 pub(super) fn handle_pushed(context: &Context, grant: &Grant) {
-    handle(context, grant, GrantSource::Push { arrived: clock::now(), stamp: grant.stamp });
+    handle(context, grant, GrantSource::Push { arrived: context.now(), stamp: grant.stamp });
 }
 
 /// Wakes the waiter that a grant is for, or releases the grant if its owner has finished.

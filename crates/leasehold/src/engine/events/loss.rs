@@ -3,7 +3,7 @@
 use tracing::warn;
 
 use crate::backend::api::Found;
-use crate::base::{HoldState, LostReason, clock, metrics};
+use crate::base::{HoldState, LostReason, metrics};
 use crate::engine::context::Context;
 use crate::engine::state::{Record, ReleaseJob};
 use crate::types::Error;
@@ -32,13 +32,13 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     context.queue_release(job);
     // This comes last, because a tracing subscriber may panic.
     metrics::lost(&record.class, reason);
-    let held_for = clock::now().since(record.acquired_at);
+    let held_for = context.now().since(record.acquired_at);
     warn!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?held_for, %reason, "lock lost");
 }
 
 /// Returns the current state of a hold. A hold past its deadline is marked lost here, even if no timer has fired.
 pub(crate) fn hold_state(context: &Context, record: &Record) -> HoldState {
-    let now = clock::now();
+    let now = context.now();
     if record.is_live()
         && let Some(reason) = record.expired(now)
     {

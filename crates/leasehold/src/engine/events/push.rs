@@ -7,7 +7,7 @@ use tracing::{debug, warn};
 
 use super::{grant, loss, timers};
 use crate::backend::api::{Push, PushHandler};
-use crate::base::{Keys, LostReason, Moment, clock, panic};
+use crate::base::{Keys, LostReason, Moment, panic};
 use crate::engine::context::Context;
 use crate::engine::state::MAX_BATCH;
 use crate::lease::Schedule;
@@ -82,7 +82,7 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
 /// Renews the holds of these locks and rechecks their waiters at once, because another client changed their keys.
 fn invalidate(context: &Context, locks: &[String]) {
     debug!(?locks, "the key of a held or awaited lock changed");
-    let now = clock::now();
+    let now = context.now();
     let mut table = context.table();
     let owners: Vec<u64> = locks.iter().flat_map(|lock| table.tracked.owners_of(lock)).collect();
     for owner in owners {
@@ -105,7 +105,7 @@ fn tracked_owners(context: &Context, filter: impl Fn(&Keys) -> bool) -> Vec<u64>
 /// Renews these holds, one batch after another. `make_due` schedules each renewal.
 fn renew_in_batches(context: &Context, owners: &[u64], make_due: fn(&mut Schedule, Moment)) {
     debug!(holds = owners.len(), "verifying ownership");
-    let (now, mut table) = (clock::now(), context.table());
+    let (now, mut table) = (context.now(), context.table());
     for (index, batch) in (0..).zip(owners.chunks(MAX_BATCH)) {
         for &owner in batch {
             table.update_hold(owner, |hold| make_due(&mut hold.schedule, now + BATCH_SPACING * index));

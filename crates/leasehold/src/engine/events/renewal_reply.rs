@@ -4,7 +4,7 @@ use tracing::{debug, trace, warn};
 
 use super::loss;
 use crate::backend::api::{BackendError, Ownership};
-use crate::base::{LostReason, Moment, clock, metrics};
+use crate::base::{LostReason, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::state::{Hold, TRACKING_DELAY};
 use crate::lease;
@@ -16,7 +16,7 @@ pub(crate) fn handle(
     results: impl IntoIterator<Item = Result<Ownership, BackendError>>,
     sent: Moment,
 ) {
-    let now = clock::now();
+    let now = context.now();
     let (mut changed, mut lost) = (Vec::new(), Vec::new());
     let mut table = context.table();
     for (&owner, result) in owners.iter().zip(results) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tracing::warn;
 
 use crate::backend::api::Delivery;
-use crate::base::{Keys, Rng, clock};
+use crate::base::{Keys, Rng};
 use crate::engine::context::Context;
 use crate::engine::state::Table;
 use crate::types::Remaining;
@@ -99,7 +99,7 @@ pub(super) fn foreign_interval(context: &Context, keys: &Keys, first_in_queue: b
 /// Rechecks a lock at once if it is awaited and another library has changed it.
 pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys) {
     if let Some(lock) = table.waiters.get_mut(keys).filter(|lock| lock.is_foreign) {
-        let now = clock::now();
+        let now = context.now();
         lock.lost_races.record_change(now);
         // A reply that is still on its way may predate the change, and must not postpone the recheck.
         table.waiters.missed_push(keys, now);
@@ -114,14 +114,14 @@ pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, 
     // Jitter would multiply a short time, such as a yield to Redisson.
     let is_short = remaining <= MIN_INTERVAL;
     let delay = RecheckPolicy::of(context, table, keys).delay(remaining, is_short, &context.rng);
-    if table.waiters.recheck_by(keys, clock::now() + delay) {
+    if table.waiters.recheck_by(keys, context.now() + delay) {
         context.wake_recheck.notify_one();
     }
 }
 
 /// Rechecks the awaited locks that match `filter`, one after another, because a message may have been missed.
 pub(crate) fn recheck_now(context: &Context, filter: impl Fn(&Keys) -> bool) {
-    let now = clock::now();
+    let now = context.now();
     let mut table = context.table();
     let locks: Vec<Keys> = table.waiters.locks().filter(|keys| filter(keys)).cloned().collect();
     for (index, keys) in (0..).zip(&locks) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing::{debug, warn};
 
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::base::{Kind, Moment, OwnerId, clock, metrics};
+use crate::base::{Kind, Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::{AcquireCall, Purpose};
 use crate::engine::state::{
@@ -67,7 +67,7 @@ impl<'a> Acquisition<'a> {
             owner: context.new_owner(),
             phase: Phase::Acquire,
             role: Role::Trying,
-            started: clock::now(),
+            started: context.now(),
             registered: false,
             changed_server: false,
         };
@@ -129,7 +129,7 @@ impl<'a> Acquisition<'a> {
         self.become_waiter();
         if std::mem::replace(&mut self.role, Role::Blocked) != Role::Blocked {
             metrics::waiters_changed(&self.spec.class, 1);
-            if self.context.table().holders.should_warn(&self.spec.keys, clock::now()) {
+            if self.context.table().holders.should_warn(&self.spec.keys, self.context.now()) {
                 warn!(
                     lock = self.spec.keys.name(),
                     "this task is waiting for a lock that it acquired and has not released; unless another task \
@@ -184,7 +184,7 @@ impl<'a> Acquisition<'a> {
         token: u64,
         remaining: Duration,
     ) -> Result<Accepted, Error> {
-        let (context, spec, now) = (self.context, self.spec, clock::now());
+        let (context, spec, now) = (self.context, self.spec, self.context.now());
         let margin = context.margin(now);
         let deadline = lease::deadline(sent, remaining, margin);
         if deadline.since(now) < spec.lease / 2 {
@@ -207,7 +207,7 @@ impl<'a> Acquisition<'a> {
         deadline: Moment,
         unclaimed: bool,
     ) -> Result<Arc<Record>, Error> {
-        let (context, spec, now) = (self.context, self.spec, clock::now());
+        let (context, spec, now) = (self.context, self.spec, self.context.now());
         let mut record = Record::new(spec, self.owner, token, now, deadline)
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
         // Logged before the hold is in the table. If a subscriber panicked later, the hold would have no guard and

@@ -6,7 +6,7 @@ use tracing::debug;
 
 use super::retry::send_with_retries;
 use crate::backend::api::{Change, ChangeOp, ChangeReply, Share};
-use crate::base::{Keys, LostReason, OwnerId, clock};
+use crate::base::{Keys, LostReason, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers};
 use crate::engine::state::Record;
@@ -42,7 +42,7 @@ pub(crate) async fn change(
     let backend = context.backend.require_extended()?;
     let unanswered = UnansweredRequests { context, keys, count: AtomicU32::new(0) };
     let (sent, reply) = send_with_retries(context, keys, Phase::Change, || {
-        let sent = clock::now();
+        let sent = context.now();
         unanswered.count.fetch_add(1, Ordering::Relaxed);
         let reply = backend.change(Change { keys, owner, op }, context.settings.command_timeout);
         Box::pin(async move { Ok((sent, reply.await?)) })

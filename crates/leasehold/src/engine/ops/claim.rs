@@ -4,7 +4,7 @@ use tracing::debug;
 
 use super::acquisition::{Accepted, Acquisition};
 use crate::backend::api::{Backend, BackendErrorKind, Ownership};
-use crate::base::{Kind, Moment, clock};
+use crate::base::{Kind, Moment};
 use crate::engine::state::{Spec, Win};
 use crate::lease::{self, EarlyStart, GrantedLease};
 use crate::types::{Error, Phase};
@@ -36,7 +36,7 @@ fn early_start(
     if !may_start_early(spec, &*context.backend) {
         return None;
     }
-    let now = clock::now();
+    let now = context.now();
     let (claim_time, margin) = (lease::claim_time(spec.lease), context.margin(now));
     let start =
         context.table().waiters.get_mut(&spec.keys)?.anchors.early_start(grant, claim_time, now, margin)?;
@@ -49,7 +49,7 @@ fn early_start(
 async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Accepted, Error> {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     acquisition.phase = Phase::Claim;
-    let (sent, mut retry) = (clock::now(), 0);
+    let (sent, mut retry) = (context.now(), 0);
     loop {
         let result = context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await;
         let error = match result.map(|reply| reply.body) {
@@ -68,7 +68,7 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
             return Ok(Accepted::Unusable);
         }
         let delay = context.retry_delay(retry);
-        if clock::now() + delay >= expires {
+        if context.now() + delay >= expires {
             // The next acquire request shows whether the claim took effect.
             return Ok(Accepted::NotClaimed);
         }

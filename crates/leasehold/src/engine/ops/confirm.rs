@@ -6,7 +6,7 @@ use leasehold_fencing::Token;
 
 use super::retry::retry;
 use crate::backend::api::{BackendError, Ownership, RaiseToken, Renew};
-use crate::base::{LostReason, clock, metrics};
+use crate::base::{LostReason, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::loss;
 use crate::engine::state::{Record, TRACKING_DELAY};
@@ -40,7 +40,7 @@ async fn while_held<T, F: Future<Output = HoldResult<T>>>(
     record: &Record,
     request: impl Fn() -> F,
 ) -> Result<T, Error> {
-    let started = clock::now();
+    let started = context.now();
     let attempt = |_| async {
         if let Err(error) = loss::ensure_held(context, record) {
             return Ok(Err(error));
@@ -55,7 +55,7 @@ async fn while_held<T, F: Future<Output = HoldResult<T>>>(
 }
 
 async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) -> HoldResult<Duration> {
-    let (owner, sent) = (record.owner, clock::now());
+    let (owner, sent) = (record.owner, context.now());
     let request = context.table().hold(owner.count).map(|hold| {
         let lease = extend_to.unwrap_or_else(|| hold.schedule.lease_to_request(sent));
         [Renew { keys: record.keys.clone(), owner, lease, track: hold.tracked }]
@@ -67,7 +67,7 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
         Ownership::Held { token, remaining } => (token, remaining),
         Ownership::NotHeld(found) => return Ok(Err(loss::reason_for(found))),
     };
-    let now = clock::now();
+    let now = context.now();
     let deadline = lease::deadline(sent, remaining, context.margin(now));
     let changed = context.table().update_hold(owner.count, |hold| {
         // A reply that arrives after the old deadline does not revive the hold.
@@ -90,7 +90,7 @@ async fn raise_token(context: &Context, record: &Record, above: u64) -> HoldResu
         Ownership::Held { token, .. } => record.update_token(token),
         Ownership::NotHeld(found) => return Ok(Err(loss::reason_for(found))),
     }
-    let now = clock::now();
+    let now = context.now();
     context.table().update_hold(record.owner.count, |hold| {
         // The write has ended the server's tracking of the key, and only a renewal restarts it.
         if hold.tracked {

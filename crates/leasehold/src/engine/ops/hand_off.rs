@@ -7,7 +7,7 @@ use tracing::debug;
 use super::acquisition::{Accepted, Acquisition};
 use super::retry::may_retry;
 use crate::backend::api::{Adopt, Ownership, TOMBSTONE_TTL};
-use crate::base::{Kind, clock};
+use crate::base::Kind;
 use crate::engine::context::Context;
 use crate::engine::events::loss;
 use crate::engine::state::{PendingAcquire, Record, Spec};
@@ -21,7 +21,7 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
         return refuse("only an exclusive lock on a single server can be handed off");
     }
     let mut table = context.table();
-    let remaining = record.deadline().since(clock::now());
+    let remaining = record.deadline().since(context.now());
     if table.hold(record.owner.count).is_some_and(|hold| remaining < hold.schedule.lease() / 3) {
         return refuse(
             "less than a third of the lease is left; call `confirm` to renew it before the hand-off",
@@ -52,7 +52,7 @@ pub(crate) async fn adopt(
     acquisition.phase = Phase::Claim;
     let mut retry = 0;
     loop {
-        let sent = acquisition.with_pending(|pending| pending.begin_request(clock::now()))?;
+        let sent = acquisition.with_pending(|pending| pending.begin_request(context.now()))?;
         let request = Adopt {
             keys: &spec.keys,
             previous_owner: hand_off.owner(),

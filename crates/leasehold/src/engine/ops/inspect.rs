@@ -7,7 +7,7 @@ use tracing::warn;
 
 use super::retry::send_with_retries;
 use crate::backend::api::{BackendError, BackendErrorKind, Release, ReleaseReply, Target};
-use crate::base::{Keys, clock};
+use crate::base::Keys;
 use crate::engine::context::Context;
 use crate::engine::events::grant;
 use crate::types::{Error, Evicted, Phase, Seen, SeenHold, SeenShares};
@@ -39,7 +39,7 @@ pub(crate) async fn evict_hold(context: &Context, keys: &Keys, seen: &SeenHold) 
 
 async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) -> Result<Evicted, Error> {
     let timeout = context.settings.command_timeout;
-    let sent = clock::now();
+    let sent = context.now();
     let request = Release { keys, target, tombstone: None, min_hold: Duration::ZERO };
     let reply_lost = AtomicBool::new(false);
     let reply = send_with_retries(context, keys, Phase::Inspect, || {

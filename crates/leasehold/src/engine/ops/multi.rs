@@ -9,7 +9,7 @@ use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::release::release_in_background;
 use super::retry::may_retry;
 use crate::backend::api::{AcquireAll, AcquireAllReply};
-use crate::base::{Moment, clock};
+use crate::base::Moment;
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::foreign_data_error;
 use crate::engine::state::{Record, Spec};
@@ -42,7 +42,7 @@ pub(crate) async fn try_acquire_all(
         let (mut locks, mut sent) = (Vec::new(), Vec::new());
         for acquisition in &all {
             locks.push((&acquisition.spec.keys, acquisition.owner));
-            sent.push(acquisition.with_pending(|pending| pending.begin_request(clock::now()))?);
+            sent.push(acquisition.with_pending(|pending| pending.begin_request(context.now()))?);
         }
         let request = AcquireAll { locks, lease: first.lease, holder_info: &first.holder_info };
         let result = backend.acquire_all(request, context.settings.command_timeout).await;
@@ -90,7 +90,7 @@ pub(crate) async fn try_acquire_all(
 /// Gives holds that were acquired on [provisional](Spec::provisional) terms the lease kind and limit of `spec`, from
 /// now. The caller must have just renewed them if the lease is fixed.
 pub(crate) fn start_terms<'a>(context: &Context, records: impl Iterator<Item = &'a Record>, spec: &Spec) {
-    let limit = spec.limit(clock::now());
+    let limit = spec.limit(context.now());
     for record in records {
         context.table().update_hold(record.owner.count, |hold| {
             hold.schedule.set_kind(spec.lease_kind);

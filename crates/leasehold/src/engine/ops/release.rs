@@ -4,7 +4,7 @@ use tracing::{debug, trace, warn};
 
 use super::retry::retry;
 use crate::backend::api::{BackendError, Release, ReleaseReply, TOMBSTONE_TTL, Target};
-use crate::base::{Class, HoldState, Keys, LostReason, Outcome, OwnerId, clock, metrics, panic};
+use crate::base::{Class, HoldState, Keys, LostReason, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers};
 use crate::engine::state::{Record, ReleaseJob};
@@ -13,7 +13,7 @@ use crate::types::{Error, Phase};
 /// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
 /// over.
 pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcome, Error> {
-    let started = clock::now();
+    let started = context.now();
     if let HoldState::Lost(reason) = loss::hold_state(context, record) {
         return Ok(Outcome::Lost(reason));
     }
@@ -33,7 +33,7 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
     if let Outcome::Lost(reason) = outcome {
         report_late_loss(&record.class, &record.keys, record.owner, reason);
     }
-    let held_for = clock::now().since(record.acquired_at);
+    let held_for = context.now().since(record.acquired_at);
     debug!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?held_for, ?outcome, "released");
     Ok(outcome)
 }
@@ -50,10 +50,10 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
     let ReleaseJob { ref keys, owner, min_hold, .. } = *job;
     let tombstone = job.tombstone.then_some(TOMBSTONE_TTL);
     let request = Release { keys, target: Target::Own(owner), tombstone, min_hold };
-    let sent = clock::now();
+    let sent = context.now();
     let reply = context.backend.release(request, context.settings.command_timeout).await?;
     if let Some(lock) = context.table().waiters.get_mut(keys) {
-        lock.released_at = clock::now();
+        lock.released_at = context.now();
     }
     match &reply.body {
         ReleaseReply::Released { broken_key: Some(broken), .. } => {

@@ -3,7 +3,7 @@
 use tracing::debug;
 
 use crate::backend::api::{BackendError, Call};
-use crate::base::{Keys, clock};
+use crate::base::Keys;
 use crate::engine::context::Context;
 use crate::types::{Error, Phase};
 
@@ -45,7 +45,7 @@ pub(super) async fn send_with_retries<'a, T>(
     phase: Phase,
     request: impl Fn() -> Call<'a, T>,
 ) -> Result<T, Error> {
-    let started = clock::now();
+    let started = context.now();
     context.earlier_releases(keys).await;
     let result = retry(context, keys, |_| request()).await;
     result.map_err(|error| context.annotate(error.into(), keys, phase, started))

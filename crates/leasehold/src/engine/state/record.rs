@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::holders::HolderKey;
 use super::limit::Limit;
 use super::spec::Spec;
-use crate::base::{Class, HoldState, Keys, LostReason, Moment, OwnerId, clock, metrics};
+use crate::base::{Class, HoldState, Keys, LostReason, Moment, OwnerId, metrics};
 use crate::lease::LeaseKind;
 
 /// One hold. A client may have 100,000 of them, so the size matters.
@@ -284,7 +284,8 @@ impl Record {
 
     fn observers(&self) -> &Observers {
         self.observers.get_or_init(|| {
-            let states = watch::Sender::new(self.state(clock::now()));
+            // `states` publishes the current state before it subscribes.
+            let states = watch::Sender::new(HoldState::Safe);
             Box::new(Observers { ended: Notify::new(), states, cancellation: CancellationToken::new() })
         })
     }
@@ -305,7 +306,6 @@ impl Record {
 
     pub(crate) fn states(&self, now: Moment) -> watch::Receiver<HoldState> {
         let observers = self.observers();
-        // The state may have changed while the channel was being created.
         self.publish(now);
         observers.states.subscribe()
     }

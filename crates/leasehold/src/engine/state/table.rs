@@ -12,7 +12,7 @@ use super::spec::Spec;
 use super::tracked::Tracked;
 use super::waiters::{AwaitedLock, Waiters, position};
 use crate::backend::api::{Renew, Ticket};
-use crate::base::{Keys, Kind, LostReason, Moment, metrics};
+use crate::base::{Clock, Keys, Kind, LostReason, Moment, metrics};
 use crate::lease::{self, Schedule, Step};
 
 pub(crate) enum OwnerState {
@@ -60,9 +60,15 @@ pub(crate) struct Table {
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
     pub(crate) closing: bool,
+    /// Only used for metrics.
+    clock: Clock,
 }
 
 impl Table {
+    pub(crate) fn new(clock: Clock) -> Self {
+        Self { clock, ..Self::default() }
+    }
+
     pub(crate) fn get(&self, owner: u64) -> Option<&OwnerState> {
         self.owners.get(&owner)
     }
@@ -98,7 +104,7 @@ impl Table {
                     self.tracked.remove(hold.record.keys.name(), owner);
                 }
                 self.holders.remove(hold.record.holder);
-                metrics::hold_ended(&hold.record.class, hold.record.acquired_at);
+                metrics::hold_ended(&hold.record.class, &self.clock, hold.record.acquired_at);
             }
             OwnerState::HandedOff(record) => self.renewals.remove(record.deadline(), owner),
             OwnerState::Pending(_) | OwnerState::Releasing => {}

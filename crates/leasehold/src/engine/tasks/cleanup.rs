@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::base::{Outcome, clock, panic};
+use crate::base::{Outcome, panic};
 use crate::engine::context::Context;
 use crate::engine::ops::release::{outcome, report_late_loss, send_release};
 use crate::engine::state::ReleaseJob;
@@ -83,8 +83,8 @@ enum Next<'a> {
 /// Sends one release. After a temporary failure, also waits for the backoff delay.
 async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Next<'a> {
     let (context, job, attempt) = (active.context, &mut active.job, active.failures);
-    if let Some(time) = job.not_before.filter(|time| clock::now() < *time)
-        && stop.run_until_cancelled(clock::sleep_until(time)).await.is_none()
+    if let Some(time) = job.not_before.filter(|time| context.now() < *time)
+        && stop.run_until_cancelled(context.clock.sleep_until(time)).await.is_none()
     {
         return Next::Done;
     }
@@ -96,7 +96,7 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     let error = match result {
         Ok(reply) => {
             if let Some((class, deadline)) = &job.report_loss
-                && clock::now() < *deadline
+                && context.now() < *deadline
                 && let Outcome::Lost(reason) = outcome(&reply, attempt > 0)
             {
                 report_late_loss(class, &job.keys, job.owner, reason);

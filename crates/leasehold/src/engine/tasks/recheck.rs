@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio_util::sync::CancellationToken;
 
-use crate::base::{Keys, clock};
+use crate::base::Keys;
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::{AcquireCall, Purpose};
 
@@ -29,7 +29,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             () = stop.cancelled() => return,
             Some(()) = in_flight.next() => {}
             () = context.wake_recheck.notified() => requeueing = context.table().waiters.requeueing(),
-            () = clock::sleep_until(wakeup), if in_flight.len() < MAX_IN_FLIGHT => {}
+            () = context.clock.sleep_until(wakeup), if in_flight.len() < MAX_IN_FLIGHT => {}
         }
         while in_flight.len() < MAX_IN_FLIGHT
             && let Some(owner) = next_owner(context, &mut requeueing)
@@ -43,7 +43,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 
 /// Returns the next waiter whose recheck is due, or else one that must rejoin the queue of a `requeueing` lock.
 fn next_owner(context: &Context, requeueing: &mut Vec<Keys>) -> Option<u64> {
-    let now = clock::now();
+    let now = context.now();
     let mut table = context.table();
     if let Some(owner) = table.next_recheck(now, now + FALLBACK_DELAY) {
         return Some(owner);

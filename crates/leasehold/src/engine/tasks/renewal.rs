@@ -9,7 +9,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 
 use crate::backend::api::{BackendError, BackendErrorKind, Call, Renew, Timeout};
-use crate::base::{Keys, Kind, Moment, clock, metrics};
+use crate::base::{Keys, Kind, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::{loss, renewal_reply};
 use crate::engine::state::{Due, MAX_BATCH, Record, ReleaseJob, Spec};
@@ -27,10 +27,10 @@ const MAX_CLAIM_TIMEOUT: Duration = Duration::from_millis(500);
 const MAX_GRACE: Duration = Duration::from_secs(60);
 
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
-    context.table().abandon_renewals(clock::now());
+    context.table().abandon_renewals(context.now());
     let mut in_flight = FuturesUnordered::new();
     loop {
-        let wakeup = context.table().next_renewal(clock::now());
+        let wakeup = context.table().next_renewal(context.now());
         tokio::select! {
             biased;
             () = stop.cancelled() => return,
@@ -40,12 +40,12 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
                 }
             }
             () = context.wake_renewal.notified() => {}
-            () = clock::sleep_until(wakeup) => {
-                metrics::renewal_timer(wakeup);
-                context.lateness.lock().record(wakeup, clock::now());
+            () = context.clock.sleep_until(wakeup) => {
+                metrics::renewal_timer(&context.clock, wakeup);
+                context.lateness.lock().record(wakeup, context.now());
             }
         }
-        let now = clock::now();
+        let now = context.now();
         let Due { renewals, claims, expired, expired_hand_offs } =
             context.table().take_due(now, now + HORIZON);
         for record in expired_hand_offs {
@@ -93,7 +93,7 @@ pub(crate) fn batches(
 /// missing permission for one key fails the whole batch.
 async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
     let owners: Vec<u64> = batch.iter().map(|request| request.owner.count).collect();
-    let (sent, within) = (clock::now(), reply_timeout(&batch[0], context.settings.command_timeout));
+    let (sent, within) = (context.now(), reply_timeout(&batch[0], context.settings.command_timeout));
     let call = |timeout| context.backend.renew(&batch, timeout);
     let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {
         None => return Vec::new(),
@@ -112,7 +112,7 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
 
 /// Claims the grant of a hold that started early.
 async fn claim(context: &Context, record: Arc<Record>, spec: Arc<Spec>) {
-    let (owners, sent) = ([record.owner.count], clock::now());
+    let (owners, sent) = ([record.owner.count], context.now());
     // A tenth of the claim time would be too short for an ordinary round trip.
     let within = (record.deadline().since(sent) / 2).clamp(MIN_TIMEOUT, MAX_CLAIM_TIMEOUT);
     let within = within.min(context.settings.command_timeout);
