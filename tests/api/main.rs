@@ -11,6 +11,7 @@ mod health;
 mod latch;
 mod lock;
 mod multi;
+mod once;
 mod renewal;
 mod rw_lock;
 mod semaphore;

@@ -238,3 +238,42 @@ fn every_async_method_has_a_blocking_counterpart() {
     // `timeout` cancels a future, which has no blocking equivalent.
     assert_eq!(asynchronous.difference(&blocking).collect::<Vec<_>>(), ["timeout"]);
 }
+
+#[test]
+fn work_runs_until_it_succeeds_in_a_slot() {
+    use leasehold::blocking::SlotState;
+    use leasehold::{Once, Slot};
+
+    let (_server, one, two) = two_clients();
+    let (lock, rival, slot) =
+        (one.lock("a").unwrap(), two.lock("a").unwrap(), Slot::named("monday").unwrap());
+    let SlotState::Open(open) = rival.check_slot(&slot).unwrap() else { panic!("the slot is closed") };
+    assert!(matches!(lock.once(&slot, |_| Err::<(), _>(7)), Ok(Once::Failed(7))));
+    // The output does not have to be `Send`.
+    let work = |_| {
+        assert!(matches!(rival.try_once(&slot, |_| Ok::<_, ()>(())), Ok(Once::Busy(_))));
+        Ok::<_, ()>(std::rc::Rc::new(3))
+    };
+    let Once::Ran(ran) = lock.try_once(&slot, work).unwrap() else { panic!("the work did not run") };
+    let token = ran.record.unwrap().token();
+    assert_eq!((*ran.output, ran.release.unwrap()), (3, Outcome::Released));
+
+    let late = rival.once(&slot, |_| Err::<(), _>("the work ran again")).unwrap();
+    assert!(matches!(&late, Once::AlreadyDone(success) if success.token() == token), "{late:?}");
+    assert_eq!(rival.last_success().unwrap().unwrap().token(), token);
+    assert_eq!(open.recheck(&rival.acquire().unwrap()).unwrap().unwrap().token(), token);
+}
+
+#[test]
+fn a_quorum_lock_has_no_slots() {
+    let servers = [(); 3].map(|()| run(Server::dedicated()));
+    let client = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
+    let (lock, slot) =
+        (client.connect().unwrap().lock("a").unwrap(), leasehold::Slot::named("monday").unwrap());
+    for error in [lock.once(&slot, |_| Ok::<_, ()>(())).unwrap_err(), lock.last_success().unwrap_err()] {
+        assert!(error.kind() == ErrorKind::Invalid && error.to_string().contains("quorum"), "{error}");
+    }
+    for server in &servers {
+        assert_eq!(run(async { server.admin().await.call(&["DBSIZE"]).await.int() }), 0);
+    }
+}

@@ -67,10 +67,12 @@ pub use client::{Client, ClientBuilder, ConnectionInfo, QuorumClient};
 pub use guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard, Held, Owner};
 pub use leasehold_fencing::Token;
 pub use primitives::{AllLocks, Barrier, Latch, Lock, RwLock, Semaphore};
+pub use primitives::{OpenSlot, SlotState};
 pub use types::{
     Ack, Busy, ClientHolder, Credentials, Done, Error, ErrorKind, Evicted, HandOff, Health, Holder, Phase,
     Remaining, Seen, SeenForeign, SeenHold, SeenShares, Topology,
 };
+pub use types::{Once, Ran, Slot, Success};
 
 /// Compiles the examples in the manual.
 #[cfg(doctest)]

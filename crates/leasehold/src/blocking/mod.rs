@@ -94,9 +94,11 @@ macro_rules! forward {
 mod client;
 mod guard;
 mod multi;
+mod once;
 mod primitives;
 
 pub use client::{Client, QuorumClient};
 pub use guard::{Attempt, Guard, Held, States};
 pub use multi::{AllAttempt, AllGuard, AllHeld, AllLocks};
+pub use once::{OpenSlot, SlotState};
 pub use primitives::{Barrier, Latch, Lock, RwLock, Semaphore};

@@ -4,6 +4,7 @@ mod barrier;
 mod latch;
 mod lock;
 mod multi;
+mod once;
 mod options;
 mod rw_lock;
 mod semaphore;
@@ -13,5 +14,8 @@ pub use barrier::Barrier;
 pub use latch::Latch;
 pub use lock::Lock;
 pub use multi::AllLocks;
+#[cfg(feature = "blocking")]
+pub(crate) use once::Entry;
+pub use once::{OpenSlot, SlotState};
 pub use rw_lock::RwLock;
 pub use semaphore::Semaphore;

@@ -56,8 +56,10 @@ pub enum Phase {
     Change,
     /// Releasing a hold.
     Release,
-    /// Inspecting a lock or releasing it by force.
+    /// Inspecting a lock, releasing it by force, or checking a slot.
     Inspect,
+    /// Recording the success of a slot.
+    Record,
 }
 
 impl fmt::Display for Phase {

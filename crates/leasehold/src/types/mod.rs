@@ -7,8 +7,10 @@ pub(crate) mod error;
 pub(crate) mod hand_off;
 mod health;
 pub(crate) mod limits;
+mod once;
 #[cfg(feature = "serde")]
 mod serde;
+pub(crate) mod slot;
 pub(crate) mod snapshot;
 mod topology;
 
@@ -18,5 +20,7 @@ pub use done::Done;
 pub use error::{Error, ErrorKind, Phase};
 pub use hand_off::HandOff;
 pub use health::Health;
+pub use once::{Once, Ran, Success};
+pub use slot::Slot;
 pub use snapshot::{Evicted, Seen, SeenForeign, SeenHold, SeenShares};
 pub use topology::{Ack, Topology};

@@ -4,6 +4,7 @@ mod error;
 mod push;
 mod reply;
 mod request;
+mod slot;
 mod status;
 mod traits;
 
@@ -11,6 +12,7 @@ pub(crate) use error::*;
 pub(crate) use push::*;
 pub(crate) use reply::*;
 pub(crate) use request::*;
+pub(crate) use slot::*;
 pub(crate) use status::*;
 pub(crate) use traits::*;
 

@@ -10,5 +10,6 @@ pub(super) mod inspect;
 pub(super) mod multi;
 pub(super) mod release;
 pub(super) mod retry;
+pub(super) mod slot;
 pub(super) mod try_acquire;
 pub(super) mod wait;

@@ -221,6 +221,14 @@ impl ExtendedOps for FakeBackend {
     async fn inspect_shared(&self, _: &Keys, _: Duration) -> Result<SeenShares> {
         unreachable!("the engine does not inspect locks")
     }
+
+    async fn check_slot(&self, _: CheckSlot<'_>, _: Duration) -> Result<Reply<SlotReply>> {
+        unreachable!("these tests use no slots")
+    }
+
+    async fn record_success(&self, _: RecordSuccess<'_>, _: Duration) -> Result<Reply<SlotReply>> {
+        unreachable!("these tests use no slots")
+    }
 }
 
 /// A client whose tasks run on the test's runtime, and the server's side of its connection.

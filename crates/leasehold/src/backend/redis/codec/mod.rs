@@ -9,6 +9,7 @@ mod fields;
 pub(super) mod message;
 pub(super) mod reply;
 pub(super) mod request;
+pub(super) mod slot;
 
 pub(super) use args::Args;
 pub(super) use error::ErrorDecoder;

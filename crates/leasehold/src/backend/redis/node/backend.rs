@@ -13,13 +13,13 @@ use super::extend::{self, Lookup};
 use super::push_state::PushStatus;
 use super::state::NodeState;
 use super::{acknowledge, batch, tracking};
-use crate::backend::api::BackendErrorKind;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
     ChangeReply, Claim, Delivery, ExtendedOps, Mode, Ownership, RaiseToken, Release, ReleaseReply, Renew,
     Reply, Result, ServerTime, ShardStatus, Share, Target, Timeout, Vote, VoteReply, Voter,
 };
-use crate::backend::redis::codec::{Args, BatchOp, reply, request};
+use crate::backend::api::{BackendErrorKind, CheckSlot, RecordSuccess, SlotReply};
+use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Keys, Kind, OwnerId};
@@ -345,6 +345,19 @@ impl ExtendedOps for RedisNode {
     async fn inspect_shared(&self, keys: &Keys, timeout: Duration) -> Result<SeenShares> {
         let value = self.call(&SCRIPTS.inspect_shared, timeout, || request::inspect_shared(keys)).await;
         value.and_then(|value| reply::inspect_shared(value, keys)).map_err(BackendError::without_effect)
+    }
+
+    async fn check_slot(&self, request: CheckSlot<'_>, timeout: Duration) -> Result<Reply<SlotReply>> {
+        let value = self.call(&SCRIPTS.check_slot, timeout, || slot::check(&request)).await;
+        value.and_then(slot::reply).map_err(BackendError::without_effect)
+    }
+
+    async fn record_success(
+        &self,
+        request: RecordSuccess<'_>,
+        timeout: Duration,
+    ) -> Result<Reply<SlotReply>> {
+        extend::record_success(&self.state, request, timeout).await
     }
 }
 

@@ -7,9 +7,10 @@ use fred::types::Value;
 use super::state::NodeState;
 use super::{acknowledge, tracking};
 use crate::backend::api::{
-    BackendError, Change, ChangeReply, Claim, Ownership, Renew, Reply, Result, Timeout,
+    BackendError, Change, ChangeReply, Claim, Ownership, RecordSuccess, Renew, Reply, Result, SlotReply,
+    Timeout,
 };
-use crate::backend::redis::codec::{Args, reply, request};
+use crate::backend::redis::codec::{Args, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::conn::connection::send_pipeline;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
@@ -87,6 +88,22 @@ pub(super) async fn upgrade(
             Some(Ownership::Held { .. }) => sent.acknowledged?,
             _ => reply.body = ChangeReply::NotHeld,
         }
+    }
+    Ok(reply)
+}
+
+/// Closes a slot. A later renewal could not acknowledge the record, because a new primary may have the hold without it.
+pub(super) async fn record_success(
+    state: &NodeState,
+    request: RecordSuccess<'_>,
+    timeout: Duration,
+) -> Result<Reply<SlotReply>> {
+    let (link, args) = (state.links.nearest(), || slot::record(&request));
+    let (value, acknowledged) =
+        call(state, link, &SCRIPTS.record_success, timeout.into(), Lookup::Normal, args).await?;
+    let reply = slot::reply(value)?;
+    if matches!(reply.body, SlotReply::Closed(_)) {
+        acknowledged?;
     }
     Ok(reply)
 }

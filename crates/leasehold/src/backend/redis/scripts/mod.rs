@@ -46,6 +46,8 @@ pub(super) struct Scripts {
     pub(super) change: LazyLock<Script>,
     pub(super) inspect: LazyLock<Script>,
     pub(super) inspect_shared: LazyLock<Script>,
+    pub(super) check_slot: LazyLock<Script>,
+    pub(super) record_success: LazyLock<Script>,
 }
 
 impl Scripts {
@@ -87,6 +89,8 @@ pub(super) static SCRIPTS: Scripts = Scripts {
     change: script!("change", "shared/change.lua"),
     inspect: script!("look", "lock/inspect.lua"),
     inspect_shared: script!("look", "shared/inspect.lua"),
+    check_slot: script!("check_slot", "lock/check_slot.lua"),
+    record_success: script!("record_success", "lock/record_success.lua"),
 };
 
 impl Script {

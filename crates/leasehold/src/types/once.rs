@@ -1,0 +1,98 @@
+//! The results of work that runs once per slot.
+
+use std::fmt;
+use std::ops::Range;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use super::busy::{Busy, ClientHolder};
+use super::error::Error;
+use super::slot::SlotId;
+use crate::base::{Outcome, ServerTime};
+
+/// The result of [`Lock::once`](crate::Lock::once), which has an example.
+#[derive(Debug)]
+#[must_use = "the work may have failed"]
+pub enum Once<T, E> {
+    /// This call ran the work, and it succeeded.
+    Ran(Ran<T>),
+    /// This call ran the work, and it returned this error. The slot stays open.
+    Failed(E),
+    /// The slot was already closed by this success, so the work did not run.
+    AlreadyDone(Success),
+    /// The slot was open but the lock was busy, so the work did not run. Only
+    /// [`try_once`](crate::Lock::try_once) returns this.
+    Busy(Busy),
+}
+
+/// The output of work that succeeded, and whether its slot was closed. See [`Lock::once`](crate::Lock::once).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Ran<T> {
+    /// The value that the work returned.
+    pub output: T,
+    /// The record that closed the slot. After an error the slot may be open, so the work may run again.
+    pub record: Result<Success, Error>,
+    /// The outcome of the release.
+    pub release: Result<Outcome, Error>,
+}
+
+/// The record of the run that closed a slot. All times are on the server's clock.
+///
+/// ```no_run
+/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// if let Some(success) = lock.last_success().await? {
+///     println!("{:?} ago on {:?}", success.age(), success.holder().host());
+/// }
+/// # Ok(()) }
+/// ```
+#[derive(Debug, Clone)]
+pub struct Success {
+    pub(crate) slot: SlotId,
+    /// Its `observed_at` is when the success was recorded.
+    pub(crate) holder: Box<ClientHolder>,
+    pub(crate) read_at: ServerTime,
+}
+
+impl Success {
+    /// Returns who ran the work. [`held_for`](ClientHolder::held_for) is the time from the acquisition to the record.
+    #[must_use]
+    pub fn holder(&self) -> &ClientHolder {
+        &self.holder
+    }
+
+    /// Returns the sequence number of the run's fencing token.
+    #[must_use]
+    pub fn token(&self) -> u64 {
+        self.holder.token
+    }
+
+    /// Returns when the success was recorded.
+    #[must_use]
+    pub fn finished_at(&self) -> SystemTime {
+        UNIX_EPOCH.checked_add(Duration::from_micros(self.holder.observed_at.0)).unwrap_or(UNIX_EPOCH)
+    }
+
+    /// Returns how old the record was when it was read.
+    #[must_use]
+    pub fn age(&self) -> Duration {
+        Duration::from_micros(self.read_at.0.saturating_sub(self.holder.observed_at.0))
+    }
+
+    /// Returns the name of the slot, or `None` if it is a period.
+    #[must_use]
+    pub fn slot_name(&self) -> Option<String> {
+        self.slot.name()
+    }
+
+    /// Returns the start and end of the period, or `None` if the slot is named.
+    #[must_use]
+    pub fn period(&self) -> Option<Range<SystemTime>> {
+        self.slot.period()
+    }
+}
+
+impl fmt::Display for Success {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "run by {}, finished {:.1} s ago", self.holder, self.age().as_secs_f64())
+    }
+}
