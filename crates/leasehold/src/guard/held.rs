@@ -84,7 +84,7 @@ impl Held {
     /// It sends nothing, and is cheap enough to call for every item. It has no effect without that option, or once the
     /// hold has stalled.
     pub fn progress(&self) {
-        self.record.progress(clock::now());
+        self.record.progress(self.driver.context.now());
     }
 
     /// Returns the number of guards that share this hold, which grows with each [re-entry](crate::Guard::reenter).
