@@ -7,6 +7,7 @@ mod all_kinds;
 mod barrier;
 mod cancel;
 mod docs;
+mod election;
 mod health;
 mod latch;
 mod lock;
@@ -17,6 +18,7 @@ mod rw_lock;
 mod semaphore;
 mod support;
 mod waiting;
+mod watch;
 
 /// The entry point of [`leasehold_tests::child`], which selects this test by its exact name. It must
 /// therefore stay in the crate root.

@@ -277,3 +277,30 @@ fn a_quorum_lock_has_no_slots() {
         assert_eq!(run(async { server.admin().await.call(&["DBSIZE"]).await.int() }), 0);
     }
 }
+
+#[test]
+fn an_election_is_observed_and_run_again_after_a_loss() {
+    let (_server, one, two) = two_clients();
+    let (lock, mut leaders) = (two.lock("a").unwrap(), two.election("a").unwrap().observe());
+    assert!(leaders.next().unwrap().unwrap().is_none());
+    assert!(leaders.next_within(Duration::from_millis(20)).is_none());
+    let election = one.election("a").unwrap().renewed(LEASE).unwrap();
+    let leadership = election.campaign("one").unwrap();
+    let leader = leaders.next_within(SOON).unwrap().unwrap().unwrap();
+    assert_eq!((leader.term(), leader.value()), (leadership.term(), leadership.value()));
+    assert!(lock.watch().next_within(Duration::MAX).unwrap().unwrap().held().is_some());
+    assert_eq!(leadership.resign().unwrap(), Outcome::Released);
+
+    let mut calls = 0;
+    let done = election.run("two", |held| {
+        calls += 1;
+        assert_eq!(election.leader().unwrap().unwrap().value(), "two");
+        if calls == 1 {
+            lock.force_release(&lock.inspect().unwrap()).unwrap();
+            assert!(held.confirm().is_err());
+        }
+        calls
+    });
+    assert_eq!(done.unwrap().output, 2);
+    assert!(election.leader().unwrap().is_none());
+}

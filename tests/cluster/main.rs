@@ -3,6 +3,7 @@
 
 mod acknowledgement;
 mod addresses;
+mod election;
 mod failover;
 mod migration;
 mod names;

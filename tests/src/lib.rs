@@ -3,6 +3,7 @@
 
 pub mod cancel;
 pub mod child;
+pub mod elections;
 pub mod inspector;
 pub mod kinds;
 pub mod log;

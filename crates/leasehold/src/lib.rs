@@ -64,13 +64,13 @@ mod types;
 
 pub use base::{HoldState, LostReason, Outcome, States};
 pub use client::{Client, ClientBuilder, ConnectionInfo, QuorumClient};
-pub use guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard, Held, Owner};
+pub use guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard, Held, Leadership, Owner};
 pub use leasehold_fencing::Token;
-pub use primitives::{AllLocks, Barrier, Latch, Lock, RwLock, Semaphore};
+pub use primitives::{AllLocks, Barrier, Election, Latch, Lock, RwLock, Semaphore, Watch};
 pub use primitives::{OpenSlot, SlotState};
 pub use types::{
-    Ack, Busy, ClientHolder, Credentials, Done, Error, ErrorKind, Evicted, HandOff, Health, Holder, Phase,
-    Remaining, Seen, SeenForeign, SeenHold, SeenShares, Topology,
+    Ack, Busy, ClientHolder, Credentials, Done, Error, ErrorKind, Evicted, HandOff, Health, Holder, Leader,
+    Phase, Remaining, Seen, SeenForeign, SeenHold, SeenShares, Topology,
 };
 pub use types::{Once, Ran, Slot, Success};
 

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, ErrorKind};
 use leasehold_testkit::checkers::{Rule, assert_rules};
 use leasehold_testkit::{Builder, Clock, Event, Relay, Server, scale_timeout};
+use leasehold_tests::elections::Elections;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::recording::{AcquireMode, RecordingLock};
@@ -99,6 +100,8 @@ pub(crate) struct Harness {
     pub(crate) inspector: Inspector,
     clock: Option<Clock>,
     workload: Workload,
+    /// Runs beside the workload in every phase.
+    elections: Elections,
     clients: Vec<Client>,
     /// A client that stays unused until the fault is over.
     idle: Client,
@@ -117,10 +120,12 @@ impl Harness {
         let connect =
             || builder_via(&relay, &server).command_timeout(ms(300)).retry(ms(10), ms(100), ms(10)).connect();
         let clients = vec![connect().await.unwrap(), connect().await.unwrap()];
+        let workload = Workload::new("s").await;
         let mut harness = Self {
             idle: connect().await.unwrap(),
             inspector: Inspector::on(&server).await,
-            workload: Workload::new("s").await,
+            elections: Elections::start(&clients, ms(1_000), &workload.store),
+            workload,
             names: Vec::new(),
             server,
             relay,
@@ -144,9 +149,10 @@ impl Harness {
         harness
     }
 
-    /// Waits until every task has held its lock at some point after this call.
+    /// Waits until every task has held its lock at some point after this call, and a new leader is observed.
     pub(crate) async fn wait_for_progress(&mut self) {
         self.workload.wait_for_progress().await;
+        self.elections.wait_for_progress(TIMEOUT).await;
     }
 
     /// Runs a command as the administrator. It must succeed.
@@ -187,6 +193,12 @@ impl Harness {
 
     async fn finish(mut self, test: &FaultTest, phases: &[Phase]) {
         self.workload.stop().await;
+        let mut rules = vec![Rule::Tokens, Rule::Fence, Rule::Replay];
+        if !test.may_lose_holds {
+            rules.push(Rule::Exclusion);
+        }
+        let errors = self.elections.finish(&rules).await;
+        self.workload.errors().extend(errors);
         let Workload { recorder, store, .. } = &self.workload;
         // The idle client must still work.
         let lock = Kind::Lock.handle(&self.idle, "after");
@@ -199,16 +211,7 @@ impl Harness {
         self.inspector.wait_until_clean(TIMEOUT).await;
         let locks = self.locks();
         self.workload.store.record_contents(&locks, &self.workload.recorder).await;
-        let mut rules = vec![
-            Rule::Tokens,
-            Rule::Fence,
-            Rule::Replay,
-            Rule::Progress(scale_timeout(TIMEOUT)),
-            Rule::Leftovers,
-        ];
-        if !test.may_lose_holds {
-            rules.push(Rule::Exclusion);
-        }
+        rules.extend([Rule::Progress(scale_timeout(TIMEOUT)), Rule::Leftovers]);
         let history = self.workload.recorder.history();
         assert_rules(&history, &rules);
         if test.long_lease.is_some() && phases.contains(&Phase::Holding) {

@@ -58,7 +58,8 @@ pub(crate) struct Wait {
 
 /// Print a line of JSON whenever a lock is acquired, is released, expires or changes its holders.
 ///
-/// The server is polled, so a hold that begins and ends between two polls is missed.
+/// The server is polled, so a hold that begins and ends between two polls is missed. With a single name, a change also
+/// starts a poll at once if the server can report it.
 #[derive(clap::Args)]
 pub(crate) struct Watch {
     /// A lock's name, or a glob pattern as for `list`

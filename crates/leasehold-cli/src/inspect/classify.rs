@@ -3,8 +3,8 @@
 use leasehold_fencing::layout;
 
 /// The fields of leasehold's hashes other than owner IDs. Those from `kind` on belong to shared records.
-const METADATA_FIELDS: [&str; 10] =
-    ["owner", "f", "who", "resting", "mode", "kind", "used", "first", "born", "size"];
+const METADATA_FIELDS: [&str; 11] =
+    ["owner", "f", "who", "resting", "leader", "mode", "kind", "used", "first", "born", "size"];
 
 /// Every lock record has this field.
 pub(super) const LOCK_FIELD: &str = "f";

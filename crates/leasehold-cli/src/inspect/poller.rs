@@ -7,7 +7,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
-use leasehold::Topology;
+use leasehold::{Lock, Topology};
 
 use super::reader::Reader;
 use super::row::{Row, State};
@@ -74,6 +74,11 @@ impl<'a> Poller<'a> {
     /// Returns the locks, ordered by key.
     pub(crate) fn rows(&self) -> impl Iterator<Item = &Row> + Clone {
         self.known.values().map(|entry| &entry.row)
+    }
+
+    /// Returns the only lock that the pattern can match, once the first poll has connected.
+    pub(crate) fn only_lock(&self) -> Option<Lock> {
+        self.reader.as_ref()?.client.lock(&pattern::exact_name(self.pattern?)?).ok()
     }
 
     /// Returns the first error for a key that the user may not read. The rows may then be incomplete.

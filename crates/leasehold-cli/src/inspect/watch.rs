@@ -1,10 +1,13 @@
 //! `watch`: prints the changes between polls as lines of JSON.
+//!
+//! A single lock is also watched, and each change starts a poll at once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use leasehold::Seen;
 use serde::Serialize;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use super::poller::Poller;
@@ -14,6 +17,9 @@ use crate::clock::{self, BootTime};
 use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
 use crate::text::{json, print_line, wall_clock};
+
+/// How long a new holder may take to claim its grant, which adds its label, host and process.
+const CLAIM_WAIT: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -45,12 +51,16 @@ pub(crate) async fn watch(settings: &Settings, watch: &Watch) -> ExitResult {
     let mut poller = Poller::new(settings, Some(&watch.name), watch.values.show);
     let mut before: Option<Snapshot> = None;
     let mut disconnected = false;
+    let mut updates = None;
     loop {
+        // A poll can follow an expiry at once, so the remaining lease must not count from later than it was read.
+        let started = updates.is_some().then(clock::now);
         let failures = match poller.poll_all().await {
             Ok(failures) => {
                 let now = clock::now();
                 let held = poller.rows().filter(|row| row.state != State::Resting);
-                let after: Snapshot = held.map(|row| (row.key.clone(), (now, row.clone()))).collect();
+                let polled_at = started.unwrap_or(now);
+                let after: Snapshot = held.map(|row| (row.key.clone(), (polled_at, row.clone()))).collect();
                 for (event, lock) in changes(before.as_ref(), &after, now) {
                     print_line(&json(&Line { event, at: wall_clock(), lock }))?;
                 }
@@ -69,8 +79,20 @@ pub(crate) async fn watch(settings: &Settings, watch: &Watch) -> ExitResult {
             (true, true) => info!("reconnected to the server"),
             _ => {}
         }
-        sleep(watch.every).await;
+        updates = updates.or_else(|| Some(poller.only_lock()?.watch()));
+        tokio::select! {
+            () = sleep(watch.every) => {}
+            Some(()) = async { next_change(updates.as_mut()?).await } => {}
+        }
     }
+}
+
+/// Waits until the lock changes or becomes unreadable. The poll that follows reports either.
+async fn next_change(updates: &mut leasehold::Watch<Seen>) -> Option<()> {
+    if matches!(updates.next().await?, Ok(Seen::Held(hold)) if hold.holder().process().is_none()) {
+        let _ = timeout(CLAIM_WAIT, updates.next()).await;
+    }
+    Some(())
 }
 
 /// Returns the changes since the previous poll. Ended holds come first, so that a hand-over appears as a

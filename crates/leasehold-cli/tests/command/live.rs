@@ -63,6 +63,19 @@ async fn watch_reports_each_holder_of_a_semaphore_and_a_replaced_value() {
     assert_eq!([watch.next().await, watch.next().await], ["released nx", "acquired nx"]);
 }
 
+#[tokio::test]
+async fn watch_of_one_name_reports_changes_without_waiting_for_the_next_poll() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let leadership = client.election("job").unwrap().campaign("me").await.unwrap();
+    let mut watch = Watch::with_args(&server.url(), server.prefix(), &["job", "--every", "1h"]);
+    assert_eq!(watch.next().await, "held job");
+    drop(leadership);
+    assert_eq!(watch.next().await, "released job");
+    server.admin().await.call(&["SET", &format!("{}job", server.prefix()), "other", "PX", "2000"]).await;
+    assert_eq!([watch.next().await, watch.next().await], ["acquired job", "expired job"]);
+}
+
 /// A running `top` command. `script` gives it a terminal.
 struct Top {
     child: Child,

@@ -97,7 +97,11 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(crate) fn start(url: &str, prefix: &str) -> Self {
-        let mut child = leasehold_at(url, prefix, &["watch", "*", "--every", "50ms"]).spawn().unwrap();
+        Self::with_args(url, prefix, &["*", "--every", "50ms"])
+    }
+
+    pub(crate) fn with_args(url: &str, prefix: &str, args: &[&str]) -> Self {
+        let mut child = leasehold_at(url, prefix, &[&["watch"], args].concat()).spawn().unwrap();
         Self { lines: BufReader::new(child.stdout.take().unwrap()).lines(), _child: child }
     }
 

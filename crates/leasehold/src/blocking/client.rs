@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::election::Election;
 use super::guard::Guard;
 use super::multi::AllLocks;
 use super::primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
@@ -68,6 +69,8 @@ impl Client {
     forward! { Client:
         /// Returns a handle to the lock `name`. Sends nothing.
         handle fn lock(name: &str) -> Lock;
+        /// Returns a handle to the election `name`. Sends nothing.
+        handle fn election(name: &str) -> Election;
         /// Returns a handle to the read-write lock `name`. Sends nothing.
         handle fn rw_lock(name: &str) -> RwLock;
         /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.

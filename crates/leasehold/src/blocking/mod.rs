@@ -92,13 +92,17 @@ macro_rules! forward {
 }
 
 mod client;
+mod election;
 mod guard;
 mod multi;
 mod once;
 mod primitives;
+mod watch;
 
 pub use client::{Client, QuorumClient};
+pub use election::{Election, Leadership};
 pub use guard::{Attempt, Guard, Held, States};
 pub use multi::{AllAttempt, AllGuard, AllHeld, AllLocks};
 pub use once::{OpenSlot, SlotState};
 pub use primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
+pub use watch::Watch;

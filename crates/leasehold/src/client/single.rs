@@ -11,7 +11,7 @@ use crate::client::connection_info::ConnectionInfo;
 use crate::client::handles::Handles;
 use crate::engine;
 use crate::guard::Guard;
-use crate::primitives::{AllLocks, Barrier, Latch, Lock, RwLock, Semaphore};
+use crate::primitives::{AllLocks, Barrier, Election, Latch, Lock, RwLock, Semaphore};
 use crate::types::{Error, HandOff, Health, Topology};
 
 /// A client of a Redis or Valkey server, cluster or Sentinel group. Cheap to clone; all clones share connections and
@@ -78,6 +78,15 @@ impl Client {
     #[doc(alias("getLock"))]
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
         self.handles.named(name, Kind::Lock)
+    }
+
+    /// Returns a handle to the election `name`, which uses the lock of that name. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`lock`](Self::lock).
+    pub fn election(&self, name: &str) -> Result<Election, Error> {
+        self.lock(name).map(|lock| Election { lock })
     }
 
     /// Returns a handle to the read-write lock `name`. Sends nothing.

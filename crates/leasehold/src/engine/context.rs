@@ -9,7 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
-use super::state::{CleanupQueue, Lateness, PendingReleases, ReleaseJob, Table};
+use super::state::{CleanupQueue, Lateness, PendingReleases, ReleaseJob, Table, Watches};
 use crate::backend::api::{Backend, BackendError};
 use crate::base::{Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, Phase};
@@ -37,6 +37,9 @@ pub(crate) struct Context {
     pub(super) wake_renewal: Notify,
     /// The same for the recheck task.
     pub(super) wake_recheck: Notify,
+    /// The same for the watch task.
+    pub(super) wake_watch: Notify,
+    pub(super) watches: Mutex<Watches>,
     pub(super) lateness: Mutex<Lateness>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
     table: Arc<Mutex<Table>>,
@@ -64,6 +67,8 @@ impl Context {
             cleanup: CleanupQueue::new(jobs),
             wake_renewal: Notify::new(),
             wake_recheck: Notify::new(),
+            wake_watch: Notify::new(),
+            watches: Mutex::default(),
             lateness: Mutex::default(),
             table,
             next_owner: AtomicU64::new(1),

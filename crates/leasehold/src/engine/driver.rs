@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::context::{Context, Settings};
 use super::events::{loss, push};
 use super::state::{OwnerState, ReleaseJob, ServerResidue};
-use super::tasks::{cleanup, recheck, renewal};
+use super::tasks::{cleanup, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, LostReason, panic};
 
@@ -49,6 +49,10 @@ impl Driver {
             background.spawn({
                 let (context, stop) = (context.clone(), stop.clone());
                 async move { while panicked("recheck", recheck::run(&context, &stop)).await {} }
+            }),
+            background.spawn({
+                let (context, stop) = (context.clone(), stop.clone());
+                async move { while panicked("watch", watch::run(&context, &stop)).await {} }
             }),
             background.spawn({
                 let (context, stop) = (context.clone(), stop.clone());
@@ -104,6 +108,8 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
 pub(crate) async fn close(driver: &Driver, within: Duration) {
     let context = &driver.context;
     context.table().closing = true;
+    let watches = context.watches.lock().close();
+    drop(watches);
     let graceful = async {
         let waiters = cancel_pending(context);
         // Half of the time is reserved for the holds, which matter more.

@@ -43,7 +43,7 @@ pub(crate) use driver::{Driver, close};
 pub(crate) use events::loss::{ensure_held, hold_state};
 pub(crate) use ops::acquisition::Acquired;
 pub(crate) use ops::change::{change, change_share};
-pub(crate) use ops::confirm::{confirm, reissue};
+pub(crate) use ops::confirm::{confirm, proclaim, reissue};
 pub(crate) use ops::hand_off::{adopt, hand_off};
 pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared};
@@ -52,6 +52,7 @@ pub(crate) use ops::release::{release, release_in_background};
 pub(crate) use ops::slot::{read_success, recheck_slot, record_success};
 pub(crate) use ops::try_acquire::try_acquire;
 pub(crate) use ops::wait::{OnWait, wait, wait_until_free};
+pub(crate) use ops::watch::{Watcher, observe};
 #[cfg(feature = "blocking")]
 pub(crate) use shutdown::SHUTDOWN_WAIT;
 pub(crate) use state::{Record, Spec};

@@ -1,6 +1,7 @@
 //! The lock types.
 
 mod barrier;
+mod election;
 mod latch;
 mod lock;
 mod multi;
@@ -9,8 +10,10 @@ mod options;
 mod rw_lock;
 mod semaphore;
 mod shared_options;
+mod watch;
 
 pub use barrier::Barrier;
+pub use election::Election;
 pub use latch::Latch;
 pub use lock::Lock;
 pub use multi::AllLocks;
@@ -19,3 +22,4 @@ pub(crate) use once::Entry;
 pub use once::{OpenSlot, SlotState};
 pub use rw_lock::RwLock;
 pub use semaphore::Semaphore;
+pub use watch::Watch;

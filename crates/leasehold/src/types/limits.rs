@@ -16,6 +16,9 @@ pub(crate) const KEEP_COUNTERS: Duration = MINUTE;
 /// The capacity of a read-write lock: effectively unlimited, and exactly representable in Lua.
 pub(crate) const RW_CAPACITY: u64 = 1 << 32;
 
+/// The scripts ignore a longer value.
+const MAX_LEADER_VALUE_BYTES: usize = 1024;
+
 const MINUTE: Duration = Duration::from_secs(60);
 
 pub(crate) const LEASES: RangeInclusive<Duration> = MIN_LEASE..=MAX_LEASE;
@@ -46,6 +49,16 @@ pub(crate) fn check_label(label: &str) -> Result<(), String> {
     } else {
         Ok(())
     }
+}
+
+pub(crate) fn check_leader_value(value: &str) -> Result<(), String> {
+    if value.len() > MAX_LEADER_VALUE_BYTES {
+        return Err(format!(
+            "the value is {} bytes; at most {MAX_LEADER_VALUE_BYTES} are allowed",
+            value.len()
+        ));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ pub(crate) mod done;
 pub(crate) mod error;
 pub(crate) mod hand_off;
 mod health;
+mod leader;
 pub(crate) mod limits;
 mod once;
 #[cfg(feature = "serde")]
@@ -20,6 +21,7 @@ pub use done::Done;
 pub use error::{Error, ErrorKind, Phase};
 pub use hand_off::HandOff;
 pub use health::Health;
+pub use leader::Leader;
 pub use once::{Once, Ran, Success};
 pub use slot::Slot;
 pub use snapshot::{Evicted, Seen, SeenForeign, SeenHold, SeenShares};

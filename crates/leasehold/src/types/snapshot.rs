@@ -42,6 +42,19 @@ impl Seen {
         matches!(self, Self::Free { .. })
     }
 
+    /// Returns `true` if the two differ by more than the remaining lease and the length of the queue.
+    pub(crate) fn differs_from(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Free { .. }, Self::Free { .. }) => false,
+            (Self::Held(a), Self::Held(b)) | (Self::Resting(a), Self::Resting(b)) => {
+                let (a, b) = (&a.holder, &b.holder);
+                (&a.owner, a.token, &a.holder_info) != (&b.owner, b.token, &b.holder_info)
+            }
+            (Self::Foreign(a), Self::Foreign(b)) => (&a.kind, &a.fingerprint) != (&b.kind, &b.fingerprint),
+            _ => true,
+        }
+    }
+
     /// Returns the hold, if a client of this library holds the lock.
     #[must_use]
     pub fn held(&self) -> Option<&SeenHold> {

@@ -1,6 +1,7 @@
 //! The interface between the engine and a backend: traits, requests, replies, pushes and errors.
 
 mod error;
+mod observe;
 mod push;
 mod reply;
 mod request;
@@ -9,6 +10,7 @@ mod status;
 mod traits;
 
 pub(crate) use error::*;
+pub(crate) use observe::*;
 pub(crate) use push::*;
 pub(crate) use reply::*;
 pub(crate) use request::*;

@@ -23,9 +23,12 @@ pub(crate) enum Push {
     /// can acquire it after `remaining`.
     MinHoldPending { lock: String, remaining: Duration },
     /// Another client or the server changed the records of these locks, or of all locks if the list is empty.
-    /// Sent at most once per renewal or per reply that names a foreign holder, and only for exclusive locks: every
-    /// shared holder writes to the record.
+    /// Sent at most once per renewal, tracked observation or reply that names a foreign holder, and only for
+    /// exclusive locks: every shared holder writes to the record.
     Changed(Vec<String>),
+    /// This client may have changed the lock itself, which `Changed` does not always report. Sent only to a client
+    /// that has watched a lock.
+    Written(Keys),
     /// Notifications may have been lost, because a connection was reopened or the push buffer overflowed.
     Missed,
     /// The same, but only for some locks.

@@ -12,9 +12,10 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, try_join_all};
 
 use super::error::{BackendError, Result};
+use super::observe::{Observation, Observe, Proclaim};
 use super::reply::{AcquireAllReply, AcquireReply, ChangeReply, Ownership, ReleaseReply, Reply, VoteReply};
 use super::request::{Acquire, AcquireAll, Adopt, Change, Claim, RaiseToken, Release, Renew, Vote};
 use super::slot::{CheckSlot, RecordSuccess, SlotReply};
@@ -62,6 +63,14 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Reads the holder and the queue length of an exclusive lock.
     async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen>;
 
+    /// Reads exclusive locks for their watchers, and returns one observation per lock, in order. The default suits a
+    /// backend without elections and change tracking.
+    async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {
+        let seen = try_join_all(request.locks.iter().map(|keys| self.inspect(keys, timeout))).await?;
+        let untracked = |seen| Observation { seen, value: None, wrong_kind: None, tracked: false };
+        Ok(seen.into_iter().map(untracked).collect())
+    }
+
     /// Returns `None` if requests for this lock can be sent now. During an outage, returns a call that completes
     /// when they can.
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>>;
@@ -104,6 +113,9 @@ pub(crate) trait ExtendedOps: Send + Sync {
 
     /// Takes over a hold that was handed off, and extends it to the new lease.
     async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>>;
+
+    /// Attaches a value to a hold, without extending the lease. Changes nothing if the owner is not the holder.
+    async fn proclaim(&self, request: Proclaim<'_>, timeout: Duration) -> Result<Reply<Ownership>>;
 
     /// Changes a hold's share or a primitive's capacity, then grants the waiters that now fit.
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>>;

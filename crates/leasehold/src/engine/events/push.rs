@@ -27,7 +27,9 @@ pub(crate) fn register(context: &Arc<Context>, pushes: &PushHandler) {
 }
 
 fn handle(context: &Context, push: Push) {
+    invalidate_watches(context, &push);
     match push {
+        Push::Written(_) => {}
         Push::Grants(grants) => grants.iter().for_each(|grant| grant::handle_pushed(context, grant)),
         Push::Evicted { lock, owner, token } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
@@ -63,6 +65,25 @@ fn handle(context: &Context, push: Push) {
             let owners: Vec<u64> = moved.map(|record| record.owner.count).collect();
             renew_in_batches(context, &owners, Schedule::recheck);
         }
+    }
+}
+
+/// Has the watched locks read that may have changed.
+fn invalidate_watches(context: &Context, push: &Push) {
+    let watches = || context.watches.lock();
+    let any_due = match push {
+        Push::Changed(locks) if !locks.is_empty() => {
+            locks.iter().filter(|lock| watches().invalidate(lock, context.now())).count() > 0
+        }
+        Push::Written(keys) => watches().invalidate(keys.name(), context.now()),
+        Push::Changed(_) | Push::Missed => watches().invalidate_where(|_| true),
+        Push::MissedFor(locks) | Push::Moved(locks) => {
+            watches().invalidate_where(|keys| locks.contains(keys))
+        }
+        _ => false,
+    };
+    if any_due {
+        context.wake_watch.notify_one();
     }
 }
 

@@ -1,11 +1,11 @@
-//! Requests that a holder sends about its own hold: confirm it, extend it, or get a higher token.
+//! Requests that a holder sends about its own hold: confirm it, extend it, get a higher token, or attach a value.
 
 use std::time::Duration;
 
 use leasehold_fencing::Token;
 
 use super::retry::retry;
-use crate::backend::api::{BackendError, Ownership, RaiseToken, Renew};
+use crate::backend::api::{BackendError, Ownership, Proclaim, RaiseToken, Renew};
 use crate::base::{LostReason, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::loss;
@@ -32,6 +32,20 @@ pub(crate) async fn reissue(context: &Context, record: &Record, above: u64) -> R
     let token = while_held(context, record, || raise_token(context, record, above)).await?;
     metrics::reissued(&record.class);
     Ok(token)
+}
+
+/// Attaches a leader's value to the hold. If the future is dropped, the request may still take effect.
+pub(crate) async fn proclaim(context: &Context, record: &Record, value: &str) -> Result<(), Error> {
+    let request = Proclaim { keys: &record.keys, owner: record.owner, value };
+    let send = || async {
+        let backend = context.backend.require_extended()?;
+        Ok(match backend.proclaim(request, context.settings.command_timeout).await?.body {
+            Ownership::Held { .. } => Ok(()),
+            Ownership::NotHeld(found) => Err(loss::reason_for(found)),
+        })
+    };
+    while_held(context, record, send).await?;
+    loss::ensure_held(context, record)
 }
 
 /// Sends a request and retries temporary failures, but never for a hold that has ended.

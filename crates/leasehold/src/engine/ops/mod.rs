@@ -13,3 +13,4 @@ pub(super) mod retry;
 pub(super) mod slot;
 pub(super) mod try_acquire;
 pub(super) mod wait;
+pub(super) mod watch;

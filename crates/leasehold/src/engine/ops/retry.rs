@@ -11,8 +11,8 @@ use crate::types::{Error, Phase};
 const MAX_ATTEMPTS: u32 = 3;
 
 /// Whether another attempt may follow attempt number `attempt`, counted from zero.
-pub(super) fn may_retry(attempt: u32) -> bool {
-    attempt + 1 < MAX_ATTEMPTS
+pub(crate) fn may_retry(attempt: u32) -> bool {
+    attempt < MAX_ATTEMPTS - 1
 }
 
 /// Calls `request` with the attempt number until it succeeds, fails permanently or runs out of attempts. The

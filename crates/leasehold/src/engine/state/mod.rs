@@ -15,6 +15,7 @@ mod table;
 mod tests;
 mod tracked;
 mod waiters;
+mod watches;
 
 pub(super) use cleanup_queue::{CleanupQueue, ReleaseJob};
 pub(super) use lateness::Lateness;
@@ -25,3 +26,4 @@ pub(super) use renewal_queue::MAX_BATCH;
 pub(crate) use spec::Spec;
 pub(super) use table::{Due, Hold, OwnerState, Table};
 pub(super) use tracked::TRACKING_DELAY;
+pub(super) use watches::{Latest, Read, Watches};

@@ -3,3 +3,4 @@
 pub(super) mod cleanup;
 pub(super) mod recheck;
 pub(super) mod renewal;
+pub(super) mod watch;

@@ -214,6 +214,10 @@ impl ExtendedOps for FakeBackend {
         self.call(within, Request::Adopt).await
     }
 
+    async fn proclaim(&self, _: crate::backend::api::Proclaim<'_>, _: Duration) -> Result<Reply<Ownership>> {
+        unreachable!("these tests hold no elections")
+    }
+
     async fn change(&self, _: Change<'_>, within: Duration) -> Result<Reply<ChangeReply>> {
         self.call(within, Request::Change).await
     }

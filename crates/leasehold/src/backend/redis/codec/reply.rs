@@ -12,7 +12,7 @@ use super::fields::{Fields, metadata_item, string, token, unknown};
 use super::message;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, BackendError, BackendErrorKind, ChangeReply, Grant,
-    Ownership, ReleaseReply, Renew, Reply, Result, ServerTime, Ticket, Vote, VoteReply,
+    Observation, Ownership, ReleaseReply, Renew, Reply, Result, ServerTime, Ticket, Vote, VoteReply,
 };
 use crate::base::{Keys, Kind, OwnerId};
 use crate::types::{Busy, Remaining, Seen, SeenForeign, SeenHold, SeenShares};
@@ -198,16 +198,37 @@ pub(crate) fn change(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>> {
 }
 
 pub(crate) fn inspect(value: Value) -> Result<Seen> {
-    let mut fields = Fields::new(value)?;
+    seen(&mut Fields::new(value)?)
+}
+
+/// Decodes the state of `count` locks.
+pub(crate) fn observe(value: Value, count: usize, tracked: bool) -> Result<Vec<Observation>> {
+    let decode = |lock| {
+        let mut fields = Fields::new(lock)?;
+        let seen = seen(&mut fields)?;
+        let (kind, value) = (fields.string()?, fields.string()?);
+        let wrong_kind = (!kind.is_empty()).then(|| wrong_kind(&kind, Kind::Lock));
+        Ok(Observation { seen, value: value.strip_prefix('v').map(str::to_owned), wrong_kind, tracked })
+    };
+    match value {
+        Value::Array(locks) if locks.len() == count => locks.into_iter().map(decode).collect(),
+        _ => Err(BackendError::unexpected_reply("wrong number of locks")),
+    }
+}
+
+/// Reads the seven fields that describe an exclusive lock.
+fn seen(fields: &mut Fields) -> Result<Seen> {
     let (at, remaining, waiters) = (ServerTime(fields.number()?), fields.remaining()?, fields.number()?);
     let (kind, first) = (fields.string()?.to_string(), fields.string()?.to_string());
     let hold = |holder| SeenHold { holder, remaining, waiters, share: 1 };
     Ok(match &*kind {
-        "" | "several" => Seen::Free { waiters },
         "ours" => Seen::Held(hold(fields.client_holder(&first, at)?)),
         "resting" => Seen::Resting(hold(fields.client_holder(&first, at)?)),
         _ => {
-            let fingerprint = fields.string()?.to_string();
+            let (fingerprint, _) = (fields.string()?.to_string(), fields.string()?);
+            if matches!(&*kind, "" | "several") {
+                return Ok(Seen::Free { waiters });
+            }
             Seen::Foreign(SeenForeign { kind, preview: first, fingerprint, remaining, waiters })
         }
     })

@@ -9,8 +9,8 @@ use uuid::Uuid;
 use super::args::{Arg, Args, millis};
 use super::{channel, cluster};
 use crate::backend::api::{
-    Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, LastContact, Mode, RaiseToken, Release, Renew,
-    Target, Vote,
+    Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, LastContact, Mode, Proclaim, RaiseToken, Release,
+    Renew, Target, Vote,
 };
 use crate::base::{Keys, Kind, OwnerId};
 use crate::lease::RunId;
@@ -268,6 +268,15 @@ pub(crate) fn renew(batch: &[Renew]) -> Args {
 
 pub(crate) fn inspect(keys: &Keys) -> Args {
     Args::new(2).arg(keys.name()).arg(keys.queue())
+}
+
+pub(crate) fn observe(locks: &[Keys]) -> Args {
+    let add = |args: Args, keys: &Keys| args.arg(keys.name()).args([keys.queue(), keys.waiters()]);
+    locks.iter().fold(Args::new(locks.len() * 3), add)
+}
+
+pub(crate) fn proclaim(request: &Proclaim<'_>) -> Args {
+    Args::new(1).arg(request.keys.name()).arg(request.owner).arg(request.value)
 }
 
 pub(crate) fn inspect_shared(keys: &Keys) -> Args {

@@ -12,11 +12,12 @@ use tokio::task::JoinHandle;
 use super::extend::{self, Lookup};
 use super::push_state::PushStatus;
 use super::state::NodeState;
-use super::{acknowledge, batch, tracking};
+use super::{acknowledge, batch, observe, tracking};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
-    ChangeReply, Claim, Delivery, ExtendedOps, Mode, Ownership, RaiseToken, Release, ReleaseReply, Renew,
-    Reply, Result, ServerTime, ShardStatus, Share, Target, Timeout, Vote, VoteReply, Voter,
+    ChangeReply, Claim, Delivery, ExtendedOps, Mode, Observation, Observe, Ownership, Proclaim, RaiseToken,
+    Release, ReleaseReply, Renew, Reply, Result, ServerTime, ShardStatus, Share, Target, Timeout, Vote,
+    VoteReply, Voter,
 };
 use crate::backend::api::{BackendErrorKind, CheckSlot, RecordSuccess, SlotReply};
 use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
@@ -52,6 +53,15 @@ impl RedisNode {
         lookup: Lookup,
     ) -> Result<Reply<Ownership>> {
         extend::claim(&self.state, request, timeout, lookup).await
+    }
+
+    pub(crate) async fn proclaim_at(
+        &self,
+        request: Proclaim<'_>,
+        timeout: Duration,
+        lookup: Lookup,
+    ) -> Result<Reply<Ownership>> {
+        extend::proclaim(&self.state, request, timeout.into(), lookup).await
     }
 
     pub(crate) async fn renew_at(
@@ -252,6 +262,10 @@ impl Backend for RedisNode {
         value.and_then(reply::inspect).map_err(BackendError::without_effect)
     }
 
+    async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {
+        observe::observe(&self.state, request, timeout).await.map_err(BackendError::without_effect)
+    }
+
     fn ready<'a>(&'a self, _: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
         let link = self.state.links.nearest();
         if self.state.links.pick(link).is_some() {
@@ -330,6 +344,10 @@ impl ExtendedOps for RedisNode {
         // keep the hold until its lease ends.
         let args = || self.state.encoder.adopt(&request);
         reply::ownership(self.state.call(Link::Background, &SCRIPTS.adopt, timeout, args).await?)
+    }
+
+    async fn proclaim(&self, request: Proclaim<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        self.proclaim_at(request, timeout, Lookup::Normal).await
     }
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {

@@ -7,8 +7,8 @@ use fred::types::Value;
 use super::state::NodeState;
 use super::{acknowledge, tracking};
 use crate::backend::api::{
-    BackendError, Change, ChangeReply, Claim, Ownership, RecordSuccess, Renew, Reply, Result, SlotReply,
-    Timeout,
+    BackendError, Change, ChangeReply, Claim, Ownership, Proclaim, RecordSuccess, Renew, Reply, Result,
+    SlotReply, Timeout,
 };
 use crate::backend::redis::codec::{Args, reply, request, slot};
 use crate::backend::redis::conn::Link;
@@ -36,6 +36,20 @@ pub(super) async fn claim(
     let script = &SCRIPTS.of(request.keys.kind()).claim;
     let args = || request::claim(&request, lookup != Lookup::Normal);
     let (value, acknowledged) = call(state, state.links.nearest(), script, timeout, lookup, args).await?;
+    let reply = reply::ownership(value)?;
+    require(&acknowledged, reply.body).map(|_| reply)
+}
+
+/// Runs on the same connection as `WAIT`, because a later renewal would not show that a new primary has the value.
+pub(super) async fn proclaim(
+    state: &NodeState,
+    request: Proclaim<'_>,
+    timeout: Timeout,
+    lookup: Lookup,
+) -> Result<Reply<Ownership>> {
+    let args = || request::proclaim(&request);
+    let (value, acknowledged) =
+        call(state, state.links.nearest(), &SCRIPTS.proclaim, timeout, lookup, args).await?;
     let reply = reply::ownership(value)?;
     require(&acknowledged, reply.body).map(|_| reply)
 }

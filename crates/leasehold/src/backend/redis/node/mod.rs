@@ -17,6 +17,7 @@ mod batch;
 pub(super) mod batch_queue;
 pub(super) mod connector;
 pub(super) mod extend;
+mod observe;
 mod push_state;
 mod shard_channels;
 mod shard_subscriber;

@@ -76,7 +76,7 @@ pub(super) async fn run(state: Arc<NodeState>, handler: PushHandler, mut queue: 
 
 /// Enables tracking again with every read, so that the read also works on a new connection. Returns the
 /// number of keys that exist.
-async fn read(state: &NodeState, target: &Identity, keys: Vec<Bytes>) -> Result<u64> {
+pub(super) async fn read(state: &NodeState, target: &Identity, keys: Vec<Bytes>) -> Result<u64> {
     let commands = vec![
         (
             "CLIENT",

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -11,8 +12,8 @@ use super::map::Routes;
 use super::redirect::{Migration, route};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
-    Change, ChangeReply, Claim, ExtendedOps, Ownership, Push, RaiseToken, Redirect, Release, ReleaseReply,
-    Renew, Reply, Result, ShardStatus, Timeout,
+    Change, ChangeReply, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim, Push, RaiseToken,
+    Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, Timeout,
 };
 use crate::backend::api::{CheckSlot, RecordSuccess, SlotReply};
 use crate::backend::redis::node::backend::RedisNode;
@@ -24,6 +25,20 @@ pub(crate) struct Router {
     pub(super) routes: Arc<Routes>,
     /// The addresses that the user gave.
     pub(super) address: String,
+    /// The client has watched a lock.
+    pub(super) has_watched: AtomicBool,
+}
+
+/// Reports a call that may write to a lock when the call ends, however it ends. The server's tracking skips the writes
+/// of the tracking connection, and then forgets the key.
+struct ReportWrite<'a>(&'a Router, &'a Keys);
+
+impl Drop for ReportWrite<'_> {
+    fn drop(&mut self) {
+        if self.0.has_watched.load(Ordering::SeqCst) {
+            self.0.routes.connector.pushes.notify(Push::Written(self.1.clone()));
+        }
+    }
 }
 
 impl Router {
@@ -98,6 +113,7 @@ impl Drop for Router {
 #[async_trait]
 impl Backend for Router {
     async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
+        let _report = ReportWrite(self, request.keys);
         let Acquire { keys, owner, share, .. } = request;
         let mut reply =
             self.call(keys, timeout, |node| async move { node.acquire(request, timeout).await }).await?;
@@ -114,6 +130,7 @@ impl Backend for Router {
     }
 
     async fn claim(&self, request: Claim<'_>, timeout: Timeout) -> Result<Reply<Ownership>> {
+        let _report = ReportWrite(self, request.keys);
         let call =
             |node: Arc<RedisNode>, lookup| async move { node.claim_at(request, timeout, lookup).await };
         route(&self.routes, request.keys, timeout.overdue_after, Migration::Follow, call).await
@@ -121,6 +138,7 @@ impl Backend for Router {
 
     async fn renew(&self, batch: &[Renew], timeout: Timeout) -> Result<Vec<Result<Ownership>>> {
         let Some(first) = batch.first() else { return Ok(Vec::new()) };
+        let _reports: Vec<_> = batch.iter().map(|hold| ReportWrite(self, &hold.keys)).collect();
         let migration = if batch.len() == 1 { Migration::Follow } else { Migration::Report };
         let call = |node: Arc<RedisNode>, lookup| async move { node.renew_at(batch, timeout, lookup).await };
         match route(&self.routes, &first.keys, timeout.overdue_after, migration, call).await {
@@ -140,10 +158,12 @@ impl Backend for Router {
     }
 
     async fn release(&self, request: Release<'_>, timeout: Duration) -> Result<Reply<ReleaseReply>> {
+        let _report = ReportWrite(self, request.keys);
         self.call(request.keys, timeout, |node| async move { node.release(request, timeout).await }).await
     }
 
     async fn raise_token(&self, request: RaiseToken<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        let _report = ReportWrite(self, request.keys);
         let reply =
             self.call(request.keys, timeout, |node| async move { node.raise_token(request, timeout).await });
         let reply = self.acknowledge_ownership(reply.await?, (request.keys, request.owner), timeout).await?;
@@ -158,6 +178,12 @@ impl Backend for Router {
 
     async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen> {
         self.call(keys, timeout, |node| async move { node.inspect(keys, timeout).await }).await
+    }
+
+    async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {
+        let Some(first) = request.locks.first() else { return Ok(Vec::new()) };
+        self.has_watched.fetch_or(request.track, Ordering::SeqCst);
+        self.call(first, timeout, |node| async move { node.observe(request, timeout).await }).await
     }
 
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
@@ -221,6 +247,7 @@ impl ExtendedOps for Router {
     ) -> Result<Reply<AcquireAllReply>> {
         let Some(&(first, _)) = request.locks.first() else { return Err(BackendError::unsupported()) };
         let request = &request;
+        let _reports: Vec<_> = request.locks.iter().map(|&(keys, _)| ReportWrite(self, keys)).collect();
         let call = |node: Arc<RedisNode>| async move { node.acquire_all(request.clone(), timeout).await };
         let mut reply = self.call(first, timeout, call).await?;
         if let (true, AcquireAllReply::Held(holds)) = (self.requires_ack(), &mut reply.body) {
@@ -235,9 +262,17 @@ impl ExtendedOps for Router {
     }
 
     async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        let _report = ReportWrite(self, request.keys);
         let reply =
             self.call(request.keys, timeout, |node| async move { node.adopt(request, timeout).await });
         self.acknowledge_ownership(reply.await?, (request.keys, request.owner), timeout).await
+    }
+
+    async fn proclaim(&self, request: Proclaim<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        let _report = ReportWrite(self, request.keys);
+        let call =
+            |node: Arc<RedisNode>, lookup| async move { node.proclaim_at(request, timeout, lookup).await };
+        route(&self.routes, request.keys, timeout, Migration::Follow, call).await
     }
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {

@@ -70,7 +70,7 @@ impl Router {
         (connector.config.topology, connector.config.is_routed) = (route.topology(), true);
         let routes = Arc::new(Routes::new(connector, endpoint.clone(), map_address));
         // Dropping it, also on an error or a cancellation, stops the tasks.
-        let router = Self { routes: routes.clone(), address: endpoint.describe() };
+        let router = Self { routes: routes.clone(), address: endpoint.describe(), has_watched: false.into() };
         if !matches!(route.topology(), Topology::Sentinel | Topology::Cluster) {
             let address = route.seeds.first().cloned().unwrap_or_else(|| Address::new(endpoint.address(), 0));
             let seed = Shard::new(address.clone(), Ok(endpoint.clone()));

@@ -5,6 +5,7 @@
 --   who      the holder's process, host and label
 --   mode     leasehold. Redisson's read-write lock would enter any hash that lacks this field.
 --   resting  r<us>, if the lock was released before its minimum hold time and stays taken until then
+--   leader   o<owner> <value>, if the holder is the leader of an election
 
 -- All arguments are strings.
 local function format_metadata(token_str, since, lease)
@@ -95,4 +96,16 @@ end
 local function not_holder_reply(name, now)
   require_writable(name)
   return {'no', now, found_instead(name, read_lock_record(name))}
+end
+
+-- Returns the value that `owner` has proclaimed, or nil. The field outlasts an adoption, so it names its owner.
+local function read_leader_value(name, owner)
+  local prefix = 'o' .. owner .. ' '
+  local limit = #prefix + max_length()
+  local length = optional_call('HSTRLEN', name, 'leader')
+  if type(length) == 'number' and (length == 0 or length > limit) then
+    return nil
+  end
+  local field = redis.call('HGET', name, 'leader') or ''
+  return #field <= limit and string.sub(field, 1, #prefix) == prefix and string.sub(field, #prefix + 1) or nil
 end

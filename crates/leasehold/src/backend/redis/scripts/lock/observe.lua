@@ -1,0 +1,42 @@
+-- Reports the state of several exclusive locks, with the value that each holder has proclaimed.
+--
+-- KEYS  name, queue and waiters of each lock
+-- ARGV  none
+-- Replies
+--   a list with one entry per lock: the reply of inspect.lua, followed by
+--     kind     the letter of another kind of primitive that uses the name, or ''
+--     value    v<value> if the holder has proclaimed one, or ''
+-- First write
+--   None, so a full server or a replica also runs it.
+--@include server_time is_wrong_type read_lock_record describe_holder read_leader_value
+local now = server_time()
+local replies = {}
+for i = 1, #KEYS, 3 do
+  local name, queue, waiters = KEYS[i], KEYS[i + 1], KEYS[i + 2]
+  local remaining = redis.call('PTTL', name)
+  local queued = redis.pcall('ZCARD', queue)
+  if type(queued) == 'table' then
+    if not is_wrong_type(queued) then
+      return queued
+    end
+    queued = 0
+  end
+
+  local state, owner, metadata, who = '', '', '', ''
+  if remaining ~= -2 then
+    state, owner, metadata, who = describe_holder(name, read_lock_record(name))
+  end
+  local kind, value = nil, nil
+  if state == 'ours' then
+    value = read_leader_value(name, owner)
+  elseif state == '' and queued > 0 then
+    --@include conflicting_waiter_kind
+    kind = conflicting_waiter_kind({queue = queue, waiters = waiters, kind = 'x'}, redis.pcall)
+  elseif state ~= '' and state ~= 'resting' then
+    --@include read_shared_kind fingerprint
+    kind = read_shared_kind(name)
+    metadata, owner = fingerprint(name, state)
+  end
+  replies[#replies + 1] = {now, remaining, queued, state, owner, metadata, who, kind or '', value and 'v' .. value or ''}
+end
+return replies

@@ -1,0 +1,55 @@
+//! One watcher's view of a watched lock, and a single read of the same state.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::retry::send_with_retries;
+use crate::backend::api::{BackendError, Observation, Observe};
+use crate::base::Keys;
+use crate::engine::context::Context;
+use crate::engine::state::Latest;
+use crate::types::{Error, Phase};
+
+/// Reads a lock once, with its holder's value.
+pub(crate) async fn observe(context: &Context, keys: &Keys) -> Result<Observation, Error> {
+    let request = Observe { locks: std::slice::from_ref(keys), track: false };
+    let read = || context.backend.observe(request, context.settings.command_timeout);
+    let mut observations = send_with_retries(context, keys, Phase::Inspect, read).await?;
+    observations.pop().ok_or_else(|| BackendError::unexpected_reply("observe").into())
+}
+
+/// Keeps a lock watched until it is dropped.
+pub(crate) struct Watcher {
+    context: Arc<Context>,
+    keys: Keys,
+    /// The first read that began after this watcher was created, and the results. `None` if the client was closed.
+    results: Option<(u64, watch::Receiver<Latest>)>,
+}
+
+impl Watcher {
+    pub(crate) fn new(context: Arc<Context>, keys: Keys) -> Self {
+        let results = context.watches.lock().add(&keys);
+        context.wake_watch.notify_one();
+        Self { context, keys, results }
+    }
+
+    /// Waits for a result that may differ from the previous one. Returns `None` once the client is closed.
+    pub(crate) async fn next(&mut self) -> Option<Result<Observation, Error>> {
+        let (first_read, results) = self.results.as_mut()?;
+        loop {
+            results.changed().await.ok()?;
+            if let Some((number, result)) = &*results.borrow_and_update()
+                && number >= first_read
+            {
+                return Some(result.clone());
+            }
+        }
+    }
+}
+
+impl Drop for Watcher {
+    fn drop(&mut self) {
+        self.context.watches.lock().remove(&self.keys);
+    }
+}

@@ -1,0 +1,202 @@
+//! The watched locks: when each is read next, and the latest result for its watchers.
+//!
+//! The server reports a renewal like any other change, and only a read tells them apart. A change that is reported
+//! just when a renewal is expected therefore waits briefly, to share its read with those of other locks. Any other
+//! change is read at once.
+
+use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use crate::backend::api::Observation;
+use crate::base::{Keys, Moment, clock};
+use crate::types::{Error, Remaining};
+
+/// Earlier than every reading of the clock.
+const AT_ONCE: Moment = Moment::from_micros(0);
+
+/// The longest wait of a probable renewal grows by this much per watched lock, so that one lock hardly waits at all.
+const WAIT_PER_LOCK: Duration = Duration::from_micros(500);
+const MAX_WAIT: Duration = Duration::from_millis(250);
+
+/// The result of a read, with the read's number. Numbers rise in the order in which reads begin.
+pub(crate) type Latest = Option<(u64, Result<Observation, Error>)>;
+
+#[derive(Default)]
+pub(crate) struct Watches {
+    /// By the key of the lock's record.
+    locks: HashMap<Arc<str>, Watched>,
+    /// Every lock that is not being read.
+    schedule: BTreeSet<(Moment, Arc<str>)>,
+    next_read: u64,
+    closed: bool,
+}
+
+struct Watched {
+    keys: Keys,
+    latest: watch::Sender<Latest>,
+    watchers: usize,
+    /// The newest watcher waits for a read with at least this number.
+    awaited_read: u64,
+    /// The time of the next read. During a read it is `NEVER`, unless a change has been reported since.
+    due: Moment,
+    /// The number of the read in flight. There is at most one, so results arrive in order.
+    reading: Option<u64>,
+    /// When the holder is expected to renew.
+    renewal: Option<Range<Moment>>,
+    failures: u32,
+}
+
+/// A read that has begun.
+pub(crate) struct Read {
+    pub(crate) keys: Keys,
+    number: u64,
+    /// The number of reads that have failed since the last success.
+    pub(crate) failures: u32,
+}
+
+/// Delivers the result of a read. It wakes tasks, so it runs after the mutex is released.
+pub(crate) struct Delivery {
+    sender: watch::Sender<Latest>,
+    number: u64,
+    awaited_read: u64,
+}
+
+impl Delivery {
+    /// Stores the result, and wakes the watchers only if it can be new to one of them.
+    pub(crate) fn send(self, result: Result<Observation, Error>) {
+        self.sender.send_if_modified(|latest| {
+            let is_new = match (&*latest, &result) {
+                (Some((number, _)), _) if *number < self.awaited_read => true,
+                (Some((_, Ok(old))), Ok(new)) => new.differs_from(old),
+                _ => true,
+            };
+            *latest = Some((self.number, result));
+            is_new
+        });
+    }
+}
+
+impl Watches {
+    /// Adds a watcher, and returns the number of the first read that is recent enough for it. Returns `None` if the
+    /// client is closed.
+    pub(crate) fn add(&mut self, keys: &Keys) -> Option<(u64, watch::Receiver<Latest>)> {
+        if self.closed {
+            return None;
+        }
+        let lock = self.locks.entry(keys.shared_name()).or_insert_with(|| Watched {
+            keys: keys.clone(),
+            latest: watch::Sender::new(None),
+            watchers: 0,
+            awaited_read: 0,
+            due: Moment::NEVER,
+            reading: None,
+            renewal: None,
+            failures: 0,
+        });
+        lock.watchers += 1;
+        lock.awaited_read = self.next_read;
+        let receiver = lock.latest.subscribe();
+        self.read_by(keys.name(), AT_ONCE);
+        Some((self.next_read, receiver))
+    }
+
+    pub(crate) fn remove(&mut self, keys: &Keys) {
+        let Some(lock) = self.locks.get_mut(keys.name()) else { return };
+        lock.watchers -= 1;
+        if lock.watchers == 0 {
+            self.schedule.remove(&(lock.due, keys.shared_name()));
+            self.locks.remove(keys.name());
+        }
+    }
+
+    /// Refuses new watchers. Dropping the result ends the existing ones.
+    pub(crate) fn close(&mut self) -> Self {
+        std::mem::replace(self, Self { closed: true, ..Self::default() })
+    }
+
+    /// Schedules a read, because the lock may have changed. Returns `false` if it is not watched.
+    pub(crate) fn invalidate(&mut self, key: &str, now: Moment) -> bool {
+        let Some(lock) = self.locks.get(key) else { return false };
+        let mut due = AT_ONCE;
+        if lock.reading.is_none() && lock.renewal.as_ref().is_some_and(|renewal| renewal.contains(&now)) {
+            let count = u32::try_from(self.locks.len()).unwrap_or(u32::MAX);
+            let step = clock::micros((WAIT_PER_LOCK * count).min(MAX_WAIT));
+            due = Moment::from_micros(now.as_micros().next_multiple_of(step));
+        }
+        self.read_by(key, due);
+        true
+    }
+
+    fn read_by(&mut self, key: &str, due: Moment) {
+        let Some(lock) = self.locks.get_mut(key) else { return };
+        let due = lock.due.min(due);
+        if lock.reading.is_none() {
+            self.schedule.remove(&(lock.due, lock.keys.shared_name()));
+            self.schedule.insert((due, lock.keys.shared_name()));
+        }
+        lock.due = due;
+    }
+
+    /// Makes the locks that match `filter` due. Returns `false` if there are none.
+    pub(crate) fn invalidate_where(&mut self, filter: impl Fn(&Keys) -> bool) -> bool {
+        let matching = self.locks.iter().filter(|(_, lock)| filter(&lock.keys));
+        let keys: Vec<_> = matching.map(|(key, _)| key.clone()).collect();
+        for key in &keys {
+            self.read_by(key, AT_ONCE);
+        }
+        !keys.is_empty()
+    }
+
+    /// Forgets the reads in flight, whose task has panicked, and makes all locks due.
+    pub(crate) fn abandon_reads(&mut self) {
+        self.locks.values_mut().for_each(|lock| lock.reading = None);
+        self.invalidate_where(|_| true);
+    }
+
+    pub(crate) fn next_wakeup(&self) -> Moment {
+        self.schedule.first().map_or(Moment::NEVER, |(due, _)| *due)
+    }
+
+    /// Begins a read of each lock that is due.
+    pub(crate) fn begin_reads(&mut self, now: Moment) -> Vec<Read> {
+        let (mut reads, number) = (Vec::new(), self.next_read);
+        self.next_read += 1;
+        while self.next_wakeup() <= now
+            && let Some((_, key)) = self.schedule.pop_first()
+        {
+            let Some(lock) = self.locks.get_mut(&key) else { continue };
+            (lock.due, lock.reading) = (Moment::NEVER, Some(number));
+            reads.push(Read { keys: lock.keys.clone(), number, failures: lock.failures });
+        }
+        reads
+    }
+
+    /// Ends a read, and schedules the next one within `delay`. Returns `None` if its watchers are gone.
+    pub(crate) fn end_read(
+        &mut self,
+        read: &Read,
+        observation: Option<&Observation>,
+        now: Moment,
+        delay: Duration,
+    ) -> Option<Delivery> {
+        let lock = self.locks.get_mut(read.keys.name()).filter(|lock| lock.reading == Some(read.number))?;
+        lock.reading = None;
+        lock.renewal = observation.and_then(|observation| expected_renewal(observation, now));
+        lock.failures = if observation.is_none() { lock.failures.saturating_add(1) } else { 0 };
+        lock.due = lock.due.min(now + delay);
+        self.schedule.insert((lock.due, read.keys.shared_name()));
+        Some(Delivery { sender: lock.latest.clone(), number: read.number, awaited_read: lock.awaited_read })
+    }
+}
+
+/// Returns when the holder will probably renew, which it does after a third of its lease or a little earlier.
+fn expected_renewal(observation: &Observation, now: Moment) -> Option<Range<Moment>> {
+    let hold = observation.seen.held()?;
+    let (lease, Remaining::For(remaining)) = (hold.holder().lease()?, hold.remaining()) else { return None };
+    let (until_renewal, slack) = (remaining.checked_sub(lease / 3 * 2)?, lease / 30);
+    Some(now + until_renewal.saturating_sub(slack)..now + until_renewal + slack)
+}

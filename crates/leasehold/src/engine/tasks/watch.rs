@@ -1,0 +1,117 @@
+//! The watch task, which reads the watched locks when they are due.
+//!
+//! Locks that are due together share a request.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use tokio_util::sync::CancellationToken;
+
+use crate::backend::api::{BackendError, Observation, Observe};
+use crate::base::{Keys, Moment};
+use crate::engine::context::Context;
+use crate::engine::events::timers::{FIRST_WAITER_DELAY, MAX_INTERVAL, MIN_INTERVAL};
+use crate::engine::ops::retry::may_retry;
+use crate::engine::state::Read;
+use crate::types::{Phase, Remaining, Seen};
+
+/// The most locks in one request.
+const MAX_BATCH: usize = 128;
+
+/// The pause between two rounds, which bounds the reads of a lock that changes all the time. A change after a quiet
+/// period is read at once.
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// The time between two reads of an untracked lock that has no holder.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
+    context.watches.lock().abandon_reads();
+    let mut in_flight = FuturesUnordered::new();
+    let mut paused_until = Moment::default();
+    loop {
+        let now = context.now();
+        let wakeup = context.watches.lock().next_wakeup().max(paused_until);
+        if wakeup <= now {
+            let reads = context.watches.lock().begin_reads(now);
+            paused_until = now + PAUSE;
+            in_flight.extend(batches(context, reads).into_iter().map(|batch| read_batch(context, batch)));
+            continue;
+        }
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => return,
+            Some(()) = in_flight.next() => {}
+            () = context.wake_watch.notified() => {}
+            () = context.clock.sleep_until(wakeup) => {}
+        }
+    }
+}
+
+/// Groups the reads that one script can serve.
+fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
+    let (mut open, mut full) = (HashMap::<_, Vec<_>>::new(), Vec::new());
+    for read in reads {
+        let can_mix = context.backend.status(&read.keys).can_mix_hash_tags;
+        let batch = open.entry((!can_mix).then(|| read.keys.hashed_part().to_owned())).or_default();
+        batch.push(read);
+        if batch.len() == MAX_BATCH {
+            full.push(std::mem::take(batch));
+        }
+    }
+    full.extend(open.into_values().filter(|batch| !batch.is_empty()));
+    full
+}
+
+async fn read_batch(context: &Context, batch: Vec<Read>) {
+    let (started, timeout) = (context.now(), context.settings.command_timeout);
+    let observe = |locks| context.backend.observe(Observe { locks, track: true }, timeout);
+    let locks: Vec<Keys> = batch.iter().map(|read| read.keys.clone()).collect();
+    let results: Vec<_> = match observe(&locks).await {
+        Ok(observations) => observations.into_iter().map(Ok).collect(),
+        // The error may concern only one of the locks, such as a key that the user may not read.
+        Err(error) if locks.len() > 1 && !error.may_recover() => {
+            let singles = join_all(locks.chunks(1).map(observe)).await.into_iter();
+            singles
+                .map(|result| result?.pop().ok_or_else(|| BackendError::unexpected_reply("observe")))
+                .collect()
+        }
+        Err(error) => vec![Err(error); locks.len()],
+    };
+    for (read, result) in batch.iter().zip(results) {
+        let delay = match &result {
+            Ok(observation) => next_read(observation),
+            Err(_) => context.retry_delay(read.failures).max(MIN_INTERVAL),
+        };
+        let delivery = context.watches.lock().end_read(read, result.as_ref().ok(), context.now(), delay);
+        let is_retried = result.as_ref().is_err_and(|error| error.is_temporary() && may_retry(read.failures));
+        if let Some(delivery) = delivery.filter(|_| !is_retried) {
+            delivery.send(result.map_err(|error| {
+                context.annotate(error.without_effect().into(), &read.keys, Phase::Inspect, started)
+            }));
+        }
+    }
+}
+
+/// Returns the time until the next read, if no change is reported before.
+fn next_read(observation: &Observation) -> Duration {
+    let (remaining, lease) = match &observation.seen {
+        Seen::Free { .. } => (Remaining::Undecided, None),
+        Seen::Held(hold) | Seen::Resting(hold) => (hold.remaining(), hold.holder().lease()),
+        Seen::Foreign(value) => (value.remaining(), None),
+    };
+    let longest = match lease {
+        _ if observation.tracked => MAX_INTERVAL,
+        // No more often than a waiter polls.
+        Some(lease) => (lease / 18).clamp(Duration::from_millis(350), Duration::from_millis(1_700)),
+        None => POLL_INTERVAL,
+    };
+    match remaining {
+        // The server reports an expiry only when it gets round to deleting the key.
+        Remaining::For(remaining) => longest.min(remaining.saturating_add(FIRST_WAITER_DELAY)),
+        Remaining::NoExpiry | Remaining::Undecided => longest,
+    }
+}
