@@ -9,8 +9,9 @@ use std::path::Path;
 use imports::Graph;
 
 /// The layers of the core crate, from top to bottom. docs/architecture.md describes them.
-const LAYERS: [&str; 24] = [
+const LAYERS: [&str; 26] = [
     "blocking",
+    "memory",
     "client",
     "primitives",
     "guard",
@@ -23,6 +24,7 @@ const LAYERS: [&str; 24] = [
     "engine::shutdown",
     "engine::state",
     "backend",
+    "backend::memory",
     "backend::quorum",
     "backend::redis",
     "backend::redis::routing",

@@ -32,6 +32,7 @@
 //! | Feature | Adds |
 //! |---|---|
 //! | `blocking` | The same API without async, in `leasehold::blocking` |
+//! | `memory` | An in-memory store for tests without a server, in `leasehold::memory` |
 //! | `metrics` | Counters, gauges and histograms for the `metrics` crate |
 //! | `serde` | Serialization of [`HandOff`] and [`Token`] |
 //! | `tls` | `rediss://` URLs, using rustls |
@@ -52,6 +53,10 @@ pub mod guide {}
 #[cfg(feature = "blocking")]
 #[cfg_attr(docsrs, doc(cfg(feature = "blocking")))]
 pub mod blocking;
+
+#[cfg(feature = "memory")]
+#[cfg_attr(docsrs, doc(cfg(feature = "memory")))]
+pub mod memory;
 
 mod backend;
 mod base;

@@ -37,6 +37,15 @@ impl ClientBuilder<Client> {
     }
 }
 
+#[cfg(feature = "memory")]
+#[cfg_attr(docsrs, doc(cfg(all(feature = "blocking", feature = "memory"))))]
+impl crate::memory::Store {
+    /// Returns a builder for a blocking client of this store, which uses the background thread and real time.
+    pub fn blocking_builder(&self) -> ClientBuilder<Client> {
+        self.builder().cast()
+    }
+}
+
 impl Client {
     /// Connects with the default options. See [`ClientBuilder`] for the URL's format.
     ///
@@ -64,6 +73,12 @@ impl Client {
     /// See [`Client::all`](crate::Client::all).
     pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
         self.0.all(names).map(AllLocks)
+    }
+
+    /// Returns the async view of this client, which shares its connections and holds.
+    #[must_use]
+    pub fn as_async(&self) -> &crate::Client {
+        &self.0
     }
 
     forward! { Client:

@@ -30,6 +30,9 @@ pub struct ClientBuilder<C = Client> {
     pub(super) options: Options,
     pub(super) ack: Option<Ack>,
     pub(super) map_address: Option<MapAddress>,
+    /// The in-memory store that replaces the endpoints.
+    #[cfg(feature = "memory")]
+    pub(super) memory: Option<crate::backend::Memory>,
     client: PhantomData<fn() -> C>,
 }
 
@@ -53,6 +56,11 @@ impl ClientBuilder {
 
     pub(crate) fn from_fred(client: &fred::clients::Client) -> Self {
         Self::new(vec![Ok(Endpoint::from_client(client))])
+    }
+
+    #[cfg(feature = "memory")]
+    pub(super) fn from_memory(store: crate::backend::Memory) -> Self {
+        Self { memory: Some(store), ..Self::new(Vec::new()) }
     }
 }
 
@@ -91,7 +99,14 @@ impl<C> ClientBuilder<C> {
             keep_counters: Some(limits::KEEP_COUNTERS),
             settle: limits::LEASE,
         };
-        Self { options, ack: None, map_address: None, client: PhantomData }
+        Self {
+            options,
+            ack: None,
+            map_address: None,
+            #[cfg(feature = "memory")]
+            memory: None,
+            client: PhantomData,
+        }
     }
 
     /// Keeps the options and changes the type of client.
@@ -101,6 +116,8 @@ impl<C> ClientBuilder<C> {
             options: self.options,
             ack: self.ack,
             map_address: self.map_address,
+            #[cfg(feature = "memory")]
+            memory: self.memory,
             client: PhantomData,
         }
     }

@@ -13,7 +13,9 @@ use super::quorum::QuorumClient;
 use super::single::Client;
 use crate::backend::api::{Backend, BackendError, PushHandler};
 use crate::backend::{Connector, Endpoint, NodeConfig, Quorum, Route, Router};
-use crate::base::{Background, Moment, Rng, clock};
+#[cfg(feature = "memory")]
+use crate::backend::{MEMORY_ADDRESS, Memory, MemoryConnection};
+use crate::base::{Background, Clock, Moment, Rng, clock};
 use crate::engine::{Driver, Settings};
 use crate::types::{Ack, Error, ErrorKind, Phase, Topology};
 
@@ -32,10 +34,23 @@ impl ClientBuilder {
     ///
     /// This method is cancel safe.
     pub async fn connect(mut self) -> Result<Client, Error> {
+        #[cfg(feature = "memory")]
+        if let Some(store) = self.memory.take() {
+            let (connector, connection) = self.join(store)?;
+            let (clock, address) = (connector.background.clock(), MEMORY_ADDRESS);
+            let started = clock::now();
+            let connected =
+                self.retrying(clock, || std::future::ready(connection.check())).await.map(|()| connection);
+            return Ok(Client::new(
+                self.start(connector, connected.map(|to| to as _), address, started)?,
+                None,
+            ));
+        }
         let endpoint = self.take_endpoint()?;
         let (connector, started) = (self.connector()?, clock::now());
-        let connected =
-            self.retrying(|| Router::connect(&connector, &endpoint, self.map_address.clone())).await;
+        let connected = self
+            .retrying(&Clock::System, || Router::connect(&connector, &endpoint, self.map_address.clone()))
+            .await;
         self.start_routed(connector, connected, &endpoint, started)
     }
 
@@ -58,10 +73,31 @@ impl ClientBuilder {
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) names the option that is out of bounds.
     pub fn connect_lazy(mut self) -> Result<Client, Error> {
+        #[cfg(feature = "memory")]
+        if let Some(store) = self.memory.take() {
+            let (connector, connection) = self.join(store)?;
+            return Ok(Client::new(
+                self.start(connector, Ok(connection), MEMORY_ADDRESS, clock::now())?,
+                None,
+            ));
+        }
         let endpoint = self.take_endpoint()?;
         let connector = self.connector()?;
         let connected = Router::connect_lazy(&connector, &endpoint, self.map_address.clone());
         self.start_routed(connector, connected, &endpoint, clock::now())
+    }
+
+    /// Validates all options and adds a client to an in-memory store.
+    #[cfg(feature = "memory")]
+    fn join(&self, store: Memory) -> Result<(Connector, Arc<MemoryConnection>), Error> {
+        self.validate().map_err(Error::invalid)?;
+        self.ack.map(|ack| ack.check(self.options.defaults.lease)).transpose().map_err(Error::invalid)?;
+        let connector = self.connector_on(Background::following_caller().map_err(|cause| no_thread(&cause))?);
+        let Connector { client, pushes, background, .. } = &connector;
+        let plain_tokens = self.options.keep_counters.is_none();
+        let connection =
+            MemoryConnection::new(store, *client, pushes.clone(), background.clock(), plain_tokens);
+        Ok((connector, Arc::new(connection)))
     }
 
     /// Validates all options and returns the deployment.
@@ -84,7 +120,7 @@ impl ClientBuilder {
         let router = connected.map(Arc::new);
         let locks =
             self.start(connector, router.clone().map(|router| router as _), &endpoint.describe(), started)?;
-        Ok(Client::new(locks, router?))
+        Ok(Client::new(locks, Some(router?)))
     }
 }
 
@@ -127,7 +163,8 @@ impl ClientBuilder<QuorumClient> {
         let (connector, started) = (self.connector()?, clock::now());
         let Options { settle, defaults: Defaults { lease, .. }, .. } = self.options;
         let settle = if settle.is_zero() { settle } else { settle.max(lease) };
-        let connected = self.retrying(|| Quorum::connect(endpoints.clone(), &connector, settle)).await;
+        let connected =
+            self.retrying(&Clock::System, || Quorum::connect(endpoints.clone(), &connector, settle)).await;
         self.start(connector, connected, &address, started).map(QuorumClient::new)
     }
 }
@@ -142,11 +179,14 @@ impl<C> ClientBuilder<C> {
     }
 
     fn connector(&self) -> Result<Connector, Error> {
-        let background = start_background()?;
+        Ok(self.connector_on(start_background()?))
+    }
+
+    fn connector_on(&self, background: Background) -> Connector {
         // The blocking API runs in the context of the background thread, which has a connection already.
         let foreground =
             Handle::try_current().ok().filter(|current| current.id() != background.runtime().id());
-        Ok(Connector {
+        Connector {
             config: NodeConfig {
                 label: self.options.defaults.label.clone(),
                 fence_ttl: self.options.keep_counters.unwrap_or_default(),
@@ -159,23 +199,24 @@ impl<C> ClientBuilder<C> {
             foreground,
             trouble: Arc::default(),
             wants_push: Arc::default(),
-        })
+        }
     }
 
     /// Repeats `attempt` for as long as [`wait_for_server`](Self::wait_for_server) allows.
     async fn retrying<T, F: Future<Output = Result<T, BackendError>>>(
         &self,
+        clock: &Clock,
         attempt: impl Fn() -> F,
     ) -> Result<T, BackendError> {
-        let end = clock::now() + self.options.wait_for_server;
+        let end = clock.now() + self.options.wait_for_server;
         let rng = Rng::new(Uuid::new_v4().as_u64_pair().1);
         let mut retry = 0_u32;
         loop {
             match attempt().await {
-                Err(error) if error.is_temporary() && clock::now() < end => {
+                Err(error) if error.is_temporary() && clock.now() < end => {
                     debug!(%error, "waiting for the server");
                     let delay = self.options.node.backoff.delay(retry, &rng).max(Duration::from_millis(1));
-                    tokio::time::sleep(delay.min(end.since(clock::now()))).await;
+                    tokio::time::sleep(delay.min(end.since(clock.now()))).await;
                     retry = retry.saturating_add(1);
                 }
                 outcome => return outcome,
@@ -204,7 +245,9 @@ impl<C> ClientBuilder<C> {
 }
 
 pub(crate) fn start_background() -> Result<Background, Error> {
-    let failed =
-        |cause| Error::new(ErrorKind::Unavailable, format!("cannot start the background thread: {cause}"));
-    Background::start().map_err(failed)
+    Background::start().map_err(|cause| no_thread(&cause))
+}
+
+fn no_thread(cause: &std::io::Error) -> Error {
+    Error::new(ErrorKind::Unavailable, format!("cannot start the background thread: {cause}"))
 }

@@ -5,6 +5,8 @@ pub(crate) mod connect;
 pub(crate) mod connection_info;
 mod handles;
 mod login;
+#[cfg(feature = "memory")]
+pub(crate) mod memory;
 pub(crate) mod quorum;
 pub(crate) mod single;
 mod topology;

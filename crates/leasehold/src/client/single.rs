@@ -34,12 +34,18 @@ use crate::types::{Error, HandOff, Health, Topology};
 #[derive(Clone)]
 pub struct Client {
     handles: Handles,
-    router: Arc<Router>,
+    /// `None` for an in-memory client.
+    router: Option<Arc<Router>>,
 }
 
 impl Client {
-    pub(super) fn new(handles: Handles, router: Arc<Router>) -> Self {
+    pub(super) fn new(handles: Handles, router: Option<Arc<Router>>) -> Self {
         Self { handles, router }
+    }
+
+    #[cfg(feature = "memory")]
+    pub(super) fn id(&self) -> uuid::Uuid {
+        self.handles.driver.context.client_id
     }
 
     /// Connects with the default options. See [`ConnectionInfo`](crate::ConnectionInfo) for the URL syntax.
@@ -154,7 +160,7 @@ impl Client {
     /// is recognised when it first refuses keys of several slots.
     #[must_use]
     pub fn topology(&self) -> Topology {
-        self.router.topology()
+        self.router.as_deref().map_or(Topology::Standalone, Router::topology)
     }
 
     /// Returns the current primaries, each with this client's login and TLS settings, for tools that inspect them.
@@ -175,7 +181,8 @@ impl Client {
     ///
     /// This method is cancel safe.
     pub async fn primaries(&self) -> Result<Vec<ConnectionInfo>, Error> {
-        Ok(self.router.primaries().await?.into_iter().map(ConnectionInfo).collect())
+        let Some(router) = &self.router else { return Ok(Vec::new()) };
+        Ok(router.primaries().await?.into_iter().map(ConnectionInfo).collect())
     }
 
     /// Checks that the server replies and can notify waiters, and counts the holds at risk. Meant for readiness probes.

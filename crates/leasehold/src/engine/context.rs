@@ -29,7 +29,7 @@ pub(crate) struct Context {
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
     pub(crate) releases: Arc<PendingReleases>,
-    pub(super) client_id: Uuid,
+    pub(crate) client_id: Uuid,
     pub(super) rng: Rng,
     pub(super) cleanup: CleanupQueue,
     pub(super) hooks: Arc<ShutdownHooks>,

@@ -1,5 +1,6 @@
 //! The error type of backend calls.
 
+use crate::base::Kind;
 use crate::types::{Error, ErrorKind};
 
 /// The result of a backend call.
@@ -91,6 +92,16 @@ impl BackendError {
     pub(crate) fn unsupported() -> Self {
         let message = "a quorum does not support this operation; use a client for a single server";
         Self::not_applied(BackendErrorKind::Unsupported, message)
+    }
+
+    /// Creates the error for a name that is in use by another kind of primitive.
+    pub(crate) fn other_kind(found: Kind, expected: Kind) -> Self {
+        Self::name_in_use(BackendErrorKind::OtherKind, found.noun(), expected)
+    }
+
+    pub(crate) fn name_in_use(kind: BackendErrorKind, user: &str, expected: Kind) -> Self {
+        let message = format!("the name is in use by {user}, not by {}; use another name", expected.noun());
+        Self::not_applied(kind, message)
     }
 
     /// Creates the error for a reply that cannot be decoded. `detail` names the call or the defect.

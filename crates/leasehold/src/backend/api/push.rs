@@ -17,6 +17,9 @@ pub(crate) enum Push {
     Grants(Vec<Grant>),
     /// A hold of this client was released by force.
     Evicted { lock: String, owner: OwnerId, token: u64 },
+    /// A test has ended the lease of this owner.
+    #[cfg(feature = "memory")]
+    Expired(OwnerId),
     /// The lock is free, but its fencing counter is unusable. The waiter's next request returns the error.
     CounterBroken { lock: String, owner: OwnerId },
     /// The lock was released before its minimum hold time ended. The next waiter, which belongs to this client,

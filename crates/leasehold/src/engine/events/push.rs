@@ -42,6 +42,13 @@ fn handle(context: &Context, push: Push) {
                 loss::lose(context, &record, LostReason::Taken);
             }
         }
+        #[cfg(feature = "memory")]
+        Push::Expired(owner) => {
+            let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
+            if let Some(record) = record {
+                loss::lose(context, &record, LostReason::Expired);
+            }
+        }
         Push::CounterBroken { lock, owner } => {
             warn!(lock, %owner, "the lock's fencing counter is invalid");
             // The recheck fails with an error that the waiter can return.

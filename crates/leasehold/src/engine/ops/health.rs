@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use tokio::time::timeout;
 
 use crate::backend::api::{Backend, BackendError, Delivery};
-use crate::base::{Keys, clock};
+use crate::base::Keys;
 use crate::engine::context::Context;
 use crate::types::{Error, Health};
 
@@ -16,7 +16,7 @@ const MAX_PROBE_NAMES: usize = 1_000;
 /// Probes every shard that can store a name with this prefix. Takes about one command timeout at most.
 pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
     let probed = probe_shards(context, prefix).await;
-    let (records, now) = (context.table().held_records(), clock::now());
+    let (records, now) = (context.table().held_records(), context.now());
     Health {
         push: matches!(probed, Ok(true)),
         error: probed.err(),

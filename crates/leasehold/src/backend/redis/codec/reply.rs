@@ -282,12 +282,14 @@ fn grant(keys: &Keys, owner: OwnerId, token: u64, remaining: Duration) -> Grant 
 
 /// `found` is the letter of another kind of primitive, or the Redis type of a foreign value.
 fn wrong_kind(found: &str, expected: Kind) -> BackendError {
-    let (kind, user) = match Kind::of_letter(found) {
-        Some(other) => (BackendErrorKind::OtherKind, other.noun().to_owned()),
-        None => (BackendErrorKind::Foreign, format!("a {found} that another program wrote")),
-    };
-    let message = format!("the name is in use by {user}, not by {}; use another name", expected.noun());
-    BackendError::not_applied(kind, message)
+    if let Some(other) = Kind::of_letter(found) {
+        return BackendError::other_kind(other, expected);
+    }
+    BackendError::name_in_use(
+        BackendErrorKind::Foreign,
+        &format!("a {found} that another program wrote"),
+        expected,
+    )
 }
 
 #[cfg(test)]

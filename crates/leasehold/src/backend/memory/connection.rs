@@ -1,0 +1,231 @@
+//! One client's connection to a store, which implements the backend traits.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use uuid::Uuid;
+
+use super::entry::Entry;
+use super::link::Link;
+use super::state::{Client, Memory, Shared, State};
+use super::{ops, slots};
+use crate::backend::api::{
+    Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
+    Change, ChangeReply, CheckSlot, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim,
+    PushHandler, RaiseToken, RecordSuccess, Release, ReleaseReply, Renew, Reply, Result, ServerTime,
+    ShardStatus, SlotReply, Timeout,
+};
+use crate::base::{Clock, Keys};
+use crate::types::{Seen, SeenShares};
+
+/// The address of every store, for messages.
+pub(crate) const ADDRESS: &str = "memory";
+
+pub(crate) struct Connection {
+    store: Memory,
+    client: Uuid,
+    link: Arc<Link>,
+}
+
+impl Connection {
+    /// Adds a client to the store, which follows that client's clock from now on.
+    pub(crate) fn new(
+        store: Memory,
+        client: Uuid,
+        pushes: PushHandler,
+        clock: &Clock,
+        plain_tokens: bool,
+    ) -> Self {
+        let link = Arc::new(Link { pushes, plain_tokens, ..Link::default() });
+        store.step(|State { shared, .. }| {
+            shared.follow(clock);
+            link.unreachable.store(shared.is_down, Ordering::SeqCst);
+            let entry = Client { link: link.clone(), disconnected: false, unreachable_since: shared.now };
+            shared.clients.insert(client, entry);
+        });
+        Self { store, client, link }
+    }
+
+    /// Fails if a request cannot be sent now.
+    pub(crate) fn check(&self) -> Result<()> {
+        if self.link.is_connected() {
+            Ok(())
+        } else if self.link.is_closed() {
+            Err(BackendError::closed())
+        } else {
+            let message = "the client is disconnected from the in-memory store";
+            Err(BackendError::not_applied(BackendErrorKind::Unavailable, message))
+        }
+    }
+
+    /// Waits for at most `limit` until the client is connected.
+    async fn connected(&self, limit: Duration) -> Result<()> {
+        // Created before the check, so that a reconnect in between is not missed.
+        let changed = self.link.changed.notified();
+        if !self.link.is_connected() && !self.link.is_closed() {
+            let _ = tokio::time::timeout(limit, changed).await;
+        }
+        self.check()
+    }
+
+    async fn call<T>(
+        &self,
+        limit: Duration,
+        request: impl FnOnce(&mut State) -> Result<T>,
+    ) -> Result<Reply<T>> {
+        self.connected(limit).await?;
+        let reply = self.store.step(|state| {
+            self.check()?;
+            state.shared.requests += 1;
+            Ok(Reply::new(ServerTime(state.shared.now.as_micros()), request(state)?))
+        });
+        // Like a round trip, this lets other tasks run, and lets a caller be cancelled after its request took effect.
+        tokio::task::yield_now().await;
+        reply
+    }
+
+    async fn call_on<T>(
+        &self,
+        keys: &Keys,
+        limit: Duration,
+        request: impl FnOnce(&mut Entry, &mut Shared) -> Result<T>,
+    ) -> Result<Reply<T>> {
+        self.call(limit, |state| state.with_entry(keys, request)).await
+    }
+
+    fn leave(&self) {
+        self.store.step(|state| {
+            if !self.link.closed.swap(true, Ordering::SeqCst) {
+                state.shared.clients.remove(&self.client);
+                state.remove_waiters_of(self.client);
+            }
+        });
+        self.link.changed.notify_waiters();
+    }
+}
+
+/// A client whose runtime shuts down is never closed.
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.leave();
+    }
+}
+
+#[async_trait]
+impl Backend for Connection {
+    async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
+        self.call_on(request.keys, timeout, |entry, shared| ops::acquire(entry, shared, &self.link, &request))
+            .await
+    }
+
+    async fn claim(&self, request: Claim<'_>, timeout: Timeout) -> Result<Reply<Ownership>> {
+        let limit = timeout.overdue_after;
+        self.call_on(request.keys, limit, |entry, shared| Ok(ops::claim(entry, shared.now, &request))).await
+    }
+
+    async fn renew(&self, batch: &[Renew], timeout: Timeout) -> Result<Vec<Result<Ownership>>> {
+        let renew_all = |state: &mut State| {
+            let renew = |hold: &Renew| {
+                state.with_entry(&hold.keys, |entry, shared| ops::renew(entry, shared.now, hold))
+            };
+            Ok(batch.iter().map(renew).map(Ok).collect())
+        };
+        Ok(self.call(timeout.overdue_after, renew_all).await?.body)
+    }
+
+    async fn release(&self, request: Release<'_>, timeout: Duration) -> Result<Reply<ReleaseReply>> {
+        self.call_on(request.keys, timeout, |entry, shared| ops::release(entry, shared, &request)).await
+    }
+
+    async fn raise_token(&self, request: RaiseToken<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        self.call_on(request.keys, timeout, |entry, shared| {
+            ops::raise_token(entry, shared, &self.link, &request)
+        })
+        .await
+    }
+
+    async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen> {
+        Ok(self.call_on(keys, timeout, |entry, shared| Ok(ops::inspect(entry, shared.now))).await?.body)
+    }
+
+    async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {
+        let watcher = request.track.then_some(self.client);
+        let observe_all = |state: &mut State| {
+            let observe =
+                |keys| state.with_entry(keys, |entry, shared| ops::observe(entry, shared.now, watcher));
+            Ok(request.locks.iter().map(observe).collect())
+        };
+        Ok(self.call(timeout, observe_all).await?.body)
+    }
+
+    fn ready<'a>(&'a self, _: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
+        if self.link.is_connected() { None } else { Some(Box::pin(self.connected(timeout))) }
+    }
+
+    fn subscribe<'a>(&'a self, _: &'a Keys, _: Duration) -> Option<Call<'a, ()>> {
+        None
+    }
+
+    fn status(&self, _: &Keys) -> ShardStatus {
+        ShardStatus { tracks_changes: true, can_mix_hash_tags: true, ..ShardStatus::default() }
+    }
+
+    fn extended(&self) -> Option<&dyn ExtendedOps> {
+        Some(self)
+    }
+
+    fn address(&self) -> &'static str {
+        ADDRESS
+    }
+
+    async fn close(&self, _: Duration) {
+        self.leave();
+    }
+}
+
+#[async_trait]
+impl ExtendedOps for Connection {
+    async fn acquire_all(
+        &self,
+        request: AcquireAll<'_>,
+        timeout: Duration,
+    ) -> Result<Reply<AcquireAllReply>> {
+        self.call(timeout, |state| Ok(ops::acquire_all(state, &self.link, &request))).await
+    }
+
+    async fn adopt(&self, request: Adopt<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        self.call_on(request.keys, timeout, |entry, shared| {
+            Ok(ops::adopt(entry, shared, &self.link, &request))
+        })
+        .await
+    }
+
+    async fn proclaim(&self, request: Proclaim<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
+        self.call_on(request.keys, timeout, |entry, shared| Ok(ops::proclaim(entry, shared.now, &request)))
+            .await
+    }
+
+    async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {
+        self.call_on(request.keys, timeout, |entry, shared| ops::change(entry, shared, &request)).await
+    }
+
+    async fn check_slot(&self, request: CheckSlot<'_>, timeout: Duration) -> Result<Reply<SlotReply>> {
+        self.call_on(request.keys, timeout, |entry, shared| Ok(slots::check(entry, shared, &request))).await
+    }
+
+    async fn record_success(
+        &self,
+        request: RecordSuccess<'_>,
+        timeout: Duration,
+    ) -> Result<Reply<SlotReply>> {
+        self.call_on(request.keys, timeout, |entry, shared| Ok(slots::record(entry, shared, &request))).await
+    }
+
+    async fn inspect_shared(&self, keys: &Keys, timeout: Duration) -> Result<SeenShares> {
+        let inspect =
+            |entry: &mut Entry, shared: &mut Shared| ops::inspect_shared(entry, shared.now, keys.kind());
+        Ok(self.call_on(keys, timeout, inspect).await?.body)
+    }
+}

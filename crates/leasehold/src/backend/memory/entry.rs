@@ -1,0 +1,245 @@
+//! The holds and the queue of one name. All times are on the store's clock.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::link::Link;
+use crate::backend::api::{BackendError, Found, Ownership, Result, Share, Ticket};
+use crate::base::{Kind, Moment, OwnerId, ServerTime};
+use crate::types::{Busy, ClientHolder, Holder, Remaining, SeenHold};
+
+pub(super) struct Hold {
+    pub(super) owner: OwnerId,
+    pub(super) share: u64,
+    /// The sequence number of the last change of the share.
+    pub(super) share_change: u64,
+    pub(super) token: u64,
+    pub(super) since: Moment,
+    pub(super) end: Moment,
+    pub(super) lease: Duration,
+    pub(super) holder_info: String,
+    pub(super) unclaimed: bool,
+    /// The value that an election's leader has proclaimed.
+    pub(super) value: Option<Arc<str>>,
+}
+
+impl Hold {
+    /// Extends the hold to `end`, and never shortens it.
+    pub(super) fn extend(&mut self, end: Moment, now: Moment) -> Ownership {
+        self.end = self.end.max(end);
+        Ownership::Held { token: self.token, remaining: self.end.since(now) }
+    }
+
+    pub(super) fn holder(&self, now: Moment) -> ClientHolder {
+        ClientHolder {
+            owner: self.owner.to_string(),
+            token: self.token,
+            since: Some(ServerTime(self.since.as_micros())),
+            lease: Some(self.lease),
+            observed_at: ServerTime(now.as_micros()),
+            holder_info: self.holder_info.clone(),
+        }
+    }
+}
+
+/// An owner that requests a share.
+pub(super) struct Waiter {
+    pub(super) owner: OwnerId,
+    pub(super) link: Arc<Link>,
+    pub(super) share: Share,
+    pub(super) lease: Duration,
+    pub(super) claim_lease: Duration,
+}
+
+/// A closed latch.
+pub(super) struct Latch {
+    pub(super) count: u64,
+    /// Waiters with a lower ticket waited for an earlier latch, which has opened.
+    pub(super) closed_at: Ticket,
+    pub(super) end: Moment,
+}
+
+/// The last token of a name, which is only stored if the store's own counter does not cover it.
+#[derive(Default)]
+pub(super) struct Counter {
+    pub(super) last: u64,
+    /// A client with plain tokens has used the counter, so it must never be dropped.
+    pub(super) is_plain: bool,
+}
+
+pub(super) struct Entry {
+    /// Only meaningful while the name is [in use](Self::is_in_use).
+    pub(super) kind: Kind,
+    pub(super) holds: Vec<Hold>,
+    /// A hold that was released before its minimum time, and blocks the lock until its end.
+    pub(super) resting: Option<Hold>,
+    pub(super) latch: Option<Latch>,
+    /// Sorted by ticket.
+    pub(super) queue: Vec<(Ticket, Waiter)>,
+    /// A semaphore's size after `resize`.
+    pub(super) size: Option<u64>,
+    /// The capacity that the latest holder requested.
+    pub(super) requested_size: u64,
+    pub(super) counter: Counter,
+    /// The clients to notify of the next change, and until when.
+    pub(super) watchers: Vec<(Uuid, Moment)>,
+}
+
+impl Entry {
+    pub(super) fn new() -> Self {
+        Self {
+            kind: Kind::Lock,
+            holds: Vec::new(),
+            resting: None,
+            latch: None,
+            queue: Vec::new(),
+            size: None,
+            requested_size: 0,
+            counter: Counter::default(),
+            watchers: Vec::new(),
+        }
+    }
+
+    /// Removes everything that has ended by `now`.
+    pub(super) fn expire(&mut self, now: Moment) {
+        self.holds.retain(|hold| hold.end > now);
+        self.resting.take_if(|hold| hold.end <= now);
+        self.latch.take_if(|latch| latch.end <= now);
+        self.watchers.retain(|(_, end)| *end > now);
+    }
+
+    /// Returns a value that changes whenever a watcher would see a different state.
+    pub(super) fn version(&self) -> impl PartialEq + use<> {
+        let holder = self.holds.first().map(|hold| (hold.token, hold.unclaimed, hold.value.clone()));
+        (self.is_in_use().then_some(self.kind), self.has_record(), holder)
+    }
+
+    /// Returns whether a server would have a record for the name.
+    pub(super) fn has_record(&self) -> bool {
+        !self.holds.is_empty() || self.resting.is_some() || self.latch.is_some()
+    }
+
+    /// Removes the record, and returns its holds.
+    pub(super) fn take_record(&mut self) -> Vec<Hold> {
+        (self.resting, self.latch) = (None, None);
+        std::mem::take(&mut self.holds)
+    }
+
+    pub(super) fn is_in_use(&self) -> bool {
+        self.has_record() || !self.queue.is_empty()
+    }
+
+    /// Returns whether the entry has nothing to remember. Every later token exceeds `floor` anyway.
+    pub(super) fn is_disposable(&self, floor: u64) -> bool {
+        !self.is_in_use()
+            && self.watchers.is_empty()
+            && self.size.is_none()
+            && !self.counter.is_plain
+            && self.counter.last <= floor
+    }
+
+    /// Reserves the name for `kind`, or fails if another kind uses it.
+    pub(super) fn use_as(&mut self, kind: Kind) -> Result<()> {
+        if self.kind != kind && self.is_in_use() {
+            return Err(BackendError::other_kind(self.kind, kind));
+        }
+        self.kind = kind;
+        Ok(())
+    }
+
+    pub(super) fn hold(&mut self, owner: OwnerId) -> Option<&mut Hold> {
+        self.holds.iter_mut().find(|hold| hold.owner == owner)
+    }
+
+    /// Returns what an owner of `kind` finds in place of its hold.
+    pub(super) fn found(&self, kind: Kind) -> Found {
+        match self.kind {
+            _ if !self.has_record() => Found::Absent,
+            other if other != kind || self.resting.is_some() => Found::Foreign,
+            Kind::Lock => Found::Other,
+            _ => Found::Absent,
+        }
+    }
+
+    /// Returns the sum of the shares, or a latch's count.
+    pub(super) fn used(&self) -> u64 {
+        let shares = self.holds.iter().chain(&self.resting).map(|hold| hold.share);
+        shares.chain(self.latch.iter().map(|latch| latch.count)).sum()
+    }
+
+    pub(super) fn capacity(&self, share: Share) -> u64 {
+        self.size.filter(|_| self.kind == Kind::Semaphore).unwrap_or(share.capacity)
+    }
+
+    pub(super) fn fits(&self, share: Share) -> bool {
+        self.used() + share.count <= self.capacity(share)
+    }
+
+    /// Returns whether the latch has opened since `ticket` was issued, and was then closed again.
+    pub(super) fn has_opened_for(&self, ticket: Ticket) -> bool {
+        self.latch.as_ref().is_some_and(|latch| ticket < latch.closed_at)
+    }
+
+    pub(super) fn position(&self, owner: OwnerId) -> Option<usize> {
+        self.queue.iter().position(|(_, waiter)| waiter.owner == owner)
+    }
+
+    /// Removes an owner from the queue, and returns its ticket.
+    pub(super) fn dequeue(&mut self, owner: OwnerId) -> Option<Ticket> {
+        self.position(owner).map(|position| self.queue.remove(position).0)
+    }
+
+    /// Removes the waiters that can proceed, in queue order. The first share that does not fit blocks those behind
+    /// it, which the second result reports. Waiters of disconnected clients are skipped and keep their tickets.
+    pub(super) fn admit(&mut self) -> (Vec<Waiter>, bool) {
+        let (mut used, mut admitted, mut blocked) = (self.used(), Vec::new(), false);
+        let (mut complete, mut parties) = (0, 0);
+        for (position, (ticket, waiter)) in self.queue.iter().enumerate() {
+            let (count, capacity) = (waiter.share.count, self.capacity(waiter.share));
+            // A share that needs a resize does not block the others.
+            if !waiter.link.is_connected() || count > capacity {
+                continue;
+            }
+            if used + count > capacity && !self.has_opened_for(*ticket) {
+                blocked = true;
+                break;
+            }
+            used += count;
+            // A barrier lets only complete groups through. The first party of each group decides its size.
+            if parties == 0 {
+                parties = if self.kind == Kind::Barrier { capacity } else { 1 };
+            }
+            admitted.push(position);
+            parties -= 1;
+            if parties == 0 {
+                complete = admitted.len();
+            }
+        }
+        let positions = admitted[..complete].iter().enumerate();
+        (positions.map(|(removed, position)| self.queue.remove(position - removed).1).collect(), blocked)
+    }
+
+    /// Describes the hold that ends first. If nothing ends by itself, the waiter should recheck after `otherwise`.
+    pub(super) fn busy(&self, now: Moment, otherwise: Duration) -> Busy {
+        let first = self.holds.iter().min_by_key(|hold| hold.end);
+        let (end, holder) = match (first, &self.resting, &self.latch) {
+            (Some(hold), ..) => (hold.end, Some(Holder::Client(hold.holder(now)))),
+            (_, Some(hold), _) => (hold.end, Some(Holder::Resting(hold.holder(now)))),
+            (.., Some(latch)) => (latch.end, Some(Holder::Several)),
+            _ if self.kind == Kind::Lock => return Busy::new(Remaining::Undecided, None),
+            _ => (Moment::NEVER, None),
+        };
+        Busy::new(Remaining::For(if end == Moment::NEVER { otherwise } else { end.since(now) }), holder)
+    }
+
+    pub(super) fn seen(&self, hold: &Hold, now: Moment) -> SeenHold {
+        SeenHold {
+            holder: hold.holder(now),
+            remaining: Remaining::For(hold.end.since(now)),
+            waiters: self.queue.len() as u64,
+            share: hold.share,
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! A backend that keeps its locks in the memory of the process.
+//!
+//! It applies the rules of the Lua scripts to one state machine for all kinds of primitives. A request runs under one
+//! mutex, and its reply is never lost. Every grant is pushed, also to the calling client.
+//!
+//! Each module imports only those after it: [`connection`], [`controls`], [`ops`], [`slots`], [`state`],
+//! [`entry`], [`link`].
+
+mod connection;
+mod controls;
+mod entry;
+mod link;
+mod ops;
+mod slots;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use connection::{ADDRESS, Connection};
+pub(crate) use state::Memory;
