@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_through, client, client_builder};
+use leasehold_tests::{builder_through, client, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -55,6 +55,7 @@ async fn barrier_releases_150_parties_together() {
 /// third party, then the message to the other two.
 #[tokio::test]
 async fn barrier_parties_recover_from_a_lost_reply_or_message() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let proxies = [Proxy::to(&server), Proxy::to(&server)];
     let mut barriers = Vec::new();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Election, ErrorKind, Leader, Leadership, Outcome, Watch};
 use leasehold_testkit::{Server, eventually, keys};
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{acquire_free, client, ms, redis_only};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -101,6 +101,7 @@ async fn an_election_rejects_a_name_that_another_kind_uses() {
 
 #[tokio::test]
 async fn an_election_rejects_a_value_of_another_program() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let (election, mut admin) = (election(&server).await, server.admin().await);
     admin.call(&["SET", election.name(), "data"]).await;
@@ -132,6 +133,7 @@ async fn a_value_is_never_attributed_to_another_holder() {
 
 #[tokio::test]
 async fn an_observer_never_sees_an_older_term_after_a_newer_one() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let (election, mut admin) = (election(&server).await, server.admin().await);
     let first = election.campaign("old").await.unwrap();

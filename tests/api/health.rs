@@ -3,7 +3,7 @@
 use leasehold::ErrorKind;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_without_push};
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 
 use crate::support::TIMEOUT;
 
@@ -23,6 +23,7 @@ async fn health_reports_a_working_client_and_writes_nothing() {
 
 #[tokio::test]
 async fn client_without_push_is_ready() {
+    redis_only!("needs polling");
     let server = Server::start().await;
     let health = client_without_push(&server).await.health().await;
     assert!(health.is_ready() && !health.is_push_working(), "{health}");

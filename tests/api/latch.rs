@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{builder_through, client, client_builder};
+use leasehold_tests::{builder_through, client, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -181,6 +181,7 @@ async fn concurrent_count_downs_each_count_once() {
 /// others one per second would take 100 s.
 #[tokio::test]
 async fn latch_waiters_recover_together_from_a_lost_message_or_queue() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (proxy, other) = (Proxy::to(&server), client(&server).await);
@@ -211,6 +212,7 @@ async fn latch_waiters_recover_together_from_a_lost_message_or_queue() {
 /// reply arrives after the command timeout.
 #[tokio::test]
 async fn latch_waiters_recover_from_a_late_count_down_reply() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let proxy = Proxy::to(&server);
     let client = builder_through(proxy.detour(), &server).connect().await.unwrap();

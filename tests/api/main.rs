@@ -1,6 +1,7 @@
 //! Tests of the public API against a real server.
 //!
-//! `LEASEHOLD_TEST_TOPOLOGY=sentinel|cluster|proxy` runs them on that topology instead of a standalone server.
+//! `LEASEHOLD_TEST_TOPOLOGY=sentinel|cluster|proxy` runs them on that topology instead of a standalone server, and
+//! `memory` on the in-memory backend, without the tests that start with `redis_only!`.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
 mod all_kinds;
@@ -11,6 +12,7 @@ mod election;
 mod health;
 mod latch;
 mod lock;
+mod memory;
 mod multi;
 mod once;
 mod renewal;

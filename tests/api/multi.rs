@@ -7,7 +7,7 @@ use leasehold_testkit::{Fault, Proxy, Server, eventually, stats};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, builder_through, client};
+use leasehold_tests::{acquire_free, builder_through, client, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -73,6 +73,7 @@ async fn multi_timeout_covers_all_locks_and_releases_them() {
 
 #[tokio::test]
 async fn multi_reports_obstacles_like_a_single_lock() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
@@ -102,6 +103,7 @@ fn is_single_renewal(args: &[Vec<u8>]) -> bool {
 /// As with a single lock, `acquire` continues after all three attempts of a command have failed.
 #[tokio::test]
 async fn multi_acquire_survives_lost_requests() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let proxy = Proxy::to(&server);
     let proxied = builder_through(proxy.detour(), &server).connect().await.unwrap();
@@ -130,6 +132,7 @@ async fn multi_acquire_survives_lost_requests() {
 /// Without the limit, one attempt would take three command timeouts.
 #[tokio::test]
 async fn multi_timeout_holds_on_a_silent_server() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let proxy = Proxy::to(&server);
     let builder = builder_through(proxy.detour(), &server).command_timeout(TIMEOUT);
@@ -208,6 +211,7 @@ async fn losing_one_lock_while_waiting_fails_the_multi_acquire() {
 
 #[tokio::test]
 async fn multi_try_skips_dead_waiters() {
+    redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use leasehold::{Attempt, Busy, Client, Guard, Held, Lock, LostReason, Outcome, RwLock, SeenHold, Semaphore};
 use leasehold_testkit::{Admin, Relay, Server, eventually, scale_timeout};
 use leasehold_tests::kinds::{Hold, Kind};
+use leasehold_tests::memory::store_of;
 use leasehold_tests::{acquire_free, builder_via, client_builder};
 
 /// The default time limit, far longer than any operation takes. Modules that must tell a release from the
@@ -121,6 +122,12 @@ pub(crate) struct CrashedHolder {
 
 /// Acquires the name `a` with a fixed lease, then cuts the holder off permanently.
 pub(crate) async fn crashed_holder(server: &Server, kind: Kind, lease: Duration) -> CrashedHolder {
+    if let Some(store) = store_of(server) {
+        let client = client_builder(server).connect().await.unwrap();
+        let hold = kind.handle(&client, "a").fixed(lease).acquire_free().await;
+        assert!(store.disconnect(&client));
+        return CrashedHolder { _hold: hold, _client: client };
+    }
     let relay = Relay::to(server);
     let client = builder_via(&relay, server).connect().await.unwrap();
     let hold = kind.handle(&client, "a").fixed(lease).acquire_free().await;

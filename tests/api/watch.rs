@@ -6,7 +6,9 @@ use futures_util::StreamExt;
 use leasehold::{Client, ErrorKind, Guard, Outcome, Seen, Watch};
 use leasehold_testkit::{Relay, Server, TestTopology, eventually, stats};
 use leasehold_tests::topology::{SHARDED, skip_on};
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, client_without_push, ms};
+use leasehold_tests::{
+    acquire_free, builder_via, client, client_builder, client_without_push, ms, redis_only,
+};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -136,6 +138,7 @@ async fn watch_ends_with_an_error_when_the_client_is_closed() {
 
 #[tokio::test]
 async fn watch_reports_an_expiry_that_the_server_has_not_noticed() {
+    redis_only!("configures the server");
     // At this rate, the server looks for expired keys once a second.
     let server = Server::builder().arg("hz", "1").dedicated().start().await;
     let lock = client(&server).await.lock("a").unwrap();
@@ -155,6 +158,7 @@ async fn watch_reports_an_expiry_that_the_server_has_not_noticed() {
 
 #[tokio::test]
 async fn watch_reports_an_outage_once_and_then_recovers() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let builder = builder_via(&relay, &server).command_timeout(ms(200)).retry(ms(10), ms(50), ms(10));
@@ -174,6 +178,7 @@ async fn watch_reports_an_outage_once_and_then_recovers() {
 
 #[tokio::test]
 async fn watch_polls_if_the_user_may_not_track_keys() {
+    redis_only!("needs an ACL");
     let server = Server::dedicated().await;
     if server.lacks("tracking", (7, 0)) {
         return;
@@ -186,6 +191,7 @@ async fn watch_polls_if_the_user_may_not_track_keys() {
 
 #[tokio::test]
 async fn an_unreadable_lock_does_not_fail_the_other_watches() {
+    redis_only!("needs an ACL");
     let server = Server::start().await;
     let client = client_builder(&server).prefix("").connect().await.unwrap();
     let mut denied = client.lock("outside-the-acl").unwrap().watch();
@@ -197,6 +203,7 @@ async fn an_unreadable_lock_does_not_fail_the_other_watches() {
 
 #[tokio::test]
 async fn watches_share_their_reads_and_stop_when_dropped() {
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     if skip_on(&[TestTopology::Proxy], "watches poll") || server.lacks("tracking", (7, 0)) {
         return;

@@ -2,8 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use leasehold::memory::Store;
 use leasehold_testkit::{Admin, Server, Stats, eventually, keys, scale_timeout, slot_of, stats};
 
+use crate::memory::store_of;
 use crate::topology::is_cluster;
 
 /// An unrestricted connection to one server, with queries about its locks.
@@ -11,12 +13,18 @@ pub struct Inspector {
     /// The connection, for arbitrary commands.
     pub admin: Admin,
     prefix: String,
+    /// Replaces the server on the memory topology.
+    store: Option<Store>,
 }
 
 impl Inspector {
     /// Opens a new connection to `server`.
     pub async fn on(server: &Server) -> Self {
-        Self { admin: server.admin().await, prefix: server.prefix().to_owned() }
+        Self {
+            admin: server.admin().await,
+            prefix: server.prefix().to_owned(),
+            store: store_of(server).cloned(),
+        }
     }
 
     /// Returns the main key of a lock.
@@ -59,6 +67,10 @@ impl Inspector {
     /// Waits until no queued client of `lock` is registered as polling. On a busy machine, a client polls while
     /// its push connection opens.
     pub async fn wait_until_subscribed(&mut self, lock: &str) {
+        if self.store.is_some() {
+            // In-memory clients never poll.
+            return;
+        }
         let waiters = self.side_key(lock, "waiters");
         eventually("every waiter has subscribed", Duration::from_secs(20), async || {
             let entries = self.admin.call(&["HVALS", &waiters]).await.texts();
@@ -71,12 +83,22 @@ impl Inspector {
     /// Returns the owner ID of an exclusive lock's holder.
     pub async fn holder(&mut self, lock: &str) -> Option<String> {
         let key = self.key(lock);
+        if let Some(store) = &self.store {
+            return store.holds(&key).first().map(|hold| hold.holder().owner().to_owned());
+        }
         let owner = self.admin.call(&["HGET", &key, "owner"]).await.maybe_text()?;
         Some(owner.trim_start_matches('o').to_owned())
     }
 
     /// Returns the owner IDs of all holders, exclusive or shared.
     pub async fn holders(&mut self, lock: &str) -> Vec<String> {
+        if let Some(store) = &self.store {
+            return store
+                .holds(&self.key(lock))
+                .iter()
+                .map(|hold| hold.holder().owner().to_owned())
+                .collect();
+        }
         if let Some(holder) = self.holder(lock).await {
             return vec![holder];
         }
@@ -139,6 +161,9 @@ impl Inspector {
     /// Lists the state that an unused lock must not leave behind: holders, queues, waiter entries, and side
     /// keys without an expiry.
     pub async fn leftovers(&mut self) -> Vec<String> {
+        if let Some(store) = &self.store {
+            return store.names();
+        }
         let mut leftovers = Vec::new();
         for key in keys(&mut self.admin).await {
             let unmarked = key.strip_suffix(":value").unwrap_or(&key);
@@ -162,6 +187,9 @@ impl Inspector {
     /// Lists the holder, queue and waiter entries of one lock. Use this if other locks on the server are in
     /// use.
     pub async fn leftovers_of(&mut self, lock: &str) -> Vec<String> {
+        if let Some(store) = &self.store {
+            return store.names().into_iter().filter(|name| *name == self.key(lock)).collect();
+        }
         let mut leftovers = Vec::new();
         for key in [self.key(lock), self.side_key(lock, "queue")] {
             if self.pttl(&key).await != -2 {

@@ -7,6 +7,7 @@ pub mod elections;
 pub mod inspector;
 pub mod kinds;
 pub mod log;
+pub mod memory;
 pub mod recording;
 pub mod rng;
 pub mod store;
@@ -14,6 +15,7 @@ pub mod topology;
 
 use std::time::Duration;
 
+use leasehold::memory::Store;
 use leasehold::{Attempt, Busy, Client, ClientBuilder, Guard, Lock};
 use leasehold_testkit::{Conn, Detour, Relay, Server, eventually};
 use tokio::runtime::{Builder, Runtime};
@@ -36,7 +38,9 @@ pub fn current_thread_runtime() -> Runtime {
 
 /// Returns a client builder for `server`, with its restricted user and that user's key prefix.
 pub fn client_builder(server: &Server) -> ClientBuilder {
-    Client::builder(&server.url()).prefix(server.prefix())
+    memory::store_of(server)
+        .map_or_else(|| Client::builder(&server.url()), Store::builder)
+        .prefix(server.prefix())
 }
 
 /// Returns a client builder that connects to `server` through `relay`.

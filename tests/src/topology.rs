@@ -11,6 +11,15 @@ pub const SHARDED: &[TestTopology] = &[TestTopology::Cluster, TestTopology::Prox
 pub const NOT_STANDALONE: &[TestTopology] =
     &[TestTopology::Sentinel, TestTopology::Cluster, TestTopology::Proxy];
 
+/// The in-memory backend, which has no server.
+pub const MEMORY: &[TestTopology] = &[TestTopology::Memory];
+
+/// Returns whether the tests run on the in-memory backend.
+#[must_use]
+pub fn is_memory() -> bool {
+    TestTopology::selected() == TestTopology::Memory
+}
+
 /// Returns whether the tests run on a cluster.
 #[must_use]
 pub fn is_cluster() -> bool {

@@ -7,6 +7,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::reply::Reply;
+use crate::simulator::{Slot, needs_redis};
 use crate::wait::scale_timeout;
 
 /// The commands that run on every primary of a cluster.
@@ -20,8 +21,13 @@ const SERVER_COMMANDS: [&str; 13] = [
 /// With [`TestTopology::Cluster`](crate::TestTopology::Cluster), it is connected to every primary. A command with keys
 /// runs on their owner. A command about the server runs on all primaries, and the replies are added or concatenated.
 pub struct Admin {
-    stream: BufReader<TcpStream>,
+    target: Target,
     peers: Vec<Admin>,
+}
+
+enum Target {
+    Server(BufReader<TcpStream>),
+    Simulator(Slot),
 }
 
 impl Admin {
@@ -33,7 +39,7 @@ impl Admin {
         let connect = async {
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
-            let mut admin = Self { stream: BufReader::new(stream), peers: Vec::new() };
+            let mut admin = Self { target: Target::Server(BufReader::new(stream)), peers: Vec::new() };
             let login = if user.is_empty() { vec!["AUTH", password] } else { vec!["AUTH", user, password] };
             // Without credentials, stay the default user and only check that the server replies.
             let login = if password.is_empty() { vec!["PING"] } else { login };
@@ -45,6 +51,17 @@ impl Admin {
         match tokio::time::timeout(scale_timeout(Duration::from_secs(5)), connect).await {
             Ok(connected) => connected,
             Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "no reply to AUTH")),
+        }
+    }
+
+    pub(crate) fn simulated(slot: Slot) -> Self {
+        Self { target: Target::Simulator(slot), peers: Vec::new() }
+    }
+
+    fn stream(&mut self) -> &mut BufReader<TcpStream> {
+        match &mut self.target {
+            Target::Server(stream) => stream,
+            Target::Simulator(_) => needs_redis("reading messages"),
         }
     }
 
@@ -93,6 +110,10 @@ impl Admin {
     }
 
     async fn call_node<A: AsRef<[u8]>>(&mut self, args: &[A]) -> io::Result<Reply> {
+        if let Target::Simulator(slot) = &self.target {
+            tokio::task::yield_now().await;
+            return Ok(slot.call(args));
+        }
         let mut request = format!("*{}\r\n", args.len()).into_bytes();
         for arg in args {
             let arg = arg.as_ref();
@@ -100,7 +121,7 @@ impl Admin {
             request.extend_from_slice(arg);
             request.extend_from_slice(b"\r\n");
         }
-        self.stream.get_mut().write_all(&request).await?;
+        self.stream().get_mut().write_all(&request).await?;
         self.try_next().await
     }
 
@@ -121,7 +142,7 @@ impl Admin {
     /// If the connection fails.
     pub async fn try_next(&mut self) -> io::Result<Reply> {
         let mut line = String::new();
-        if self.stream.read_line(&mut line).await? == 0 {
+        if self.stream().read_line(&mut line).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         let line = line.trim_end();
@@ -135,7 +156,7 @@ impl Admin {
                 (_, Err(_)) => Ok(Reply::Nil),
                 ("$", Ok(len)) => {
                     let mut bytes = vec![0; len + 2];
-                    self.stream.read_exact(&mut bytes).await?;
+                    self.stream().read_exact(&mut bytes).await?;
                     bytes.truncate(len);
                     Ok(Reply::Bulk(bytes))
                 }

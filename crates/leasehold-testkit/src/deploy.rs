@@ -37,6 +37,9 @@ pub enum TestTopology {
     Cluster,
     /// One server behind a proxy with [`Restriction::OneSlot`]. [`Server::admin`] bypasses the proxy.
     Proxy,
+    /// No server. Clients use an in-memory store, which the test provides as a [`Simulator`](crate::Simulator).
+    /// Whatever needs a real server, such as [`Server::url`] or a relay, panics.
+    Memory,
 }
 
 impl TestTopology {
@@ -51,8 +54,9 @@ impl TestTopology {
             "sentinel" => Self::Sentinel,
             "cluster" => Self::Cluster,
             "proxy" => Self::Proxy,
+            "memory" => Self::Memory,
             other => panic!(
-                "LEASEHOLD_TEST_TOPOLOGY={other} is invalid; use standalone, sentinel, cluster or proxy"
+                "LEASEHOLD_TEST_TOPOLOGY={other} is invalid; use standalone, sentinel, cluster, proxy or memory"
             ),
         }
     }
@@ -60,10 +64,14 @@ impl TestTopology {
 
 pub(crate) async fn start(builder: Builder) -> Result<Server, Error> {
     let config = &builder.0;
-    let topology =
-        if config.unix || config.tls.is_some() { TestTopology::Standalone } else { TestTopology::selected() };
+    let topology = match TestTopology::selected() {
+        TestTopology::Memory => TestTopology::Memory,
+        _ if config.unix || config.tls.is_some() => TestTopology::Standalone,
+        selected => selected,
+    };
     let server = match topology {
         TestTopology::Standalone => return Server::launch(config).await,
+        TestTopology::Memory => Some(Server::simulated(config)),
         TestTopology::Proxy => {
             let mut server = Server::launch(config).await?;
             let proxy = Proxy::restricted(&server, &[Restriction::OneSlot]);

@@ -49,6 +49,7 @@ mod relay;
 mod reply;
 mod runtime;
 mod server;
+mod simulator;
 mod slot;
 pub mod source;
 mod start;
@@ -76,6 +77,7 @@ pub use proxy::{Fault, Proxy, ProxyCounts, Push, PushFault, Request, Restriction
 pub use relay::{Conn, Direction, Relay};
 pub use reply::Reply;
 pub use server::Server;
+pub use simulator::Simulator;
 pub use slot::slot_of;
 pub use topology::{Cluster, Failover, Migration, Replicated, Sentinel, VirtualCluster};
 pub use wait::{eventually, scale_timeout};

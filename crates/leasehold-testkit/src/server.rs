@@ -12,8 +12,9 @@ use crate::aof::AofPosition;
 use crate::config::Config;
 use crate::error::Error;
 use crate::notice::print_notice;
+use crate::simulator::{Simulator, Slot, needs_redis};
 use crate::source::{self, Endpoint, Instance};
-use crate::user::Users;
+use crate::user::{User, Users};
 use crate::wait::eventually;
 
 /// A running server. It stops when this value is dropped, or when the test process exits or is killed.
@@ -42,6 +43,8 @@ pub(crate) struct Deployment {
     pub(crate) address: Option<String>,
     /// Keeps the Sentinels or the proxy running.
     pub(crate) helpers: Option<Box<dyn Any + Send + Sync>>,
+    /// Replaces the server on the memory topology.
+    pub(crate) simulator: Option<Slot>,
     /// The other primaries of the cluster.
     pub(crate) peers: Vec<Server>,
     /// The index in [`Server::nodes`] of the *home node*, which stores the lock `a`.
@@ -97,6 +100,38 @@ impl Server {
         };
         source.announce(&server.version);
         Ok(server)
+    }
+
+    pub(crate) fn simulated(config: &Config) -> Self {
+        if config.unix || config.tls.is_some() || config.acl_rule.is_some() || !config.directives.is_empty() {
+            needs_redis("server settings");
+        }
+        let (slot, user) = (Slot::default(), User::with_random_password("nobody"));
+        Self {
+            endpoint: Endpoint {
+                address: String::new(),
+                tls_address: None,
+                socket: None,
+                prefix: config.prefix.as_deref().unwrap_or("t:").to_owned(),
+                users: Users { restricted: user.clone(), admin: user },
+            },
+            ca_certificate: None,
+            version: "memory".to_owned(),
+            source: "memory",
+            instance: Mutex::new(Instance::Simulated(slot.clone())),
+            running: AtomicBool::new(true),
+            deployment: Deployment { simulator: Some(slot), ..Deployment::default() },
+            #[cfg(feature = "tls")]
+            _tls_terminator: None,
+        }
+    }
+
+    /// Returns the simulator that replaces this server on the memory topology. The first call creates it.
+    #[must_use]
+    pub fn simulator<S: Simulator + Default>(&self) -> Option<&S> {
+        let slot = self.deployment.simulator.as_ref()?;
+        let simulator: &dyn Any = &**slot.0.get_or_init(|| Box::new(S::default()));
+        simulator.downcast_ref()
     }
 
     /// Returns the URL for the client under test. It logs in as the restricted user.
@@ -168,13 +203,16 @@ impl Server {
     pub fn address(&self) -> &str {
         self.deployment
             .address
-            .as_ref()
-            .or(self.endpoint.tls_address.as_ref())
-            .unwrap_or(&self.endpoint.address)
+            .as_deref()
+            .or(self.endpoint.tls_address.as_deref())
+            .unwrap_or(self.plain_address())
     }
 
     /// Returns the `host:port` for connections without TLS.
     pub(crate) fn plain_address(&self) -> &str {
+        if self.deployment.simulator.is_some() {
+            needs_redis("a network address");
+        }
         &self.endpoint.address
     }
 
@@ -237,6 +275,9 @@ impl Server {
     /// # Panics
     /// If the server does not respond.
     pub async fn admin(&self) -> Admin {
+        if let Some(slot) = &self.deployment.simulator {
+            return Admin::simulated(slot.clone());
+        }
         let mut admin = self.node_admin().await;
         for peer in &self.deployment.peers {
             admin.add_peer(peer.node_admin().await);
@@ -364,6 +405,9 @@ impl PartialEq for Server {
 
 impl fmt::Debug for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.deployment.simulator.is_some() {
+            return f.write_str(&self.version);
+        }
         write!(f, "{} at {}", self.version, self.address())
     }
 }

@@ -6,6 +6,7 @@ use leasehold::{Client, ErrorKind, Guard, Outcome};
 use leasehold_testkit::{Server, Stats, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
+use leasehold_tests::redis_only;
 use leasehold_tests::topology::{is_cluster, until_quiet};
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
@@ -77,6 +78,7 @@ async fn acquire_exclusive(client: &Client, kind: &str) -> Guard {
 
 #[tokio::test]
 async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
+    redis_only!("counts Redis commands");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (a, b) = (idle_client(&server).await, idle_client(&server).await);

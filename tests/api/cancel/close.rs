@@ -7,13 +7,14 @@ use leasehold_testkit::{Server, eventually};
 use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{acquire_free, client, client_without_push};
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
 use crate::support::task_count;
 
 #[tokio::test]
 async fn close_leaves_no_subscription_connection_or_task() {
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other = client_without_push(&server).await;
@@ -65,6 +66,7 @@ async fn close_leaves_no_subscription_connection_or_task() {
 /// A client has one channel however many locks it waits for, and closing the client removes it.
 #[tokio::test]
 async fn finished_waits_leave_no_extra_channel() {
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (other, closing) = (client_without_push(&server).await, client(&server).await);
@@ -100,6 +102,7 @@ async fn finished_waits_leave_no_extra_channel() {
 /// Dropping the last handle cleans up like `close_within`, but in the background.
 #[tokio::test]
 async fn last_drop_leaves_no_subscription_connection_or_task() {
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other = client_without_push(&server).await;
@@ -133,6 +136,7 @@ async fn last_drop_leaves_no_subscription_connection_or_task() {
 /// A program may share one client among several runtimes.
 #[test]
 fn waiter_outlives_the_runtime_that_created_the_client() {
+    redis_only!("needs the background thread");
     let runtime =
         || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (first, second) = (runtime(), runtime());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, ErrorKind, Lock, LostReason, Outcome};
 use leasehold_testkit::{Direction, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, command_connections};
+use leasehold_tests::{acquire_free, client, command_connections, redis_only};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 
@@ -89,17 +89,20 @@ async fn assert_cleaned_up(direction: Direction, methods: &[Method]) {
 
 #[tokio::test]
 async fn drop_while_the_reply_is_delayed() {
+    redis_only!("injects network faults");
     assert_cleaned_up(Direction::ToClient, &[Method::Drop]).await;
 }
 
 #[tokio::test]
 async fn timeout_select_and_abort_while_the_reply_is_delayed() {
+    redis_only!("injects network faults");
     assert_cleaned_up(Direction::ToClient, &[Method::Timeout, Method::Select, Method::Abort]).await;
 }
 
 /// The request reaches the server after the caller has cancelled.
 #[tokio::test]
 async fn cancel_while_the_request_is_delayed() {
+    redis_only!("injects network faults");
     assert_cleaned_up(Direction::ToServer, &[Method::Drop, Method::Timeout, Method::Select, Method::Abort])
         .await;
 }
@@ -107,6 +110,7 @@ async fn cancel_while_the_request_is_delayed() {
 /// The cleanup of a cancelled release or acquire continues long after the caller's deadline.
 #[tokio::test]
 async fn cleanup_outlasts_the_callers_deadline() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, waiting) = client_with_relay(&server, Duration::from_millis(200)).await;
@@ -134,6 +138,7 @@ async fn cleanup_outlasts_the_callers_deadline() {
 /// the cleanup removes that hold without touching the next one.
 #[tokio::test]
 async fn timed_out_acquire_is_undone() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other: Client = client(&server).await;
@@ -165,6 +170,7 @@ async fn timed_out_acquire_is_undone() {
 /// therefore has to retry for as long as the outage lasts.
 #[tokio::test]
 async fn cancelled_waiter_leaves_the_queue_after_a_long_outage() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let guard = acquire_free(&client(&server).await.lock("a").unwrap()).await;
@@ -188,6 +194,7 @@ async fn cancelled_waiter_leaves_the_queue_after_a_long_outage() {
 /// the server is unchanged.
 #[tokio::test]
 async fn force_release_with_a_lost_reply_reports_a_possible_change() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let holder = client(&server).await;

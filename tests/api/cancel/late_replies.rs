@@ -6,7 +6,7 @@ use leasehold::{Attempt, Outcome};
 use leasehold_testkit::{Direction, Server, eventually};
 use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::{acquire_free, client, redis_only};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 
@@ -36,6 +36,7 @@ async fn cancelled_calls_do_not_shift_replies() {
 /// The reply to a successful acquire arrives after the lease has expired.
 #[tokio::test]
 async fn late_reply_never_yields_an_expired_guard() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, TIMEOUT * 2).await;
@@ -63,6 +64,7 @@ async fn late_reply_never_yields_an_expired_guard() {
 /// the deadline arithmetic must not panic and no key may remain.
 #[tokio::test]
 async fn short_leases_with_slow_replies_do_not_panic() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, TIMEOUT).await;

@@ -5,13 +5,14 @@ use std::time::Duration;
 use leasehold::{ErrorKind, HoldState, Outcome};
 use leasehold_testkit::{Direction, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::{acquire_free, client, redis_only};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 
 /// Cancelling the future drops the guard. The key is still deleted, and the owner becomes invalid.
 #[tokio::test]
 async fn cancelled_release_finishes_in_the_background() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, Duration::from_secs(1)).await;
@@ -35,6 +36,7 @@ async fn cancelled_release_finishes_in_the_background() {
 /// The connection breaks while the request is in flight.
 #[tokio::test]
 async fn release_is_retried_when_its_request_is_lost() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, Duration::from_secs(1)).await;
@@ -53,6 +55,7 @@ async fn release_is_retried_when_its_request_is_lost() {
 /// and must not report either as a loss.
 #[tokio::test]
 async fn lost_release_reply_is_not_reported_as_a_loss() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other = client(&server).await;

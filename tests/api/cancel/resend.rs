@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Fault, Proxy, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_through, client, client_builder};
+use leasehold_tests::{acquire_free, builder_through, client, client_builder, redis_only};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 use crate::support::load_scripts;
@@ -21,6 +21,7 @@ async fn client_with_proxy(server: &Server) -> (Proxy, Client) {
 /// leasehold resends a request with the same owner ID, and the underlying Redis client adds no resends of its own.
 #[tokio::test]
 async fn resent_acquire_creates_one_hold() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (proxy, client) = client_with_proxy(&server).await;
@@ -40,6 +41,7 @@ async fn resent_acquire_creates_one_hold() {
 /// The server pauses for longer than the command timeout, then executes every request that was sent.
 #[tokio::test]
 async fn acquire_during_a_server_pause_creates_one_hold() {
+    redis_only!("pauses or kills connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client_builder(&server).command_timeout(Duration::from_millis(300)).connect().await.unwrap();
@@ -57,6 +59,7 @@ async fn acquire_during_a_server_pause_creates_one_hold() {
 /// the release. Here that reply is lost.
 #[tokio::test]
 async fn grant_in_a_lost_release_reply_is_recovered() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (proxy, client) = client_with_proxy(&server).await;
@@ -76,6 +79,7 @@ async fn grant_in_a_lost_release_reply_is_recovered() {
 /// Even a waiter on the holder's own client acquires the lock only after the server has run the release.
 #[tokio::test]
 async fn release_in_flight_admits_no_waiter() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let other = client(&server).await;

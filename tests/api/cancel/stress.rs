@@ -7,7 +7,7 @@ use leasehold::{Client, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::{acquire_free, client, redis_only};
 use tokio::task::JoinSet;
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
@@ -105,12 +105,14 @@ async fn storm(killed: Killed) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_cancellation_leaves_nothing() {
+    redis_only!("pauses or kills connections");
     storm(Killed::Pushes).await;
 }
 
 /// Also kills command connections. A release may then report `Unknown`, but holds must not overlap.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_cancellation_with_broken_connections_leaves_nothing() {
+    redis_only!("pauses or kills connections");
     storm(Killed::Everything).await;
 }
 

@@ -5,7 +5,7 @@ use std::time::Instant;
 use leasehold::{Attempt, ErrorKind, Outcome};
 use leasehold_testkit::{Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold, until_free};
 use crate::support::{exists, key, load_scripts_on_every_node, pttl, until_queued};
@@ -92,6 +92,7 @@ async fn waiter_acquires_when_a_fixed_lease_expires() {
 
 #[tokio::test]
 async fn hold_of_a_disconnected_client_expires() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     // The relay will cut this client off permanently, as if its process had been killed.
@@ -143,6 +144,7 @@ async fn stale_release_reports_the_loss() {
 
 #[tokio::test]
 async fn waits_for_different_locks_share_one_channel() {
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client_builder(&server).connect().await.unwrap());

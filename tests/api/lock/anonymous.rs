@@ -2,7 +2,7 @@
 
 use leasehold::{Evicted, Guard, Lock};
 use leasehold_testkit::{Admin, Server};
-use leasehold_tests::{acquire_free, client_builder};
+use leasehold_tests::{acquire_free, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::current_hold;
@@ -19,6 +19,7 @@ async fn assert_anonymous(admin: &mut Admin, lock: &Lock, guard: &Guard) {
 
 #[tokio::test]
 async fn anonymous_hold_stores_no_holder_details() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client_builder(&server).label("web-3").connect().await.unwrap();
@@ -48,6 +49,7 @@ async fn anonymous_adoption_clears_the_previous_details() {
 
 #[tokio::test]
 async fn anonymous_and_labelled_acquires_share_a_batch() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client_builder(&server).label("web-3").connect().await.unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use leasehold::{Attempt, Lock, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, is_full_run, ms};
+use leasehold_tests::{acquire_free, client, is_full_run, ms, redis_only, slow_on_memory};
 use tokio::task::JoinSet;
 
 use crate::lock::support::TIMEOUT;
@@ -57,6 +57,7 @@ async fn tasks_of_one_client_lose_no_update() {
 
 #[tokio::test]
 async fn sixteen_looping_clients_lose_no_update() {
+    slow_on_memory!();
     let server = Server::start().await;
     let count = Count::default();
     let mut tasks = JoinSet::new();
@@ -116,6 +117,7 @@ async fn concurrent_tries_lose_no_update() {
 /// 32 tasks of two clients run 5,000 operations on 5 locks.
 #[tokio::test]
 async fn heavy_contention_uses_one_channel_per_client() {
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = patient_client(&server).await;

@@ -6,7 +6,7 @@ use leasehold::{Guard, Lock, Outcome};
 use leasehold_fencing::{Reissue, Token};
 use leasehold_testkit::{Admin, Server, keys};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, client, client_builder};
+use leasehold_tests::{acquire_free, client, client_builder, redis_only};
 
 use crate::lock::support::{counter_key, quorum_client};
 use crate::support::{exists, pttl, until_queued};
@@ -48,6 +48,7 @@ async fn used_memory(admin: &mut Admin) -> i64 {
 #[tokio::test]
 async fn counters_of_a_thousand_new_names_a_second_stay_under_25_mb() {
     const NAMES: i64 = 5_000;
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     let (mut admin, client) = (server.admin().await, client(&server).await);
     acquire_and_release(&client.lock("loads-the-scripts").unwrap()).await;
@@ -71,6 +72,7 @@ async fn counters_of_a_thousand_new_names_a_second_stay_under_25_mb() {
 
 #[tokio::test]
 async fn a_counter_ahead_of_the_clock_outlives_its_token_on_every_path() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let (mut admin, client) = (server.admin().await, client(&server).await);
     let (lock, counter) = (client.lock("a").unwrap(), counter_key(&server, "a"));
@@ -113,6 +115,7 @@ async fn a_counter_ahead_of_the_clock_outlives_its_token_on_every_path() {
 
 #[tokio::test]
 async fn batched_acquires_keep_counters_that_are_ahead_of_the_clock() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let (mut admin, client) = (server.admin().await, client(&server).await);
     let ahead = acquire_and_release(&client.lock("now").unwrap()).await + 2 * DAY_MICROS;
@@ -173,6 +176,7 @@ async fn tokens_rise_after_a_hold_that_outlasts_its_counter() {
 
 #[tokio::test]
 async fn adopt_and_raise_exceed_the_token_of_the_hold_without_counter_or_clock() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let (mut admin, client) = (server.admin().await, client(&server).await);
     let (lock, counter) = (client.lock("a").unwrap(), counter_key(&server, "a"));
@@ -208,6 +212,7 @@ async fn a_quorum_member_whose_clock_is_behind_keeps_the_agreed_token() {
 
 #[tokio::test]
 async fn a_plain_token_removes_the_expiry_that_another_client_set() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let first = acquire_and_release(&client(&server).await.lock("a").unwrap()).await;

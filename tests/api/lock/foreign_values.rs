@@ -3,7 +3,7 @@
 
 use leasehold::{Attempt, ErrorKind, Evicted, Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::{Admin, Server, eventually, keys};
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{acquire_free, client, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, record};
 use crate::support::{exists, key, pttl, side_key, until_queued};
@@ -22,6 +22,7 @@ fn non_lock_values(key: &str) -> Vec<(&'static str, Vec<String>)> {
 
 #[tokio::test]
 async fn data_at_the_name_is_an_error() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -59,6 +60,7 @@ async fn data_at_the_name_is_an_error() {
 
 #[tokio::test]
 async fn overwritten_hold_is_lost_and_the_data_is_kept() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -74,6 +76,7 @@ async fn overwritten_hold_is_lost_and_the_data_is_kept() {
 
 #[tokio::test]
 async fn side_key_of_the_wrong_type_is_named_in_the_error() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -115,6 +118,7 @@ async fn side_key_of_the_wrong_type_is_named_in_the_error() {
 
 #[tokio::test]
 async fn foreign_record_without_expiry_is_an_error() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -133,6 +137,7 @@ async fn foreign_record_without_expiry_is_an_error() {
 
 #[tokio::test]
 async fn every_key_has_an_expiry_at_every_stage() {
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -172,6 +177,7 @@ async fn every_key_has_an_expiry_at_every_stage() {
 
 #[tokio::test]
 async fn redisson_lock_is_respected_and_waited_for() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -193,6 +199,7 @@ async fn redisson_lock_is_respected_and_waited_for() {
 
 #[tokio::test]
 async fn force_release_removes_only_the_inspected_foreign_record() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -229,6 +236,7 @@ async fn force_release_rejects_a_record_of_another_kind() {
 
 #[tokio::test]
 async fn waiter_acquires_after_a_foreign_record_is_deleted() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{ErrorKind, HandOff, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client, ms};
+use leasehold_tests::{acquire_free, builder_via, client, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
 use crate::support::until_queued;
@@ -112,6 +112,7 @@ async fn rejected_hand_off_keeps_the_hold() {
 
 #[tokio::test]
 async fn adoption_with_a_lost_reply_issues_one_token() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);

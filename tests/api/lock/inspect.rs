@@ -4,7 +4,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use leasehold::{Attempt, ErrorKind, Holder, Lock, Outcome, Remaining, Seen};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{acquire_free, client, client_builder, ms};
+use leasehold_tests::topology::is_memory;
+use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
 use crate::support::{key, pttl, until_queued};
@@ -28,10 +29,12 @@ async fn inspect_reports_holder_age_lease_and_waiters() {
     assert_eq!(holder.lease(), Some(Duration::from_secs(20)));
     let held_for = holder.held_for().unwrap();
     assert!(held_for >= ms(25) && held_for < TIMEOUT, "{held_for:?}");
-    // `since` comes from the server's clock.
-    let now = admin.call(&["TIME"]).await.texts()[0].parse::<u64>().unwrap();
-    let since = holder.since().unwrap().duration_since(UNIX_EPOCH).unwrap().as_secs();
-    assert!((now - 10..=now).contains(&since), "{since} of {now}");
+    if !is_memory() {
+        // `since` comes from the server's clock.
+        let now = admin.call(&["TIME"]).await.texts()[0].parse::<u64>().unwrap();
+        let since = holder.since().unwrap().duration_since(UNIX_EPOCH).unwrap().as_secs();
+        assert!((now - 10..=now).contains(&since), "{since} of {now}");
+    }
     let Remaining::For(remaining) = hold.remaining() else { panic!("{hold:?}") };
     assert!(remaining > Duration::from_secs(10) && remaining <= Duration::from_secs(20));
     assert!(hold.renewed_ago().unwrap() < TIMEOUT);
@@ -120,6 +123,7 @@ async fn busy_reports_holder_lease_and_queue_position() {
 
 #[tokio::test]
 async fn removed_expiry_is_reported_and_restored() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);

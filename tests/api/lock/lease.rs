@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{acquire_free, client, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::{exists, key, loss_reason, pttl};
@@ -257,6 +257,7 @@ async fn remaining_never_exceeds_the_server_ttl() {
 async fn lease_has_millisecond_precision() {
     const EXPIRY_AND_METADATA: &str =
         "return {redis.call('PEXPIRETIME', KEYS[1]), redis.call('HGET', KEYS[1], 'f')}";
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     if server.lacks("PEXPIRETIME", (7, 0)) {
         return;

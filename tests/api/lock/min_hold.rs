@@ -7,7 +7,7 @@ use leasehold::{Attempt, Client, Evicted, Holder, LostReason, Outcome, Remaining
 use leasehold_testkit::{Direction, Relay, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, push_connection};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, push_connection, redis_only};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::until_queued;
@@ -77,6 +77,7 @@ async fn waiter_acquires_when_min_hold_ends() {
 /// notified too, the second waiter rechecks only when the old 30 s lease ends.
 #[tokio::test]
 async fn second_waiter_is_woken_when_a_lock_rests() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let (one, three) = (client(&server).await, client(&server).await);
     for leaves in [true, false] {

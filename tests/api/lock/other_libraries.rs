@@ -9,7 +9,7 @@ use leasehold::{Client, ErrorKind, Holder, Outcome, QuorumClient};
 use leasehold_fencing::Issuer;
 use leasehold_testkit::{Admin, Server, eventually};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, client, client_without_push, ms};
+use leasehold_tests::{acquire_free, client, client_without_push, ms, redis_only};
 use tokio::time::timeout;
 
 use crate::lock::support::{TIMEOUT, assert_busy};
@@ -17,6 +17,7 @@ use crate::support::{key, pttl, side_key, until_queued};
 
 #[tokio::test]
 async fn set_nx_lock_is_busy_and_is_waited_for() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let (mut admin, key) = (server.admin().await, key(&server, "a"));
     for client in [client(&server).await, client_without_push(&server).await] {
@@ -64,6 +65,7 @@ async fn unrestricted_client(server: &Server) -> Client {
 
 #[tokio::test]
 async fn every_end_of_a_hold_wakes_redisson() {
+    redis_only!("shares locks with other libraries");
     if skip_on(NOT_STANDALONE, "the stand-in subscribes on one server") {
         return;
     }
@@ -101,6 +103,7 @@ async fn every_end_of_a_hold_wakes_redisson() {
 
 #[tokio::test]
 async fn release_leaves_the_lock_to_redisson_before_the_next_waiter() {
+    redis_only!("shares locks with other libraries");
     if skip_on(NOT_STANDALONE, "the stand-in subscribes on one server") {
         return;
     }
@@ -124,6 +127,7 @@ async fn release_leaves_the_lock_to_redisson_before_the_next_waiter() {
 /// The first waiters may leave while Redisson holds the lock, and the last one must not sleep through the previous lease.
 #[tokio::test]
 async fn yield_is_announced_to_every_waiting_client() {
+    redis_only!("shares locks with other libraries");
     if skip_on(NOT_STANDALONE, "the stand-in subscribes on one server") {
         return;
     }
@@ -150,6 +154,7 @@ async fn yield_is_announced_to_every_waiting_client() {
 
 #[tokio::test]
 async fn issuer_and_lock_use_the_same_redisson_counter() {
+    redis_only!("shares locks with other libraries");
     if skip_on(NOT_STANDALONE, "the issuer has a plain connection") {
         return;
     }
@@ -167,6 +172,7 @@ async fn issuer_and_lock_use_the_same_redisson_counter() {
 
 #[tokio::test]
 async fn redisson_option_uses_a_counter_that_never_expires() {
+    redis_only!("shares locks with other libraries");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let counter = format!("redisson_lock_token:{{{}}}", key(&server, "a"));

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, client_builder, ms};
+use leasehold_tests::topology::is_memory;
+use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, counter_key, current_hold, record};
@@ -40,6 +41,7 @@ async fn tokens_increase_however_a_hold_ends() {
 
 #[tokio::test]
 async fn sixteen_digit_tokens_are_exact() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -64,6 +66,7 @@ async fn sixteen_digit_tokens_are_exact() {
 
 #[tokio::test]
 async fn tokens_increase_after_the_counter_is_lost() {
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -84,6 +87,7 @@ async fn tokens_increase_after_the_counter_is_lost() {
 
 #[tokio::test]
 async fn counter_ahead_of_the_clock_keeps_incrementing() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -151,15 +155,15 @@ async fn plain_tokens_count_from_one() {
         assert_eq!(guard.token().sequence(), n);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
-    assert_eq!(
-        admin.call(&["PTTL", &counter_key(&server, "a")]).await.int(),
-        -1,
-        "a plain counter must not expire"
-    );
+    if !is_memory() {
+        let ttl = admin.call(&["PTTL", &counter_key(&server, "a")]).await.int();
+        assert_eq!(ttl, -1, "a plain counter must not expire");
+    }
 }
 
 #[tokio::test]
 async fn a_counter_expires_after_a_minute_or_the_configured_retention() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let default = client(&server).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{acquire_free, client, client_builder, ms};
+use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
 
 /// Commands that the client's connections may send in the background.
 const BACKGROUND: [&str; 4] = ["ping", "info", "auth", "acl|whoami"];
@@ -100,6 +100,7 @@ async fn boundary_values_are_accepted() {
 
 #[tokio::test]
 async fn invalid_client_options_are_rejected_before_connecting() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let with = |change: fn(ClientBuilder) -> ClientBuilder| change(Client::builder(&relay.url()));

@@ -2,13 +2,14 @@
 
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Fault, Proxy, Relay, Server, eventually};
-use leasehold_tests::{builder_through, builder_via, client, ms};
+use leasehold_tests::{builder_through, builder_via, client, ms, redis_only};
 
 use super::support::{close, is_open, must_not_run, named, ran};
 use crate::support::{TIMEOUT, within};
 
 #[tokio::test]
 async fn the_record_is_retried_while_the_hold_lasts() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let proxy = Proxy::to(&server);
     let client =
@@ -28,6 +29,7 @@ async fn the_record_is_retried_while_the_hold_lasts() {
 
 #[tokio::test]
 async fn a_holder_that_is_cut_off_keeps_its_output_and_leaves_the_slot_open() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let relay = Relay::to(&server);
     let cut_off = builder_via(&relay, &server).lease(ms(1_000)).command_timeout(ms(300));
@@ -48,6 +50,7 @@ async fn a_holder_that_is_cut_off_keeps_its_output_and_leaves_the_slot_open() {
 
 #[tokio::test]
 async fn once_outlasts_an_outage_that_fails_try_once() {
+    redis_only!("injects network faults");
     let server = Server::start().await;
     let proxy = Proxy::to(&server);
     let client =

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, ErrorKind, Slot};
 use leasehold_testkit::{Server, keys, stats};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::{acquire_free, client, redis_only};
 
 use super::support::{already_done, close, expect_open, is_open, must_not_run, named};
 use crate::support::{exists, pttl, side_key};
@@ -14,6 +14,7 @@ const DAY_MS: i64 = 24 * 3_600_000;
 
 #[tokio::test]
 async fn records_are_expiring_strings_beside_the_counter() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
     let last = side_key(&server, "a", "fence:last-success");
@@ -33,6 +34,7 @@ async fn records_are_expiring_strings_beside_the_counter() {
 
 #[tokio::test]
 async fn records_do_not_depend_on_the_redisson_option_or_confuse_a_name_with_its_tag() {
+    redis_only!("shares locks with other libraries");
     if skip_on(NOT_STANDALONE, "it needs a user without a prefix") {
         return;
     }
@@ -50,6 +52,7 @@ async fn records_do_not_depend_on_the_redisson_option_or_confuse_a_name_with_its
 
 #[tokio::test]
 async fn a_foreign_value_is_reported_before_the_work_runs_and_is_kept() {
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
     let large = format!("leasehold:success slot=x 1 owner t1|{}", "x".repeat(2_000));
@@ -79,6 +82,7 @@ async fn a_foreign_value_is_reported_before_the_work_runs_and_is_kept() {
 
 #[tokio::test]
 async fn a_full_server_still_records_a_success() {
+    redis_only!("configures the server");
     let server = Server::dedicated().await;
     let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
     let (open, guard) = (expect_open(&lock, &named("x")).await, acquire_free(&lock).await);

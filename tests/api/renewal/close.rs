@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Client, ErrorKind, Guard, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys};
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{TIMEOUT, assert_no_scripts};
@@ -105,6 +105,7 @@ async fn dropping_the_last_handle_releases_and_stops_the_tasks() {
 /// Holds that cannot be released in time are left to expire. Closing does not wait for them.
 #[tokio::test]
 async fn close_on_a_silent_server_keeps_its_timeout() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let before = task_count();

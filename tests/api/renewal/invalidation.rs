@@ -9,7 +9,7 @@ use leasehold_testkit::{Admin, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, client, client_builder};
+use leasehold_tests::{acquire_free, client, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts};
@@ -34,6 +34,7 @@ async fn acquire_tracked(client: &Client, admin: &mut Admin, name: &str) -> Guar
 
 #[tokio::test]
 async fn external_changes_are_reported_immediately() {
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;
@@ -76,6 +77,7 @@ async fn external_changes_are_reported_immediately() {
 /// The server stops tracking a key when the holder's own client changes the record.
 #[tokio::test]
 async fn key_is_tracked_again_after_a_token_reissue() {
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;
@@ -92,6 +94,7 @@ async fn key_is_tracked_again_after_a_token_reissue() {
 
 #[tokio::test]
 async fn fault_f12_eviction_is_reported_immediately() {
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;
@@ -110,6 +113,7 @@ async fn fault_f12_eviction_is_reported_immediately() {
 /// The push or command connections are killed, immediately or some time before the key is deleted.
 #[tokio::test]
 async fn fault_f19_fault_f20_loss_is_reported_after_a_reconnect() {
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;
@@ -139,6 +143,7 @@ async fn fault_f19_fault_f20_loss_is_reported_after_a_reconnect() {
 /// The limit on consecutive false invalidations does not apply to the rechecks that reconnects cause.
 #[tokio::test]
 async fn loss_is_reported_after_many_reconnects() {
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;
@@ -162,6 +167,7 @@ async fn loss_is_reported_after_many_reconnects() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flush_causes_batched_rechecks() {
     const HOLDS: usize = 1_000;
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;
@@ -190,6 +196,7 @@ async fn flush_causes_batched_rechecks() {
 
 #[tokio::test]
 async fn own_renewals_and_releases_cause_no_recheck() {
+    redis_only!("reads the server's statistics");
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;
@@ -217,6 +224,7 @@ async fn own_renewals_and_releases_cause_no_recheck() {
 /// If the ACL denies tracking, the hold works as usual and the next renewal reports a loss.
 #[tokio::test]
 async fn loss_without_tracking_is_reported_at_the_next_renewal() {
+    redis_only!("needs an ACL");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let log = Log::capture();

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, redis_only};
 use tokio::task::JoinHandle;
 
 use crate::renewal::support::{LEASE, TIMEOUT, check_during};
@@ -28,6 +28,7 @@ fn record_states(guard: &Guard) -> JoinHandle<Vec<(Instant, HoldState)>> {
 
 #[tokio::test]
 async fn hold_survives_an_outage_shorter_than_its_lease() {
+    redis_only!("configures the server");
     let server = Server::builder().arg("appendonly", "yes").arg("appendfsync", "always").start().await;
     // Reconnect at least every 200 ms, so that the client recovers soon after the server does.
     let client = client_builder(&server).retry(ms(20), ms(200), ms(20)).connect().await.unwrap();
@@ -51,6 +52,7 @@ async fn hold_survives_an_outage_shorter_than_its_lease() {
 
 #[tokio::test]
 async fn unreachable_server_is_reported_as_at_risk_then_lost() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);
@@ -94,6 +96,7 @@ async fn unreachable_server_is_reported_as_at_risk_then_lost() {
 /// The holder's connections are either cut, or stay open and deliver nothing.
 #[tokio::test]
 async fn isolated_holder_sees_the_loss_before_another_client_acquires() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     for disconnect in [true, false] {
         let relay = Relay::to(&server);

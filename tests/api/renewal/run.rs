@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Relay, Server, eventually};
-use leasehold_tests::{builder_via, client};
+use leasehold_tests::{builder_via, client, redis_only};
 
 use crate::renewal::support::{LEASE, TIMEOUT, check_during};
 use crate::support::{DropFlag, exists};
@@ -68,6 +68,7 @@ async fn run_drops_the_work_on_loss() {
 
 #[tokio::test]
 async fn run_reports_the_output_and_the_release_separately() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let relay = Relay::to(&server);

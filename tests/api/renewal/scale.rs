@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Guard, Outcome};
 use leasehold_testkit::{Admin, Fault, Proxy, Server, TestTopology, stats};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{acquire_free, builder_through, client, client_builder};
+use leasehold_tests::{acquire_free, builder_through, client, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{TIMEOUT, check_during};
@@ -21,6 +21,7 @@ async fn is_owner_on_server(admin: &mut Admin, guard: &Guard) -> bool {
 #[tokio::test]
 async fn unreliable_link_never_hides_a_loss() {
     const LEASE: Duration = Duration::from_secs(3);
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let proxy = Proxy::to(&server);
@@ -53,6 +54,7 @@ async fn unreliable_link_never_hides_a_loss() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_holds_are_renewed_in_time() {
     const LEASE: Duration = Duration::from_secs(12);
+    redis_only!("reads or writes raw keys");
     // With shards, each hold needs its own call, and an unoptimized build cannot send 10,000 in time.
     let is_sharded = matches!(TestTopology::selected(), TestTopology::Cluster | TestTopology::Proxy);
     let locks = if is_sharded { 2_000 } else { 10_000 };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::{Server, Stats, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, client_builder};
+use leasehold_tests::{client, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::{TIMEOUT, acquired, idle_client, until_queued};
@@ -99,6 +99,7 @@ async fn queued_readers_get_one_message_per_client_and_script() {
 #[tokio::test]
 async fn hand_over_to_100_readers_has_a_bounded_cost() {
     const READERS: u64 = 100;
+    redis_only!("counts Redis commands");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (a, b, c) = (idle_client(&server).await, idle_client(&server).await, idle_client(&server).await);

@@ -6,7 +6,7 @@ use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{Kind, PERMITS};
-use leasehold_tests::{client, ms};
+use leasehold_tests::{client, ms, redis_only};
 
 use crate::support::{TIMEOUT, acquired, crashed_holder, idle_client};
 
@@ -55,6 +55,7 @@ async fn permits_of_a_crashed_client_expire() {
 #[tokio::test]
 async fn twenty_thousand_expired_permits_are_reclaimed() {
     const ALL: u32 = 20_000;
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
@@ -83,6 +84,7 @@ async fn twenty_thousand_expired_permits_are_reclaimed() {
 
 #[tokio::test]
 async fn twenty_thousand_abandoned_permits_are_reclaimed() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = idle_client(&server).await;
@@ -110,6 +112,7 @@ async fn twenty_thousand_abandoned_permits_are_reclaimed() {
 /// Only the server's clock decides when a permit expires, so no request carries a timestamp.
 #[tokio::test]
 async fn permit_requests_carry_no_client_timestamp() {
+    redis_only!("configures the server");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_builder};
+use leasehold_tests::{acquire_free, client, client_builder, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::within;
@@ -36,6 +36,7 @@ async fn five_hundred_waiters_are_all_served() {
 /// A ticket is the server time of arrival. No number of short waits pushes tickets into the future.
 #[tokio::test]
 async fn short_waits_do_not_move_tickets_into_the_future() {
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -87,6 +88,7 @@ async fn timed_out_waiter_does_not_block_a_try() {
 /// The server blocks writes for longer than the waiter's timeout.
 #[tokio::test]
 async fn waiter_timing_out_during_a_pause_leaves_no_entry() {
+    redis_only!("pauses or kills connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let one = client(&server).await;

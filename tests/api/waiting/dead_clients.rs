@@ -6,7 +6,7 @@ use leasehold::{Attempt, Client, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_without_push};
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -31,6 +31,7 @@ async fn killed_holder(server: &Server, inspector: &mut Inspector) -> (Instant, 
 
 #[tokio::test]
 async fn waiter_acquires_when_a_killed_holders_lease_expires() {
+    redis_only!("starts other processes");
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
@@ -48,6 +49,7 @@ async fn waiter_acquires_when_a_killed_holders_lease_expires() {
 /// Both waiters are queued before the holder dies. The second has a timeout far beyond the lease.
 #[tokio::test]
 async fn queued_waiters_wait_no_longer_than_a_killed_holders_lease() {
+    redis_only!("starts other processes");
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -67,6 +69,7 @@ async fn queued_waiters_wait_no_longer_than_a_killed_holders_lease() {
 /// The release skips waiters whose connections are closed.
 #[tokio::test]
 async fn killed_waiters_do_not_delay_a_live_one() {
+    redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client_without_push(&server).await, client(&server).await);
@@ -93,6 +96,7 @@ async fn killed_waiters_do_not_delay_a_live_one() {
 /// The first waiter is killed. The release skips it, and its queue entry has an expiry.
 #[tokio::test]
 async fn killed_waiter_is_skipped_and_its_entry_expires() {
+    redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client_without_push(&server).await, client(&server).await);
@@ -126,6 +130,7 @@ async fn killed_waiter_is_skipped_and_its_entry_expires() {
 /// waiters do not poll in the meantime.
 #[tokio::test]
 async fn stopped_waiter_causes_one_bounded_delay_and_no_polling() {
+    redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -160,6 +165,7 @@ async fn stopped_waiter_causes_one_bounded_delay_and_no_polling() {
 /// and one claim time (1 s).
 #[tokio::test]
 async fn ten_stopped_waiters_cause_one_bounded_delay() {
+    redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -182,6 +188,7 @@ async fn ten_stopped_waiters_cause_one_bounded_delay() {
 /// scheduled times.
 #[tokio::test]
 async fn stopped_waiters_on_a_free_lock_cause_no_busy_loop() {
+    redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -207,6 +214,7 @@ async fn stopped_waiters_on_a_free_lock_cause_no_busy_loop() {
 /// expire.
 #[tokio::test]
 async fn empty_queue_is_deleted_and_side_keys_expire() {
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);

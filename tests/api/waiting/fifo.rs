@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Attempt, Guard, HoldState, LostReason, Remaining};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, time_out_in_queue};
+use leasehold_tests::{acquire_free, client, redis_only, time_out_in_queue};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -75,6 +75,7 @@ async fn long_hold_keeps_the_queue_order() {
 /// No holder releases. Each lease expires, and the next waiter acquires.
 #[tokio::test]
 async fn expiring_holds_are_passed_on_in_order() {
+    redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let lease = Duration::from_secs(1);

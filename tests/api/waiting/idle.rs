@@ -6,7 +6,7 @@ use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_cluster;
-use leasehold_tests::{acquire_free, client, client_without_push};
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 use tokio::task::JoinSet;
 
 use crate::waiting::support::TIMEOUT;
@@ -15,6 +15,7 @@ use crate::waiting::support::TIMEOUT;
 /// most one and a half rechecks per lease.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_waiters_send_only_rechecks() {
+    redis_only!("counts Redis commands");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // The lease is long enough for a busy machine to renew on time. This matters because rechecks are

@@ -6,7 +6,8 @@ use leasehold::{Attempt, ErrorKind};
 use leasehold_testkit::{Server, eventually, keys};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_without_push};
+use leasehold_tests::topology::is_memory;
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -21,7 +22,8 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
     let first = spawn_waiter(&mut inspector, "a", &lock, 1).await;
     let second = spawn_waiter(&mut inspector, "a", &lock, 2).await;
     let waiters = inspector.side_key("a", "waiters");
-    let before = inspector.admin.call(&["HGETALL", &waiters]).await.pairs();
+    let before =
+        if is_memory() { None } else { Some(inspector.admin.call(&["HGETALL", &waiters]).await.pairs()) };
 
     let error =
         within("the acquire returns immediately", Duration::from_secs(10), lock.acquire()).await.unwrap_err();
@@ -38,15 +40,19 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
     let Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
     assert!(!busy.is_queue_full(), "a try does not queue");
     assert_eq!(inspector.queued("a").await, 2);
-    assert_eq!(inspector.admin.call(&["HGETALL", &waiters]).await.pairs(), before);
-    assert_eq!(keys(&mut inspector.admin).await.len(), 4, "no key was created");
+    if let Some(before) = before {
+        assert_eq!(inspector.admin.call(&["HGETALL", &waiters]).await.pairs(), before);
+        assert_eq!(keys(&mut inspector.admin).await.len(), 4, "no key was created");
+    }
 
     // A handle without a limit can still queue, and queued waiters keep their positions even if the server
     // loses the queue.
     let third = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 3).await;
     let queue = inspector.side_key("a", "queue");
-    inspector.admin.call(&["DEL", &queue, &waiters]).await;
-    inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
+    if !is_memory() {
+        inspector.admin.call(&["DEL", &queue, &waiters]).await;
+        inspector.admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
+    }
     inspector.wait_for_queue_len("a", 3).await;
     drop(guard);
     for waiter in [first, second, third] {
@@ -58,6 +64,7 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
 
 #[tokio::test]
 async fn dead_waiters_do_not_count_towards_the_limit() {
+    redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client_without_push(&server).await, client(&server).await);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{LostReason, Outcome};
 use leasehold_testkit::{Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client, client_without_push};
+use leasehold_tests::{acquire_free, builder_via, client, client_without_push, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::within;
@@ -15,6 +15,7 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 /// whichever client reconnects first.
 #[tokio::test]
 async fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // Only the waiters use the relay, so another client can acquire before they reconnect.
@@ -152,6 +153,7 @@ async fn server_clock_step_during_a_wait_does_not_extend_the_deadline() {
 /// although other tasks of its client acquire continuously.
 #[tokio::test]
 async fn waiter_with_an_evicted_entry_is_not_starved() {
+    redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;

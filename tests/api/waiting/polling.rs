@@ -6,7 +6,7 @@ use leasehold::{ClientBuilder, Outcome};
 use leasehold_testkit::{ACL_RULE, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, client, client_builder, client_without_push};
+use leasehold_tests::{acquire_free, client, client_builder, client_without_push, redis_only};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -40,23 +40,27 @@ async fn assert_served_in_order(rule: &str, configure: fn(ClientBuilder) -> Clie
 
 #[tokio::test]
 async fn denied_subscribe_warns_once_and_polls() {
+    redis_only!("configures the server");
     Box::pin(assert_served_in_order(&format!("{ACL_RULE} -subscribe -ssubscribe"), |options| options, 2))
         .await;
 }
 
 #[tokio::test]
 async fn denied_channel_warns_once_and_polls() {
+    redis_only!("configures the server");
     Box::pin(assert_served_in_order(&ACL_RULE.replace("&<prefix>push:*", ""), |options| options, 2)).await;
 }
 
 #[tokio::test]
 async fn without_push_polls_without_a_warning() {
+    redis_only!("configures the server");
     Box::pin(assert_served_in_order(ACL_RULE, ClientBuilder::without_push, 0)).await;
 }
 
 /// A poll is one script call, however many waiters the client has.
 #[tokio::test]
 async fn waiters_of_one_client_share_a_poll() {
+    redis_only!("needs polling");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // This hold is neither renewed nor tracked during the test.

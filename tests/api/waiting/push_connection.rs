@@ -8,7 +8,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_cluster;
 use leasehold_tests::{
     acquire_free, builder_via, client, client_builder, client_without_push, command_connections,
-    push_connection,
+    push_connection, redis_only,
 };
 use tokio::task::JoinSet;
 
@@ -19,6 +19,7 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 /// as soon as it has reconnected.
 #[tokio::test]
 async fn waiter_recovers_when_push_is_killed_at_the_release() {
+    redis_only!("pauses or kills connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -47,6 +48,7 @@ async fn waiter_recovers_when_push_is_killed_at_the_release() {
 /// The connection breaks while the grant message is in flight.
 #[tokio::test]
 async fn waiter_recovers_when_the_grant_is_lost_with_its_connection() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
@@ -69,6 +71,7 @@ async fn waiter_recovers_when_the_grant_is_lost_with_its_connection() {
 /// The message is lost but the connection stays open. The recheck finds the grant or a free lock.
 #[tokio::test]
 async fn recheck_recovers_a_grant_that_never_arrives() {
+    redis_only!("injects network faults");
     let lease = Duration::from_secs(2);
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
@@ -91,6 +94,7 @@ async fn recheck_recovers_a_grant_that_never_arrives() {
 /// connection reconnects. The stale reply then schedules the next recheck in 30 s.
 #[tokio::test]
 async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
@@ -127,6 +131,7 @@ async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn repeated_push_reconnects_starve_no_lock() {
     const LOCKS: usize = 1_000;
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
@@ -178,6 +183,7 @@ async fn repeated_push_reconnects_starve_no_lock() {
 /// The server accepts no more connections, so the waiter queues without a push connection and polls.
 #[tokio::test]
 async fn waiter_polls_when_the_push_connection_is_refused() {
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -206,6 +212,7 @@ async fn assert_one_subscriber_per_node(inspector: &mut Inspector) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_waits_share_one_push_connection() {
     const LOCKS: usize = 10_000;
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // This many concurrent commands are slow on a busy machine.

@@ -8,7 +8,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::{is_cluster, skip_on, until_quiet};
 use leasehold_tests::{
     acquire_free, builder_through, builder_via, client, client_without_push, command_connections,
-    push_connection,
+    push_connection, redis_only,
 };
 use tokio::task::JoinSet;
 
@@ -36,6 +36,7 @@ async fn subscribed_client(server: &Server, inspector: &mut Inspector) -> (Relay
 /// The grant message arrives before the reply to the enqueue.
 #[tokio::test]
 async fn grant_that_overtakes_the_enqueue_reply_is_used() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (relay, waiting) = subscribed_client(&server, &mut inspector).await;
@@ -60,6 +61,7 @@ async fn grant_that_overtakes_the_enqueue_reply_is_used() {
 /// to the next enqueue shows that the primary sees no subscriber.
 #[tokio::test]
 async fn push_connection_to_the_wrong_server_is_replaced() {
+    redis_only!("injects network faults");
     if skip_on(&[TestTopology::Cluster], "a cluster node cannot have a standalone replica") {
         return;
     }
@@ -94,6 +96,7 @@ async fn push_connection_to_the_wrong_server_is_replaced() {
 /// Every grant message arrives after its claim time. The lock must not circulate among the waiters forever.
 #[tokio::test]
 async fn always_late_grant_messages_starve_no_waiter() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let proxy = Proxy::to(&server);
@@ -121,6 +124,7 @@ async fn always_late_grant_messages_starve_no_waiter() {
 /// sends few commands and still acquires, and a waiter that is cancelled afterwards leaves the queue.
 #[tokio::test]
 async fn waiter_tolerates_invalid_messages_and_data_loss() {
+    redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client_without_push(&server).await, client(&server).await);

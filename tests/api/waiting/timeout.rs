@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Attempt, Client, Error, ErrorKind, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client, command_connections};
+use leasehold_tests::{acquire_free, builder_via, client, command_connections, redis_only};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -34,6 +34,7 @@ async fn acquire_with_limit(phase: &str, client: &Client) -> Result<Attempt, Err
 
 #[tokio::test]
 async fn timeout_applies_in_every_phase() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let other = client(&server).await;
@@ -74,6 +75,7 @@ async fn timeout_applies_in_every_phase() {
 /// A wait with a timeout fails with the cause. A wait without one keeps retrying, with backoff.
 #[tokio::test]
 async fn wait_on_a_dead_server_backs_off() {
+    redis_only!("injects network faults");
     let server = Server::dedicated().await;
     // The relay keeps accepting connections after the server is killed, and counts them.
     let relay = Relay::to(&server);
@@ -103,6 +105,7 @@ async fn wait_on_a_dead_server_backs_off() {
 /// The server replies immediately, but with an error.
 #[tokio::test]
 async fn wait_on_a_rejecting_server_backs_off() {
+    redis_only!("configures the server");
     let server = Server::dedicated().await;
     if server.lacks("min-replicas-to-write in scripts", (7, 0)) {
         return;

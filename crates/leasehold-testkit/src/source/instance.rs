@@ -7,6 +7,7 @@ use super::container::Container;
 use super::endpoint::Endpoint;
 use crate::aof::AofPosition;
 use crate::error::Error;
+use crate::simulator::{Slot, needs_redis};
 
 /// The resources behind a test server. Dropping the value cleans them up.
 pub(crate) enum Instance {
@@ -16,6 +17,7 @@ pub(crate) enum Instance {
     #[cfg(feature = "containers")]
     Container(Container),
     Local(LocalServer),
+    Simulated(Slot),
 }
 
 impl Instance {
@@ -26,6 +28,11 @@ impl Instance {
             #[cfg(feature = "containers")]
             Self::Container(container) => container.restart(endpoint).await,
             Self::Local(server) => server.start(endpoint).await,
+            Self::Simulated(slot) => {
+                slot.get().clear();
+                slot.get().set_reachable(true);
+                Ok(())
+            }
         }
     }
 
@@ -38,6 +45,7 @@ impl Instance {
                 server.kill();
                 Ok(())
             }
+            Self::Simulated(_) => self.pause().await,
         }
     }
 
@@ -47,6 +55,10 @@ impl Instance {
             #[cfg(feature = "containers")]
             Self::Container(container) => container.pause().await,
             Self::Local(server) => server.process()?.pause(),
+            Self::Simulated(slot) => {
+                slot.get().set_reachable(false);
+                Ok(())
+            }
         }
     }
 
@@ -56,6 +68,10 @@ impl Instance {
             #[cfg(feature = "containers")]
             Self::Container(container) => container.resume().await,
             Self::Local(server) => server.process()?.resume(),
+            Self::Simulated(slot) => {
+                slot.get().set_reachable(true);
+                Ok(())
+            }
         }
     }
 
@@ -65,6 +81,7 @@ impl Instance {
             #[cfg(feature = "containers")]
             Self::Container(_) => Err(Error::new("its files are in a container")),
             Self::Local(server) => AofPosition::current(server.dir()),
+            Self::Simulated(_) => needs_redis("an append-only file"),
         }
     }
 }

@@ -3,8 +3,8 @@
 use leasehold::{Evicted, Outcome, Seen};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::acquire_free;
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
+use leasehold_tests::{acquire_free, redis_only};
 
 use crate::lock::large_values::support::{
     LARGE, Monitor, VALUES, Value, setup, setup_with_old_acl, try_every_kind,
@@ -14,6 +14,7 @@ use crate::support::{exists, key, side_key};
 
 #[tokio::test]
 async fn inspect_reads_a_bounded_part_of_a_large_value() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
     for value in VALUES {
@@ -29,6 +30,7 @@ async fn inspect_reads_a_bounded_part_of_a_large_value() {
 
 #[tokio::test]
 async fn force_release_unlinks_a_large_value_without_reading_it() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
     for value in VALUES {
@@ -45,6 +47,7 @@ async fn force_release_unlinks_a_large_value_without_reading_it() {
 
 #[tokio::test]
 async fn force_release_keeps_a_large_value_whose_size_or_ends_changed() {
+    redis_only!("configures the server");
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
         let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
         let last = (LARGE - 1).to_string();
@@ -68,6 +71,7 @@ async fn force_release_keeps_a_large_value_whose_size_or_ends_changed() {
 
 #[tokio::test]
 async fn force_release_compares_every_byte_of_a_value_within_the_limit() {
+    redis_only!("configures the server");
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
         let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
         let half = "x".repeat(16 * 1024 - 1);
@@ -84,6 +88,7 @@ async fn force_release_compares_every_byte_of_a_value_within_the_limit() {
 
 #[tokio::test]
 async fn acquire_does_not_read_a_large_value_at_the_name() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     let key = key(&server, "a");
     for value in VALUES {
@@ -96,6 +101,7 @@ async fn acquire_does_not_read_a_large_value_at_the_name() {
 
 #[tokio::test]
 async fn a_holder_does_not_read_a_large_value_that_replaced_its_record() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     for (n, value) in VALUES.into_iter().enumerate() {
         for operation in ["renew", "release", "raise", "adopt", "renew a permit", "release a permit"] {
@@ -124,6 +130,7 @@ async fn a_holder_does_not_read_a_large_value_that_replaced_its_record() {
 
 #[tokio::test]
 async fn a_quorum_vote_does_not_read_a_large_value() {
+    redis_only!("needs a quorum");
     if skip_on(NOT_STANDALONE, "the members of a quorum are standalone servers") {
         return;
     }

@@ -3,7 +3,7 @@
 use leasehold::{ErrorKind, Evicted, Seen};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, time_out_in_queue};
+use leasehold_tests::{acquire_free, redis_only, time_out_in_queue};
 
 use crate::lock::large_values::support::{
     Monitor, VALUES, Value, connect, old_rule, setup_with_old_acl, try_every_kind,
@@ -14,6 +14,7 @@ use crate::support::{exists, key, side_key, until_queued};
 /// read.
 #[tokio::test]
 async fn the_old_acl_inspects_and_force_releases_with_at_most_one_read_each() {
+    redis_only!("configures the server");
     let (server, mut admin, client) = setup_with_old_acl().await;
     let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
     for value in VALUES {
@@ -43,6 +44,7 @@ async fn the_old_acl_inspects_and_force_releases_with_at_most_one_read_each() {
 
 #[tokio::test]
 async fn the_old_acl_does_not_read_a_large_value_to_acquire() {
+    redis_only!("configures the server");
     let (server, mut admin, client) = setup_with_old_acl().await;
     let (name, waiters) = (key(&server, "a"), side_key(&server, "b", "waiters"));
     for value in VALUES.into_iter().filter(|value| !matches!(value, Value::RecordField(_))) {
@@ -62,6 +64,7 @@ async fn the_old_acl_does_not_read_a_large_value_to_acquire() {
 
 #[tokio::test]
 async fn the_old_acl_runs_every_kind_without_a_denied_command() {
+    redis_only!("configures the server");
     let (server, mut admin, client) = setup_with_old_acl().await;
     let lock = client.lock("lock").unwrap().label("first").unwrap();
     let guard = acquire_free(&lock).await;
@@ -99,6 +102,7 @@ async fn the_old_acl_runs_every_kind_without_a_denied_command() {
 
 #[tokio::test]
 async fn inspect_works_on_a_server_without_the_memory_command() {
+    redis_only!("configures the server");
     let server = Server::builder().acl(&old_rule()).arg("rename-command", "MEMORY \"\"").start().await;
     let (server, mut admin, client) = connect(server).await;
     admin.call(&["HSET", &key(&server, "a"), "field", "value"]).await;

@@ -3,7 +3,7 @@
 use leasehold::{Client, ErrorKind, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::stats;
-use leasehold_tests::{acquire_free, ms, time_out_in_queue};
+use leasehold_tests::{acquire_free, ms, redis_only, time_out_in_queue};
 
 use crate::lock::large_values::support::{Monitor, Value, setup, setup_with_old_acl};
 use crate::lock::support::TIMEOUT;
@@ -11,6 +11,7 @@ use crate::support::{pttl, side_key, until_queued};
 
 #[tokio::test]
 async fn a_large_string_at_the_counter_is_neither_read_nor_changed() {
+    redis_only!("configures the server");
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
         let fence = side_key(&server, "a", "fence");
         Value::String.write(&mut admin, &fence).await;
@@ -38,6 +39,7 @@ async fn try_counter_users(client: &Client) {
 
 #[tokio::test]
 async fn raise_and_hand_over_do_not_read_a_large_string_at_the_counter() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     let (lock, fence) = (client.lock("a").unwrap(), side_key(&server, "a", "fence"));
     let guard = acquire_free(&lock).await;
@@ -57,6 +59,7 @@ async fn raise_and_hand_over_do_not_read_a_large_string_at_the_counter() {
 
 #[tokio::test]
 async fn a_large_hash_at_the_waiters_key_is_not_read() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     let fields = ["g", "prev", "z", "party", "body"].map(Value::Field);
     // The guards are kept to the end, because a release overwrites some of these fields.
@@ -95,6 +98,7 @@ async fn a_large_hash_at_the_waiters_key_is_not_read() {
 /// The check for foreign hashes must not stop the cleanup after a long queue has drained.
 #[tokio::test]
 async fn a_waiters_hash_that_grew_with_its_queue_is_still_swept() {
+    redis_only!("configures the server");
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
         let lock = client.lock("a").unwrap();
         let (queue, waiters) = (side_key(&server, "a", "queue"), side_key(&server, "a", "waiters"));
@@ -113,6 +117,7 @@ async fn a_waiters_hash_that_grew_with_its_queue_is_still_swept() {
 
 #[tokio::test]
 async fn a_barrier_walks_a_bounded_part_of_a_large_sorted_set_at_the_queue_key() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     let queue = side_key(&server, "a", "queue");
     let fill = "for i = 1, 20000 do redis.call('ZADD', KEYS[1], i, 'member-' .. i) end";
@@ -127,6 +132,7 @@ async fn a_barrier_walks_a_bounded_part_of_a_large_sorted_set_at_the_queue_key()
 
 #[tokio::test]
 async fn a_large_value_at_the_permits_key_is_not_read_and_is_unlinked_by_resize() {
+    redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
     let (semaphore, permits) = (client.semaphore("a", 2).unwrap(), side_key(&server, "a", "permits"));
     for value in [Value::String, Value::ManyFields] {
