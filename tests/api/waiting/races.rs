@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::slow_on_memory;
+use leasehold_tests::redis_only;
 use leasehold_tests::topology::is_cluster;
 use tokio::task::JoinSet;
 
@@ -28,7 +28,7 @@ async fn stagger(yields: usize) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn releases_racing_with_enqueues_miss_no_wake_up() {
     const ROUNDS: usize = 10_000 / LANES;
-    slow_on_memory!();
+    redis_only!("counts Redis commands");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (patient_client(&server).await, patient_client(&server).await);
@@ -73,7 +73,7 @@ async fn releases_racing_with_enqueues_miss_no_wake_up() {
 async fn releases_racing_with_renewals_report_no_false_loss() {
     const LOCKS: usize = 1_000;
     const ROUNDS: usize = 10;
-    slow_on_memory!();
+    redis_only!("counts Redis commands");
     // Longer than any stall of a busy machine.
     let lease = Duration::from_secs(6);
     let server = Server::dedicated().await;
