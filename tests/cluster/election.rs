@@ -2,7 +2,7 @@
 
 use leasehold::{Ack, ErrorKind};
 use leasehold_testkit::checkers::Rule;
-use leasehold_testkit::{Cluster, Failover, Server};
+use leasehold_testkit::{Cluster, Failover, Server, stats};
 use leasehold_tests::elections::Elections;
 use leasehold_tests::ms;
 use leasehold_tests::store::Store;
@@ -37,7 +37,11 @@ async fn an_acknowledged_value_survives_the_loss_of_its_primary() {
     let election = client.election("a").unwrap();
     let mut leaders = election.observe();
     assert!(leaders.next().await.unwrap().unwrap().is_none());
+    let before = stats(&mut primary.admin().await).await;
     let leadership = election.campaign("me").await.unwrap();
+    let waits = (stats(&mut primary.admin().await).await - before).of("wait");
+    assert!(waits >= 2, "the hold and the value each need an acknowledgement, but there were {waits}");
+    assert!(finish("the observer", leaders.next()).await.unwrap().unwrap().is_some());
     primary.kill().await;
     cluster.fail_over(replica, Failover::Takeover).await;
 
@@ -52,5 +56,6 @@ async fn an_acknowledged_value_survives_the_loss_of_its_primary() {
     assert_eq!((leader.term(), leader.value()), (leadership.term(), "me"));
     replica.admin().await.call(&["DEL", election.name()]).await;
     let vacant = async { while !matches!(leaders.next().await.unwrap(), Ok(None)) {} };
-    finish("the observer", vacant).await;
+    // Sooner than the periodic read, so the observer must be tracking the key on the new primary.
+    tokio::time::timeout(ms(15_000), vacant).await.unwrap();
 }

@@ -7,3 +7,4 @@ mod outages;
 mod repair;
 pub(crate) mod support;
 mod votes;
+mod watch;

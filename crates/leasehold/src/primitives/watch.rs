@@ -39,7 +39,8 @@ impl Lock {
 ///
 /// - **There is no backlog.** A state that is replaced before it is read is skipped, so a short hold can be missed.
 /// - **A change is a new holder, token or label, or the end of a hold.** Renewals and the length of the queue are
-///   not changes. After a hand-over, the holder can appear first without its label and then with it.
+///   not changes. After a hand-over, the holder can appear first without its label and then with it. A quorum reports
+///   the token of one of its servers, so it can repeat a holder when a server fails or returns.
 /// - **Changes are pushed** by Redis 7 and Valkey. With Redis 6, a proxy, a quorum or no push connection, the lock is
 ///   read every 0.35 s to 1.7 s, depending on its lease.
 /// - **An error does not end the stream.** It is reported once, the client keeps trying, and the current state

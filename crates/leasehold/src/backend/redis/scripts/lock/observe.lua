@@ -11,8 +11,8 @@
 --@include server_time is_wrong_type read_lock_record describe_holder read_leader_value
 local now = server_time()
 local replies = {}
-for i = 1, #KEYS, 3 do
-  local name, queue, waiters = KEYS[i], KEYS[i + 1], KEYS[i + 2]
+for first = 1, #KEYS, 3 do
+  local name, queue, waiters = KEYS[first], KEYS[first + 1], KEYS[first + 2]
   local remaining = redis.call('PTTL', name)
   local queued = redis.pcall('ZCARD', queue)
   if type(queued) == 'table' then
