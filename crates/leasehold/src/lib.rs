@@ -79,7 +79,7 @@ pub use types::{
 };
 pub use types::{Once, Ran, Slot, Success};
 
-/// Compiles the examples in the manual.
+/// Tests the examples in the manual.
 #[cfg(doctest)]
 mod pages {
     #[doc = include_str!("../../../README.md")]
@@ -96,4 +96,7 @@ mod pages {
 
     #[doc = include_str!("../../../docs/quorum.md")]
     mod quorum {}
+
+    #[doc = include_str!("../../../docs/recipes.md")]
+    mod recipes {}
 }

@@ -6,13 +6,16 @@ use tokio::sync::watch;
 
 /// The reason why a hold ended before it was released.
 ///
-/// ```no_run
-/// # async fn doc(guard: leasehold::Guard) {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let guard = client.lock("report")?.max_hold(std::time::Duration::from_secs(60))?.acquire().await?;
 /// match guard.lost().await {
 ///     leasehold::LostReason::MaxHold => eprintln!("the job took too long"),
 ///     reason => eprintln!("lock lost: {reason}"),
 /// }
-/// # }
+/// # Ok(()) }
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
@@ -47,12 +50,15 @@ pub enum LostReason {
 
 /// The state of a hold, from [`Held::state`](crate::Held::state).
 ///
-/// ```no_run
-/// # fn doc(guard: leasehold::Guard) {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let guard = client.lock("report")?.acquire().await?;
 /// if guard.state().is_at_risk() {
 ///     println!("renewal is failing; not starting another batch");
 /// }
-/// # }
+/// # Ok(()) }
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -89,13 +95,16 @@ impl HoldState {
 /// Unlike [`tokio::sync::watch::Receiver`], it returns copies: a borrowed state would block the thread that
 /// publishes states and renews leases.
 ///
-/// ```no_run
-/// # async fn doc(guard: leasehold::Guard) {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let guard = client.lock("report")?.max_hold(std::time::Duration::from_secs(60))?.acquire().await?;
 /// let mut states = guard.states();
 /// while let Some(state) = states.changed().await {
 ///     println!("{state:?}");
 /// }
-/// # }
+/// # Ok(()) }
 /// ```
 #[derive(Debug, Clone)]
 pub struct States(watch::Receiver<HoldState>);
@@ -138,8 +147,11 @@ impl States {
 
 /// The result of [`Guard::release`](crate::Guard::release).
 ///
-/// ```no_run
-/// # async fn doc(guard: leasehold::Guard) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let guard = client.lock("report")?.acquire().await?;
 /// if let leasehold::Outcome::Lost(reason) = guard.release().await? {
 ///     eprintln!("the work may have overlapped with another holder's: {reason}");
 /// }

@@ -191,11 +191,13 @@ impl Client {
     /// [command timeout](ClientBuilder::command_timeout). It writes nothing, so it does not detect a server that is
     /// full or read-only.
     ///
-    /// ```no_run
-    /// # async fn doc(client: leasehold::Client) {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
     /// let health = client.health().await;
     /// assert!(health.is_ready(), "{health}");
-    /// # }
+    /// # Ok(()) }
     /// ```
     ///
     /// # Cancel safety
@@ -212,10 +214,12 @@ impl Client {
     ///
     /// On `SIGTERM`, first finish or cancel running work, then call this with the rest of the grace period.
     ///
-    /// ```no_run
-    /// # async fn doc(client: leasehold::Client) {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
     /// client.close_within(std::time::Duration::from_secs(5)).await;
-    /// # }
+    /// # Ok(()) }
     /// ```
     ///
     /// # Cancel safety

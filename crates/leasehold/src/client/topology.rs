@@ -49,7 +49,7 @@ impl<C> ClientBuilder<C> {
     /// Translates each `host:port` that a cluster or a Sentinel announces into the one to connect to, for NAT, port
     /// forwarding or TLS host names. The addresses that you give are used unchanged. `map` must not block.
     ///
-    /// ```no_run
+    /// ```
     /// let builder = leasehold::Client::builder("redis://localhost:7000")
     ///     .map_address(|announced| announced.replace("172.18.0.2", "localhost"));
     /// ```

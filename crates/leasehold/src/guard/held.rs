@@ -23,11 +23,14 @@ tokio::task_local! {
 ///
 /// [`Guard`](crate::Guard) dereferences to it, and [`Lock::run`](crate::Lock::run) passes one to the work.
 ///
-/// ```no_run
-/// # async fn doc(guard: leasehold::Guard) {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let guard = client.lock("report")?.acquire().await?;
 /// let held = guard.held();
 /// tokio::spawn(async move { eprintln!("lost {}: {}", held.lock(), held.lost().await) });
-/// # }
+/// # Ok(()) }
 /// ```
 #[derive(Clone)]
 pub struct Held {
@@ -53,10 +56,13 @@ impl Held {
     /// Send it with each write to a store that rejects smaller tokens. It stays the same for the whole hold, unless
     /// [`claim_repairing`](leasehold_fencing::claim_repairing) replaces it.
     ///
-    /// ```no_run
-    /// # fn doc(guard: leasehold::Guard) {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
     /// let header = ("Fencing-Token", guard.token().to_string());
-    /// # }
+    /// # Ok(()) }
     /// ```
     #[doc(alias("fencing_token"))]
     #[must_use]
@@ -66,12 +72,16 @@ impl Held {
 
     /// Returns `true` while the lock is certain to be held. Sends nothing. Once it is `false`, it stays `false`.
     ///
-    /// ```no_run
-    /// # fn doc(guard: leasehold::Guard, batches: Vec<u32>) {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
+    /// # let batches = [1, 2, 3];
     /// for batch in batches.iter().take_while(|_| guard.is_held()) {
     ///     println!("processing {batch}");
     /// }
-    /// # }
+    /// # Ok(()) }
     /// ```
     #[doc(alias("isHeldByCurrentThread"))]
     #[must_use]
@@ -134,13 +144,17 @@ impl Held {
     /// are reported afterwards, by a push message or at the next renewal (at most a third of the lease later). The
     /// background thread detects the loss, so a blocked runtime delays only the task that awaits this future.
     ///
-    /// ```no_run
-    /// # async fn doc(guard: leasehold::Guard, work: impl Future<Output = ()>) {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
+    /// # let work = async {};
     /// tokio::select! {
     ///     () = work => println!("finished"),
     ///     reason = guard.lost() => eprintln!("stopped: {reason}"),
     /// }
-    /// # }
+    /// # Ok(()) }
     /// ```
     ///
     /// # Cancel safety
@@ -171,8 +185,12 @@ impl Held {
     /// `work` is never polled after the hold's deadline, even if a timer is late. This does not stop a request that
     /// has already reached another server; use the fencing token for that.
     ///
-    /// ```no_run
-    /// # async fn doc(guard: leasehold::Guard, query: impl Future<Output = u64>) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
+    /// # let query = async { 7 };
     /// let rows = guard.timeout(query).await?;
     /// # Ok(()) }
     /// ```
@@ -195,8 +213,10 @@ impl Held {
     ///
     /// The scope covers the current task only. Pass an [`Owner`](crate::Owner) to tasks that `work` spawns.
     ///
-    /// ```no_run
-    /// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
     /// let guard = client.lock("stock")?.acquire().await?;
     /// let nested = guard.scope(async { client.lock("stock")?.acquire().await }).await?;
     /// assert_eq!(nested.token(), guard.token());

@@ -20,8 +20,11 @@ use crate::types::{Error, HandOff, limits};
 /// that shuts down waits up to 2 s for such releases, so a guard that is alive when `main` returns is released.
 /// Prefer [`release`](Self::release), which reports whether the lock was held to the end.
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
 /// let guard = lock.acquire().await?;
 /// println!("working with token {}", guard.token());
 /// let outcome = guard.release().await?;
@@ -87,8 +90,11 @@ impl Guard {
     ///
     /// A renewed hold returns to its usual lease at the next renewal that is due.
     ///
-    /// ```no_run
-    /// # async fn doc(guard: leasehold::Guard) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
     /// guard.extend_to(std::time::Duration::from_secs(120)).await?;
     /// # Ok(()) }
     /// ```
@@ -210,8 +216,11 @@ impl fmt::Debug for Guard {
 
 /// A handle for re-entering a hold from nested code or another task. It does not keep the lock held.
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
 /// let guard = lock.acquire().await?;
 /// let owner = guard.owner();
 /// let nested = lock.acquire_as(&owner)?; // the same hold, without a command

@@ -9,8 +9,11 @@ use crate::types::Error;
 /// A distributed barrier, which releases all parties together once they have all reached it. It can then be reused.
 /// Created by [`Client::barrier`](crate::Client::barrier). Cheap to clone.
 ///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # for _ in 0..2 { let start = client.barrier("start", 3)?; tokio::spawn(async move { start.wait().await }); }
 /// let start = client.barrier("start", 3)?;
 /// start.wait().await?; // in each of three processes
 /// # Ok(()) }

@@ -17,8 +17,10 @@ use crate::types::{Done, Error, ErrorKind, Leader, Remaining, Seen, limits};
 /// the fencing token. The leader also publishes a value, such as its address. A holder without a value, such as a
 /// plain `Lock`, keeps candidates waiting but is not reported as a leader.
 ///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
 /// let election = client.election("scheduler")?;
 /// let leadership = election.campaign("10.0.0.7:8080").await?;
 /// println!("leading in term {}", leadership.term());
@@ -105,9 +107,12 @@ impl Election {
     /// If the leadership is lost, `work` is dropped as in [`Lock::run`]. The candidate campaigns again after a
     /// backoff, and calls `work` anew in its next term.
     ///
-    /// ```no_run
+    /// ```
     /// # async fn schedule_jobs(_: leasehold::Token) {}
-    /// # async fn doc(election: leasehold::Election) -> Result<(), leasehold::Error> {
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let election = client.election("scheduler")?;
     /// let done = election.run("10.0.0.7:8080", |held| schedule_jobs(held.token())).await?;
     /// # Ok(()) }
     /// ```
@@ -171,8 +176,12 @@ impl Election {
     /// A stream never reports an older term after a newer one. If a failover brings back an earlier leader's record,
     /// it reports `None` until there is a newer term.
     ///
-    /// ```no_run
-    /// # async fn doc(election: leasehold::Election) {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let election = client.election("scheduler")?;
+    /// # tokio::spawn(async move { tokio::time::sleep(std::time::Duration::from_secs(1)).await; client.close_within(std::time::Duration::MAX).await });
     /// let mut leaders = election.observe();
     /// while let Some(item) = leaders.next().await {
     ///     match item {
@@ -181,7 +190,7 @@ impl Election {
     ///         Err(error) => eprintln!("the leader is unknown for now: {error}"),
     ///     }
     /// }
-    /// # }
+    /// # Ok(()) }
     /// ```
     pub fn observe(&self) -> Watch<Option<Leader>> {
         let (name, mut newest) = (self.name().to_owned(), None::<Leader>);

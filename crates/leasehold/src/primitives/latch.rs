@@ -13,12 +13,15 @@ use crate::types::{Error, limits};
 /// A latch is open until it is closed, and opens if its key is deleted. It can be closed again; earlier waiters are
 /// still released.
 ///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
 /// let ready = client.latch("ready")?;
 /// ready.close(3).await?;
 /// // In each of three services, once it has started:
 /// ready.count_down().await?;
+/// # ready.count_down().await?; ready.count_down().await?;
 /// // In the code that needs all three:
 /// ready.wait().await?;
 /// # Ok(()) }

@@ -16,8 +16,10 @@ use crate::types::{Done, Error, ErrorKind, Evicted, HandOff, Seen};
 /// A `Lock` is only a name and options; creating it sends nothing. Options that can be invalid return a `Result`, so
 /// that a mistake is reported where it is made.
 ///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
 /// use std::time::Duration;
 ///
 /// let lock = client.lock("daily-report")?.renewed(Duration::from_secs(10))?.label("web-1")?;
@@ -64,8 +66,11 @@ impl Lock {
 
     /// Acquires the lock if it is free and has no waiters, and reports its holder otherwise. Sends one command.
     ///
-    /// ```no_run
-    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = client.lock("report")?;
     /// use leasehold::Attempt;
     ///
     /// match lock.try_acquire().await? {
@@ -118,8 +123,11 @@ impl Lock {
     /// [`Busy`](crate::Busy) describes the last reply for this waiter. Behind other waiters of the same client, that can
     /// be the reply from when it joined the queue.
     ///
-    /// ```no_run
-    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = client.lock("report")?;
     /// let timeout = std::time::Duration::from_secs(5);
     /// if let Some(guard) = lock.acquire_within(timeout).await?.acquired() {
     ///     println!("running with token {}", guard.token());
@@ -170,8 +178,11 @@ impl Lock {
     /// a timer is late. Tasks and threads that it has spawned keep running, so give them
     /// [`Held::cancellation_token`], and send the [`token`](Held::token) with every write.
     ///
-    /// ```no_run
-    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = client.lock("report")?;
     /// let done = lock.run(|held| async move { format!("ran with token {}", held.token()) }).await?;
     /// println!("{}", done.output);
     /// # Ok(()) }
@@ -277,8 +288,12 @@ impl Lock {
     /// minute, and otherwise at its next renewal. Its work may still be running, and only a fencing token stops its
     /// writes. A [foreign value](crate::SeenForeign) is deleted, whatever it is.
     ///
-    /// ```no_run
-    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = client.lock("report")?;
+    /// # let _holder = lock.acquire().await?;
     /// let seen = lock.inspect().await?;
     /// if lock.force_release(&seen).await? == leasehold::Evicted::Freed {
     ///     println!("evicted {seen:?}");

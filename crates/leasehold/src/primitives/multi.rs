@@ -24,8 +24,10 @@ const MAX_LOCKS: usize = 1_000;
 /// A [`fixed`](Self::fixed) lease and [`max_hold`](Self::max_hold) count from when all of the locks are held. Until
 /// then the client renews those it has, so they are free within one lease if it crashes.
 ///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
 /// let accounts = client.all(["account:1", "account:2"])?;
 /// if let leasehold::AllAttempt::Acquired(both) = accounts.try_acquire().await? {
 ///     println!("{:?}", both.token("account:1")); // each lock has its own token

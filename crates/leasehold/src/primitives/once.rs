@@ -22,9 +22,12 @@ impl Lock {
     ///
     /// Do not combine this with [`min_hold`](Self::min_hold), which would delay waiters and the retry of a failure.
     ///
-    /// ```no_run
+    /// ```
     /// # async fn write_report(_: leasehold::Token) -> std::io::Result<u32> { Ok(3) }
-    /// # async fn doc(lock: leasehold::Lock) -> Result<(), Box<dyn std::error::Error>> {
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = client.lock("report")?;
     /// use leasehold::{Once, Slot};
     ///
     /// match lock.once(&Slot::named("2031-05-17")?, |held| write_report(held.token())).await? {
@@ -197,8 +200,12 @@ pub enum SlotState {
 
 /// A slot that was open when [`Lock::check_slot`] read it. If it is a period, it remains that period.
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock, slot: leasehold::Slot) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
+/// # let slot = leasehold::Slot::named("today")?;
 /// let leasehold::SlotState::Open(open) = lock.check_slot(&slot).await? else { return Ok(()) };
 /// let guard = lock.acquire().await?;
 /// if open.recheck(&guard).await?.is_none() {

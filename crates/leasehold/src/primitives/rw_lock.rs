@@ -19,8 +19,10 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares};
 /// Use fencing tokens only for writers. Readers have tokens too, but a store that checked them would reject all
 /// concurrent readers except the newest.
 ///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
 /// let schema = client.rw_lock("schema")?;
 /// let reader = schema.read().await?; // shared with other readers
 /// drop(reader);

@@ -17,8 +17,10 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares};
 /// Each handle applies its own size to its requests, which lets a rolling deployment change the size.
 /// [`resize`](Self::resize) overrides the size for all clients.
 ///
-/// ```no_run
-/// # async fn doc(client: leasehold::Client) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
 /// let scrapers = client.semaphore("scrapers", 10)?;
 /// let one = scrapers.acquire().await?;
 /// let three = scrapers.acquire_many(3).await?; // all at once
@@ -129,8 +131,11 @@ impl Semaphore {
     /// Growing admits waiters at once. Shrinking revokes no permits; new requests wait until enough are released.
     /// `0` pauses the semaphore. A request for more than the current size waits without blocking others.
     ///
-    /// ```no_run
-    /// # async fn doc(scrapers: leasehold::Semaphore) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let scrapers = client.semaphore("scrapers", 10)?;
     /// scrapers.resize(0).await?; // pause during an incident
     /// scrapers.unset_size().await?;
     /// # Ok(()) }

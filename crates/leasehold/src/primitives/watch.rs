@@ -19,13 +19,17 @@ impl Lock {
     ///
     /// It sends nothing until it is first polled.
     ///
-    /// ```no_run
-    /// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = client.lock("report")?;
+    /// # tokio::spawn(async move { tokio::time::sleep(std::time::Duration::from_secs(1)).await; client.close_within(std::time::Duration::MAX).await });
     /// let mut watch = lock.watch();
     /// while let Some(seen) = watch.next().await {
-    ///     match seen?.held() {
-    ///         Some(hold) => println!("held by {}", hold.holder()),
-    ///         None => println!("not held"),
+    ///     match seen {
+    ///         Ok(seen) => println!("held: {}", seen.held().is_some()),
+    ///         Err(error) => eprintln!("the state is unknown for now: {error}"),
     ///     }
     /// }
     /// # Ok(()) }

@@ -9,8 +9,12 @@ use crate::base::{ServerTime, holder_info};
 ///
 /// This is a snapshot from the last reply of the server, intended for logs and messages.
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
+/// # let _holder = lock.acquire().await?;
 /// if let leasehold::Attempt::Busy(busy) = lock.try_acquire().await? {
 ///     println!("skipped: {busy}");
 ///     if let Some(holder) = busy.holder().and_then(leasehold::Holder::client) {

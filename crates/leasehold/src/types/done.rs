@@ -5,8 +5,11 @@ use crate::base::Outcome;
 
 /// The result of [`Lock::run`](crate::Lock::run): the output of the work, and the outcome of the release.
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
 /// let done = lock.run(|_held| async { 6 * 7 }).await?;
 /// assert_eq!(done.output, 42);
 /// println!("release: {:?}", done.release);

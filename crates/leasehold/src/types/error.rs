@@ -73,8 +73,11 @@ impl fmt::Display for Phase {
 /// The message names the lock and the cause, and never contains a password. Its wording can change between
 /// versions, so match on [`kind`](Self::kind) instead.
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock) {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
 /// use leasehold::ErrorKind;
 ///
 /// if let Err(error) = lock.try_acquire().await {
@@ -83,7 +86,7 @@ impl fmt::Display for Phase {
 ///         _ => eprintln!("giving up in phase {:?}: {error}", error.phase()),
 ///     }
 /// }
-/// # }
+/// # Ok(()) }
 /// ```
 #[derive(Clone)]
 pub struct Error(Box<Inner>);

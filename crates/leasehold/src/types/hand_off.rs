@@ -15,12 +15,12 @@ use crate::types::error::Error;
 /// `serde` feature it is serialized as that string. Any client that has the string and access to the server can
 /// adopt the hold, and only the first one succeeds.
 ///
-/// ```no_run
-/// # async fn sender(client: leasehold::Client) -> Result<String, leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
 /// let guard = client.lock("import")?.acquire().await?;
 /// let text = guard.hand_off()?.to_string();
-/// # Ok(text) }
-/// # async fn receiver(client: leasehold::Client, text: &str) -> Result<(), leasehold::Error> {
 /// // In the other process:
 /// let guard = client.adopt(&text.parse()?).await?;
 /// # drop(guard); Ok(()) }

@@ -38,8 +38,11 @@ pub struct Ran<T> {
 
 /// The record of the run that closed a slot. All times are on the server's clock.
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
 /// if let Some(success) = lock.last_success().await? {
 ///     println!("{:?} ago on {:?}", success.age(), success.holder().host());
 /// }

@@ -7,8 +7,12 @@ use super::limits::RW_CAPACITY;
 
 /// A snapshot of an exclusive lock, from [`Lock::inspect`](crate::Lock::inspect).
 ///
-/// ```no_run
-/// # async fn doc(lock: leasehold::Lock) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let lock = client.lock("report")?;
+/// # let _holder = lock.acquire().await?;
 /// use leasehold::Seen;
 ///
 /// match lock.inspect().await? {
@@ -176,8 +180,12 @@ pub enum Evicted {
 
 /// A snapshot of a read-write lock or a semaphore.
 ///
-/// ```no_run
-/// # async fn doc(semaphore: leasehold::Semaphore) -> Result<(), leasehold::Error> {
+/// ```
+/// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+/// # async fn main() -> Result<(), leasehold::Error> {
+/// # let client = leasehold::memory::Store::new().client();
+/// # let semaphore = client.semaphore("scrapers", 10)?;
+/// # let _permit = semaphore.acquire().await?;
 /// for hold in semaphore.inspect().await?.holds() {
 ///     println!("{} has {} permits", hold.holder(), hold.permits());
 /// }
