@@ -33,7 +33,7 @@ impl ReleaseJob {
     pub(crate) fn for_hold(record: &Record) -> Self {
         // `min_hold` does not apply to an expired lease, although the server still has it for a moment.
         let expired = matches!(record.lost_reason(), Some(LostReason::Expired | LostReason::Unreachable));
-        let min_hold = if expired { Duration::ZERO } else { record.min_hold };
+        let min_hold = if expired { Duration::ZERO } else { record.min_hold() };
         Self { min_hold, ..Self::for_owner(&record.keys, record.owner, record.needs_tombstone) }
     }
 }

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::holders::HolderKey;
 use super::limit::Limit;
 use super::spec::Spec;
+use crate::base::clock::micros;
 use crate::base::{Class, HoldState, Keys, LostReason, Moment, OwnerId, metrics};
 use crate::lease::LeaseKind;
 
@@ -25,7 +26,8 @@ pub(crate) struct Record {
     pub(crate) needs_tombstone: bool,
     pub(crate) class: Class,
     pub(crate) acquired_at: Moment,
-    pub(crate) min_hold: Duration,
+    /// In microseconds, which takes half the space of a `Duration`.
+    min_hold: u64,
     pub(super) holder: HolderKey,
     status: Mutex<Status>,
     /// Created on first use, since most holds are never observed.
@@ -87,7 +89,7 @@ impl Record {
             needs_tombstone: false,
             class: spec.class.clone(),
             acquired_at: now,
-            min_hold: spec.min_hold,
+            min_hold: micros(spec.min_hold),
             holder: HolderKey::current(&spec.keys),
             status: Mutex::new(Status {
                 phase: Phase::Safe,
@@ -105,6 +107,10 @@ impl Record {
 
     pub(crate) fn token(&self) -> Token {
         Token::known(self.keys.resource(), self.sequence(), self.owner.holder())
+    }
+
+    pub(crate) fn min_hold(&self) -> Duration {
+        Duration::from_micros(self.min_hold)
     }
 
     pub(crate) fn sequence(&self) -> u64 {
