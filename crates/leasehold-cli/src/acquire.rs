@@ -12,7 +12,7 @@ use crate::exit::Failure;
 use crate::settings::Settings;
 use crate::signals::{Signals, next_fatal};
 
-const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(250);
+pub(crate) const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// The interval between attempts on a name that is held as another kind of lock, whose queue cannot be joined.
 const OTHER_KIND_RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -82,11 +82,22 @@ pub(crate) async fn acquire(
     mode: Mode,
     signals: &Signals,
 ) -> Result<AcquireOutcome, Failure> {
-    let wait = if lock_options.no_wait { Some(Duration::ZERO) } else { lock_options.wait };
-    let (client, remaining) = tokio::select! {
-        connected = connect(settings, wait) => connected?,
+    let connected = tokio::select! {
+        connected = connect(settings, lock_options.wait_limit()) => connected?,
         signal = next_fatal(signals) => return signal.map(AcquireOutcome::Signal),
     };
+    acquire_with(connected, settings, name, lock_options, mode, signals).await
+}
+
+/// Like [`acquire`], given the result of [`connect`].
+pub(crate) async fn acquire_with(
+    (client, remaining): (Client, Duration),
+    settings: &Settings,
+    name: &str,
+    lock_options: &LockOptions,
+    mode: Mode,
+    signals: &Signals,
+) -> Result<AcquireOutcome, Failure> {
     let request = Request { client: &client, settings, name, lock_options };
     let outcome = tokio::select! {
         attempt = request.acquire(mode, remaining) => match attempt {

@@ -46,6 +46,13 @@ pub(crate) struct LockOptions {
     pub(crate) label: Option<String>,
 }
 
+impl LockOptions {
+    /// Returns the limit of the wait, or `None` if neither `--wait` nor `--no-wait` is given.
+    pub(crate) fn wait_limit(&self) -> Option<Duration> {
+        if self.no_wait { Some(Duration::ZERO) } else { self.wait }
+    }
+}
+
 /// Acquire a lock and exit, leaving it held.
 ///
 /// Prints a hand-off string, which identifies this acquisition. Pass it to `renew` and `release`. The part of the

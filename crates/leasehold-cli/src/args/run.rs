@@ -4,6 +4,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use leasehold::Slot;
+
 use super::hold::LockOptions;
 use crate::exit;
 use crate::text::parse_duration;
@@ -53,6 +55,14 @@ pub(crate) struct Run {
         long, value_name = "TIME", value_parser = parse_duration, default_value = "0s", help_heading = "Lock"
     )]
     pub(crate) min_hold: Duration,
+
+    /// Skip the job and exit with 0 if it has already succeeded in the current period of this length, such as 15m
+    /// or 1d. Periods follow the server's clock in UTC. A job that fails leaves the period open [default: always run]
+    #[arg(
+        long, value_name = "TIME", value_parser = parse_period,
+        conflicts_with_all = ["shared", "write", "permits", "min_hold"], help_heading = "Lock"
+    )]
+    pub(crate) once_per: Option<Slot>,
 
     /// Terminate the job if it runs for longer than this [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Lock")]
@@ -141,6 +151,12 @@ pub(crate) struct Check {
     /// Require at least this much time to remain on the lease
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "0s")]
     pub(crate) min: Duration,
+}
+
+fn parse_period(text: &str) -> Result<Slot, String> {
+    // The library's message quotes the value.
+    Slot::every(parse_duration(text)?)
+        .map_err(|_| "the period must be a whole number of milliseconds from 1s to 366d".to_owned())
 }
 
 fn parse_signal(text: &str) -> Result<nix::sys::signal::Signal, String> {

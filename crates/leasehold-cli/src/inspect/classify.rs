@@ -57,6 +57,16 @@ pub(super) fn is_side_key(key: &[u8]) -> bool {
     is_read_hold
         || REDISSON_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
         || layout::name_of(&key).is_none()
+        || is_success_key(&key)
+}
+
+/// Whether the key is that of a counter, followed by the part for a slot or for the last success.
+fn is_success_key(key: &str) -> bool {
+    key.rsplit_once(':').is_some_and(|(counter, part)| {
+        (part == "last-success" || part.starts_with("slot=") || part.starts_with("period="))
+            && counter.strip_suffix(":value").unwrap_or(counter).ends_with(":fence")
+            && layout::name_of(counter).is_none()
+    })
 }
 
 /// Returns the keys at which a lock with this full name can be: its record and, if that is another key because the

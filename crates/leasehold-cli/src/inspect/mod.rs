@@ -12,11 +12,13 @@ mod row;
 mod scan;
 mod shard;
 mod show;
+mod success;
 mod top;
 mod watch;
 
 pub(crate) use list::list;
 pub(crate) use row::Row;
 pub(crate) use show::{show, wait};
+pub(crate) use success::Success;
 pub(crate) use top::top;
 pub(crate) use watch::watch;

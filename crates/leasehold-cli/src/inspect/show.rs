@@ -3,17 +3,28 @@
 use std::time::Duration;
 
 use leasehold::Seen;
+use serde::Serialize;
 use tokio::time::timeout;
+use tracing::warn;
 
 use super::holder::Holder;
 use super::reader::Reader;
 use super::row::{Row, State};
+use super::success::Success;
 use crate::acquire;
 use crate::args::{Show, Wait};
 use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
 use crate::signals::{BlockedSignals, next_fatal};
 use crate::text::{format_duration, json, print_line};
+
+/// The JSON output of `show`.
+#[derive(Serialize)]
+struct Details<'a> {
+    #[serde(flatten)]
+    row: &'a Row,
+    last_success: Option<Success>,
+}
 
 pub(crate) async fn show(settings: &Settings, show: &Show) -> ExitResult {
     let reader = Reader::connect(settings).await?;
@@ -33,12 +44,27 @@ pub(crate) async fn show(settings: &Settings, show: &Show) -> ExitResult {
     if !show.values.show {
         row.hide_value();
     }
+    let last_success = last_success(&reader, &show.name).await;
     if show.json {
-        print_line(&json(&row))?;
+        print_line(&json(&Details { row: &row, last_success }))?;
     } else {
         print_details(&row)?;
+        last_success.as_ref().map_or(Ok(()), print_success)?;
     }
     Ok(if row.state == State::Free { exit::NO } else { exit::OK })
+}
+
+/// Reads the last success. A failure is only a warning, because the exit code reports the state of the lock.
+async fn last_success(reader: &Reader<'_>, name: &str) -> Option<Success> {
+    let read = reader.client.lock(name).ok()?.last_success().await;
+    read.inspect_err(|error| warn!("cannot read the last success: {error}")).ok()?.as_ref().map(Success::new)
+}
+
+fn print_success(success: &Success) -> Result<(), Failure> {
+    print_line(&format!("last success by {}", success.who()))?;
+    print_line(&format!("  finished    {}", success.when()))?;
+    print_line(&format!("  slot        {}", success.slot()))?;
+    print_line(&format!("  token       {}", success.token))
 }
 
 fn print_details(row: &Row) -> Result<(), Failure> {

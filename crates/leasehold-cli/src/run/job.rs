@@ -64,7 +64,7 @@ impl Plan {
             Some(size) => Mode::Permit(size),
             None if run.shared => Mode::Read,
             None if run.write => Mode::Write,
-            None if run.min_hold.is_zero() => Mode::LockOrWrite,
+            None if run.min_hold.is_zero() && run.once_per.is_none() => Mode::LockOrWrite,
             None => Mode::Lock { min_hold: run.min_hold },
         };
         Ok(Self {

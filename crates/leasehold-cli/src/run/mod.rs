@@ -19,12 +19,14 @@
 //! `deadlines` computes when the job must end, and `watchdog` enforces that with `process_tree`. `supervisor`
 //! holds the lock and talks to the watchdog through `ipc`. `summary` reports the result. `leftovers` tracks
 //! the processes that outlive the main process, and `orphans` cleans up after processes that have died.
+//! `once` implements `--once-per`.
 
 mod deadlines;
 mod ipc;
 mod job;
 mod lease_status;
 mod leftovers;
+mod once;
 mod orphans;
 mod process_tree;
 mod summary;

@@ -10,6 +10,7 @@ use super::deadlines::Cause;
 use super::ipc::Status;
 use crate::args::Run;
 use crate::exit;
+use crate::inspect::Success;
 use crate::text::json;
 
 /// The JSON output of `--summary-fd`. Fields may be added but never removed.
@@ -29,6 +30,10 @@ pub(super) struct Summary {
     pub(super) job: Option<Status>,
     /// Whether processes that outlived the main process were terminated.
     pub(super) leftovers_terminated: bool,
+    /// With `--once-per`, the earlier success because of which the job was skipped.
+    pub(super) already_done: Option<Success>,
+    /// With `--once-per`, whether the job succeeded and the server confirmed its record.
+    pub(super) success_recorded: bool,
     pub(super) exit_code: u8,
     pub(super) error: Option<String>,
 }

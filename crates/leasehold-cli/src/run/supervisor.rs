@@ -6,7 +6,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use leasehold::{Client, Guard, Outcome};
+use leasehold::{Client, Guard, OpenSlot, Outcome};
 use nix::libc;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
@@ -20,12 +20,14 @@ use tracing::{debug, error, info, warn};
 use super::deadlines::{self, Cause};
 use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::{Plan, environment};
+use super::once::{self, Recorded, Start};
 use super::summary::{self, Summary};
 use super::{orphans, process_tree};
 use crate::acquire::{self, AcquireOutcome};
 use crate::args::Run;
 use crate::clock::{self, BootTime};
 use crate::exit::{self, ExitResult, Failure};
+use crate::inspect::Success;
 use crate::settings::Settings;
 use crate::signals::{
     BlockedSignals, ReceivedSignal, Signals, lacks_job_control, next_fatal, note_interrupt, resume_group,
@@ -79,12 +81,22 @@ async fn supervise(
     set_child_subreaper(true).map_err(|error| setup_failure(error.into()))?;
     let signals = blocked.listen()?;
     let started = Instant::now();
-    let outcome = acquire::acquire(settings, &run.name, &run.lock_options, plan.mode, &signals).await;
+    let start = once::start(settings, run, plan.mode, &signals).await;
     summary.waited_ms = started.elapsed().as_millis();
-    let (client, guard) = match outcome {
-        Ok(AcquireOutcome::Guard(client, guard)) => (client, guard),
-        Ok(AcquireOutcome::Signal(code)) => return Ok(code),
-        Ok(AcquireOutcome::Busy(busy)) => {
+    let (client, guard, slot) = match start {
+        Ok(Start::Attempt(AcquireOutcome::Guard(client, guard), slot)) => (client, guard, slot),
+        Ok(Start::Attempt(AcquireOutcome::Signal(code), _)) => return Ok(code),
+        Ok(Start::AlreadyDone(success)) => {
+            let (name, success) = (&run.name, summary.already_done.insert(Success::new(&success)));
+            info!(
+                lock = name,
+                "{name} was already run in this period by {} at {}",
+                success.who(),
+                success.when()
+            );
+            return Ok(exit::OK);
+        }
+        Ok(Start::Attempt(AcquireOutcome::Busy(busy), _)) => {
             summary.busy = Some(busy.clone());
             if run.conflict_exit_code != exit::OK {
                 error!(lock = run.name, "{} is busy: {busy}", run.name);
@@ -108,6 +120,7 @@ async fn supervise(
         signals,
         client,
         guard,
+        slot,
         watchdog,
         summary,
         acquired_at: clock::now(),
@@ -144,6 +157,8 @@ struct Supervisor<'a> {
     signals: Signals,
     client: Client,
     guard: Guard,
+    /// The slot that a success closes, with `--once-per`.
+    slot: Option<OpenSlot>,
     watchdog: Watchdog,
     summary: &'a mut Summary,
     acquired_at: BootTime,
@@ -199,6 +214,17 @@ impl Supervisor<'_> {
             note_interrupt();
         }
         let (run, cause) = (self.run, self.cause);
+        // A job that was told to stop may exit with 0 without having finished.
+        if let (Some(slot), Status::Code(0), None) = (&self.slot, status, cause) {
+            let recorded = once::record(&run.name, slot, &self.guard, &self.signals).await;
+            self.summary.success_recorded = recorded == Recorded::Yes;
+            if recorded == Recorded::Unconfirmed {
+                // The lease may have ended after the job did. A failure code would only make the caller repeat the job.
+                acquire::close(&self.client).await;
+                self.watchdog.send(&Request::Released).await;
+                return Ok(exit::OK);
+            }
+        }
         let lost = self.release().await;
         Ok(summary::exit_code(run, status, lost, cause))
     }

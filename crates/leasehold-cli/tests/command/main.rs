@@ -16,6 +16,7 @@ mod leftovers;
 mod listing;
 mod live;
 mod login;
+mod once;
 mod redisson;
 mod replicas;
 mod saved_files;

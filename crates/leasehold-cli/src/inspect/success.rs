@@ -1,0 +1,66 @@
+//! The success that closed a slot, as printed by `run --once-per` and `show`.
+
+use std::time::{Duration, SystemTime};
+
+use serde::Serialize;
+
+use super::holder::{describe, millis};
+use crate::text::format_duration;
+
+/// The JSON output for a success. Fields may be added but never removed.
+#[derive(Debug, Serialize)]
+pub(crate) struct Success {
+    /// The name of the slot, or `None` for a period.
+    slot: Option<String>,
+    period_start: Option<String>,
+    period_end: Option<String>,
+    finished: String,
+    age_ms: u64,
+    held_ms: Option<u64>,
+    owner: String,
+    label: Option<String>,
+    host: Option<String>,
+    process: Option<u32>,
+    pub(crate) token: u64,
+}
+
+impl Success {
+    pub(crate) fn new(success: &leasehold::Success) -> Self {
+        let (holder, period) = (success.holder(), success.period());
+        Self {
+            slot: success.slot_name(),
+            period_start: period.as_ref().map(|period| timestamp(period.start)),
+            period_end: period.map(|period| timestamp(period.end)),
+            finished: timestamp(success.finished_at()),
+            age_ms: millis(success.age()),
+            held_ms: holder.held_for().map(millis),
+            owner: holder.owner().to_owned(),
+            label: holder.label().map(str::to_owned),
+            host: holder.host().map(str::to_owned),
+            process: holder.process(),
+            token: success.token(),
+        }
+    }
+
+    pub(crate) fn who(&self) -> String {
+        describe(&self.owner, self.label.as_deref(), self.host.as_deref(), self.process)
+    }
+
+    pub(crate) fn when(&self) -> String {
+        format!("{}, {} ago", self.finished, format_duration(Duration::from_millis(self.age_ms)))
+    }
+
+    /// Returns the slot's name, or the start and end of the period.
+    pub(crate) fn slot(&self) -> String {
+        match (&self.period_start, &self.period_end) {
+            (Some(start), Some(end)) => format!("{start} to {end}"),
+            _ => self.slot.clone().unwrap_or_else(|| "-".to_owned()),
+        }
+    }
+}
+
+/// Formats a time from the server in RFC 3339 format, which ends with the year 9999.
+fn timestamp(time: SystemTime) -> String {
+    let latest = SystemTime::UNIX_EPOCH + Duration::from_secs(253_402_300_799);
+    humantime::format_rfc3339_millis(time.min(latest)).to_string()
+}
