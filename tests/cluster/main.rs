@@ -9,5 +9,6 @@ mod migration;
 mod names;
 mod routing;
 mod sentinel;
+mod slots;
 mod support;
 mod workload;

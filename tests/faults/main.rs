@@ -14,6 +14,7 @@ mod quorum;
 mod random;
 mod requests;
 mod server;
+mod slots;
 mod summary;
 mod worker;
 mod workload;

@@ -10,6 +10,7 @@ pub mod log;
 pub mod memory;
 pub mod recording;
 pub mod rng;
+pub mod slots;
 pub mod store;
 pub mod topology;
 

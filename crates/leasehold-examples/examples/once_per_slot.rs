@@ -1,0 +1,55 @@
+//! Three replicas of a service start the nightly report, one of them after the report has finished. It runs once.
+//!
+//! ```text
+//! cargo run -p leasehold-examples --example once_per_slot                        # starts a temporary server
+//! cargo run -p leasehold-examples --example once_per_slot -- redis://127.0.0.1   # uses your server
+//! ```
+
+use std::error::Error;
+use std::time::Duration;
+
+use leasehold::{Client, Held, Once, Slot};
+use tokio::time::sleep;
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn Error>> {
+    // DEMO ONLY: starts a server if no URL is given. In your program, write `let url = "redis://…".to_owned();`.
+    let (url, _server) = leasehold_examples::server_from_args().await?;
+
+    // Name the slot after the scheduled time, or use `Slot::every` for a period on the server's clock.
+    // DEMO ONLY: the record is kept for 7 days by default. A short retention lets you run the example again.
+    let slot = Slot::named("2031-05-17")?.retention(Duration::from_secs(5))?;
+
+    // In production, each replica is a separate process.
+    tokio::try_join!(replica("replica-1", &url, &slot), replica("replica-2", &url, &slot))?;
+    sleep(Duration::from_secs(1)).await;
+    println!("replica-3 starts late, when the lock is free again");
+    replica("replica-3", &url, &slot).await
+}
+
+async fn replica(name: &str, url: &str, slot: &Slot) -> Result<(), Box<dyn Error>> {
+    let client = Client::builder(url).label(name).connect().await?;
+    let lock =
+        client.lock("lock:nightly-report")?.on_wait(|_| println!("another replica waits for the lock"));
+
+    // `once` waits for the lock, so it takes over if the holder fails. `try_once` skips a busy lock instead.
+    match lock.once(slot, |held| write_report(name, held)).await? {
+        Once::Ran(ran) => match ran.record {
+            Ok(_) => println!("{name} wrote {} pages and closed the slot", ran.output),
+            Err(error) => {
+                println!("{name} wrote {} pages, but the report may run again: {error}", ran.output)
+            }
+        },
+        Once::Failed(error) => println!("{name} failed, so the slot stays open: {error}"),
+        Once::AlreadyDone(success) => println!("{name} skips the report: {success}"),
+        Once::Busy(busy) => println!("{name} skips the report: {busy}"),
+    }
+    Ok(())
+}
+
+/// A crash between this function and the record of its success repeats the report.
+async fn write_report(name: &str, held: Held) -> std::io::Result<u32> {
+    println!("{name} writes the report with fencing token {}", held.token().sequence());
+    sleep(Duration::from_secs(1)).await;
+    Ok(3)
+}
