@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Election, ErrorKind, Leader, Leadership, Outcome, Watch};
+use leasehold::{Election, ErrorKind, Leader, Leadership, LostReason, Outcome, Watch};
 use leasehold_testkit::{Server, eventually, keys};
 use leasehold_tests::{acquire_free, client, ms, redis_only};
 use tokio::sync::mpsc;
@@ -192,4 +192,36 @@ async fn a_cancelled_campaign_leaves_the_queue() {
     until_queued(&lock, 0).await;
     assert_eq!(leadership.resign().await.unwrap(), Outcome::Released);
     assert!(lock.inspect().await.unwrap().is_free());
+}
+
+#[tokio::test]
+async fn a_leader_without_progress_loses_its_term() {
+    let server = Server::start().await;
+    let hung = election(&server).await.stall_after(ms(200)).unwrap().campaign("hung").await.unwrap();
+    let next = within("the next term", SOON, spawn_campaign(election(&server).await, "next")).await.unwrap();
+    assert_eq!(hung.lost().await, LostReason::Stalled);
+    assert!(next.term() > hung.term());
+}
+
+#[tokio::test]
+async fn a_leader_restores_a_value_that_the_server_has_lost() {
+    redis_only!("reads or writes raw keys");
+    let server = Server::start().await;
+    let election = election(&server).await.renewed(ms(2_000)).unwrap();
+    let leadership = election.campaign("one").await.unwrap();
+    assert_eq!(server.admin().await.call(&["HDEL", election.name(), "leader"]).await.int(), 1);
+    assert_eq!(next_leader(&mut election.observe()).await, (leadership.term(), "one".to_owned()));
+}
+
+#[tokio::test]
+async fn a_full_server_accepts_the_value_of_a_queued_candidate() {
+    redis_only!("configures the server");
+    let server = Server::dedicated().await;
+    let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
+    let first = election(&server).await.campaign("one").await.unwrap();
+    let second = spawn_campaign(election(&server).await, "two");
+    until_queued(&lock, 1).await;
+    assert_eq!(admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await.error(), None);
+    assert_eq!(first.resign().await.unwrap(), Outcome::Released);
+    assert_eq!(within("the next term", SOON, second).await.unwrap().value(), "two");
 }

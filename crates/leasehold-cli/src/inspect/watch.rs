@@ -21,6 +21,9 @@ use crate::text::{json, print_line, wall_clock};
 /// How long a new holder may take to claim its grant, which adds its label, host and process.
 const CLAIM_WAIT: Duration = Duration::from_millis(200);
 
+/// The shortest time before a change starts another poll, which bounds the load and the output for a busy lock.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Change {
@@ -89,6 +92,7 @@ pub(crate) async fn watch(settings: &Settings, watch: &Watch) -> ExitResult {
 
 /// Waits until the lock changes or becomes unreadable. The poll that follows reports either.
 async fn next_change(updates: &mut leasehold::Watch<Seen>) -> Option<()> {
+    sleep(MIN_PAUSE).await;
     if matches!(updates.next().await?, Ok(Seen::Held(hold)) if hold.holder().process().is_none()) {
         let _ = timeout(CLAIM_WAIT, updates.next()).await;
     }

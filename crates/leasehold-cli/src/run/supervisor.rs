@@ -128,6 +128,7 @@ async fn supervise(
         cause: None,
         lingering: false,
         interrupted: false,
+        asked_to_stop: false,
     };
     supervisor.run_job().await
 }
@@ -170,6 +171,8 @@ struct Supervisor<'a> {
     lingering: bool,
     /// Whether `SIGINT` ended the wait for them.
     interrupted: bool,
+    /// Whether a signal has asked the running job to end.
+    asked_to_stop: bool,
 }
 
 enum JobOutcome {
@@ -215,7 +218,10 @@ impl Supervisor<'_> {
         }
         let (run, cause) = (self.run, self.cause);
         // A job that was told to stop may exit with 0 without having finished.
-        if let (Some(slot), Status::Code(0), None) = (&self.slot, status, cause) {
+        let slot = self.slot.as_ref().filter(|_| status == Status::Code(0) && cause.is_none());
+        if slot.is_some() && self.asked_to_stop {
+            warn!(lock = run.name, "{} succeeded, but may run again: a signal asked it to stop", run.name);
+        } else if let Some(slot) = slot {
             let recorded = once::record(&run.name, slot, &self.guard, &self.signals).await;
             self.summary.success_recorded = recorded == Recorded::Yes;
             if recorded == Recorded::Unconfirmed {
@@ -346,6 +352,8 @@ impl Supervisor<'_> {
     }
 
     async fn handle_signal(&mut self, received: ReceivedSignal) {
+        let stops = [libc::SIGTERM, libc::SIGINT, libc::SIGHUP, libc::SIGQUIT].contains(&received.number);
+        self.asked_to_stop |= stops && !self.lingering;
         match received.number {
             libc::SIGTSTP if received.from_terminal && lacks_job_control() => resume_group(),
             // Stop the job before this process, or it would keep running without renewals.

@@ -99,6 +99,7 @@ async fn a_job_that_was_stopped_or_lost_its_lock_leaves_the_period_open() {
     for (name, options, code) in [
         ("limited", &["--max-hold", "500ms"][..], Some(124)),
         ("evicted", &["--on-lost", "ignore"], Some(74)),
+        ("terminated", &[], Some(0)),
         ("crashed", &[], None),
     ] {
         let mut run = started(&mut once(&server, name, options, JOB)).await;
@@ -106,6 +107,8 @@ async fn a_job_that_was_stopped_or_lost_its_lock_leaves_the_period_open() {
         if name == "evicted" {
             lock.force_release(&lock.inspect().await.unwrap()).await.unwrap();
             drop(input.take());
+        } else if name == "terminated" {
+            send(pid(&run), Signal::TERM);
         } else if name == "crashed" {
             send(pid(&run), Signal::KILL);
         }

@@ -18,6 +18,8 @@ impl Election {
         get fn name() -> &str;
         /// Sets the lease, which is how long a leader that crashes delays the next one.
         checked fn renewed(lease: Duration);
+        /// Ends a term whose leader reports no progress for `limit`.
+        checked fn stall_after(limit: Duration);
         /// Sets the label that other clients see while this candidate leads.
         checked fn label(label: &str);
         /// Waits to become the leader, and publishes `value`.

@@ -11,8 +11,8 @@ use uuid::Uuid;
 
 use super::context::{Context, Settings};
 use super::events::{loss, push};
-use super::state::{OwnerState, ReleaseJob, ServerResidue};
-use super::tasks::{cleanup, recheck, renewal, watch};
+use super::state::{OwnerState, Record, ReleaseJob, ServerResidue};
+use super::tasks::{cleanup, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, LostReason, panic};
 
@@ -22,7 +22,7 @@ const RESTART_DELAY: Duration = Duration::from_millis(50);
 pub(crate) struct Driver {
     pub(crate) context: Arc<Context>,
     /// Keeps the thread, whose timers the blocking API uses, running for as long as a handle exists.
-    _background: Background,
+    background: Background,
     stop: CancellationToken,
     abort_handles: Vec<AbortHandle>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
@@ -66,7 +66,12 @@ impl Driver {
             }),
         ];
         let abort_handles = tasks.iter().map(JoinHandle::abort_handle).collect();
-        Arc::new(Self { context, _background: background, stop, abort_handles, tasks: Mutex::new(tasks) })
+        Arc::new(Self { context, background, stop, abort_handles, tasks: Mutex::new(tasks) })
+    }
+
+    /// Starts the task that keeps a leader's value on the server. It ends with the hold.
+    pub(crate) fn keep_leader_value(&self, record: Arc<Record>, value: String, interval: Duration) {
+        self.background.spawn(leader_value::run(self.context.clone(), record, value, interval));
     }
 
     /// Stops the tasks and waits for them to end. Cancel safe, and concurrent callers all wait.

@@ -57,6 +57,15 @@ impl Election {
         self.lock.renewed(lease).map(|lock| Self { lock })
     }
 
+    /// Ends a term whose leader reports no [progress](Held::progress) for `limit`, so that a hung leader is replaced.
+    ///
+    /// # Errors
+    ///
+    /// See [`Lock::stall_after`].
+    pub fn stall_after(self, limit: Duration) -> Result<Self, Error> {
+        self.lock.stall_after(limit).map(|lock| Self { lock })
+    }
+
     /// Sets the label that other clients see while this candidate leads.
     ///
     /// # Errors
@@ -93,7 +102,10 @@ impl Election {
         loop {
             let guard = self.lock.acquire().await?;
             match engine::proclaim(&driver.context, &guard.record, value).await {
-                Ok(()) => return Ok(Leadership { guard, value: value.to_owned() }),
+                Ok(()) => {
+                    driver.keep_leader_value(guard.record.clone(), value.to_owned(), spec.lease);
+                    return Ok(Leadership { guard, value: value.to_owned() });
+                }
                 Err(error) if error.is_temporary() || error.kind() == ErrorKind::Lost => drop(guard),
                 Err(error) => return Err(error),
             }

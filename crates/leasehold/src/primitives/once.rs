@@ -256,6 +256,8 @@ impl OpenSlot {
     /// After cancellation the slot may be open or closed. Calling this again is safe.
     pub async fn record_success(&self, held: &Held) -> Result<Success, Error> {
         let Lock { driver, spec, .. } = &self.lock;
+        // The work has finished, so its last step must not shorten the time for retries.
+        held.progress();
         engine::record_success(&driver.context, self.hold(held)?, &self.slot, &spec.holder_info).await
     }
 

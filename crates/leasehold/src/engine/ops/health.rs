@@ -50,10 +50,10 @@ async fn probe_shards(context: &Context, prefix: &str) -> Result<bool, Error> {
 
 /// Reads an unused lock and subscribes like one of its waiters. Returns whether the shard pushes.
 async fn probe(backend: &dyn Backend, keys: &Keys, limit: Duration) -> Result<bool, BackendError> {
-    backend.inspect(keys, limit).await?;
-    let subscribed = match backend.subscribe(keys, limit) {
-        Some(subscribe) => matches!(timeout(limit / 2, subscribe).await, Ok(Ok(()))),
-        None => true,
+    let subscribe = async {
+        let Some(subscribe) = backend.subscribe(keys, limit) else { return true };
+        matches!(timeout(limit / 2, subscribe).await, Ok(Ok(())))
     };
-    Ok(subscribed && backend.status(keys).delivery == Delivery::Push)
+    let (seen, subscribed) = tokio::join!(backend.inspect(keys, limit), subscribe);
+    seen.map(|_| subscribed && backend.status(keys).delivery == Delivery::Push)
 }

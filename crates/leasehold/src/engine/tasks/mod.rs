@@ -1,6 +1,7 @@
 //! The three tasks that each client runs on the background thread. The driver restarts a task that panics.
 
 pub(super) mod cleanup;
+pub(super) mod leader_value;
 pub(super) mod recheck;
 pub(super) mod renewal;
 pub(super) mod watch;

@@ -6,7 +6,7 @@
 --   yes now metadata remaining
 --   no now found                    found is absent, other or foreign
 -- First write
---   HSET for the holder, which a full server rejects. Otherwise PEXPIRE, which it accepts.
+--   PEXPIRE, which a full server accepts. It has granted the hold, so it must not refuse the value.
 local name, owner, value = KEYS[1], ARGV[1], ARGV[2]
 
 --@include server_time try_has_field
@@ -17,5 +17,7 @@ if not holds then
   return failure or not_holder_reply(name, now)
 end
 
+--@include require_writable
+require_writable(name)
 redis.call('HSET', name, 'leader', 'o' .. owner .. ' ' .. value)
 return {'yes', now, redis.call('HGET', name, 'f') or '', redis.call('PTTL', name)}
