@@ -135,6 +135,7 @@ async fn batched_acquires_keep_counters_that_are_ahead_of_the_clock() {
 
 #[tokio::test]
 async fn tokens_rise_while_a_clock_that_was_set_back_catches_up() {
+    redis_only!("moves the server's clock");
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let lock = client(&server).await.lock("a").unwrap();
     let mut last = acquire_and_release(&lock).await;
@@ -149,6 +150,7 @@ async fn tokens_rise_while_a_clock_that_was_set_back_catches_up() {
 
 #[tokio::test]
 async fn tokens_rise_after_a_hold_that_outlasts_its_counter() {
+    redis_only!("moves the server's clock");
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let (mut admin, client) = (server.admin().await, client(&server).await);
     let mut ahead = Duration::ZERO;
@@ -192,6 +194,7 @@ async fn adopt_and_raise_exceed_the_token_of_the_hold_without_counter_or_clock()
 
 #[tokio::test]
 async fn a_quorum_member_whose_clock_is_behind_keeps_the_agreed_token() {
+    redis_only!("moves the server's clock");
     if skip_on(NOT_STANDALONE, "the members of a quorum are standalone servers") {
         return;
     }

@@ -130,6 +130,7 @@ async fn long_server_pause_serves_every_waiter() {
 /// The deadline of a hold comes from the reply to its claim, not from replies received while waiting.
 #[tokio::test]
 async fn server_clock_step_during_a_wait_does_not_extend_the_deadline() {
+    redis_only!("moves the server's clock");
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);
