@@ -61,6 +61,9 @@ enum Task {
         #[arg(default_value = "")]
         name: String,
     },
+    /// Lead an election until killed
+    #[command(hide = true)]
+    Lead { url: String },
     /// Run one benchmark in this process
     #[command(hide = true)]
     Measure {
@@ -86,6 +89,7 @@ fn main() -> ExitCode {
         }
         Some(Task::Page) => write(&Report::new(false)),
         Some(Task::Peers { name }) => run(peers::check(&name)),
+        Some(Task::Lead { url }) => run(figures::lead(&url)),
         Some(Task::Measure { benchmark, into, quick }) => measure(&benchmark, into, quick),
     };
     if let Err(failure) = result {

@@ -4,6 +4,7 @@ mod contention;
 mod crash;
 mod deployments;
 mod drivers;
+mod election;
 mod hand_over;
 mod held;
 mod kinds;
@@ -22,6 +23,7 @@ mod waiting;
 
 use std::pin::Pin;
 
+pub(crate) use self::election::lead;
 use crate::measure::{Failure, Results};
 
 type Run<'a> = Pin<Box<dyn Future<Output = Result<(), Failure>> + 'a>>;
@@ -48,7 +50,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 15] = [
+pub(crate) const BENCHMARKS: [Benchmark; 16] = [
     Benchmark::new("hand_over", 200, |results| Box::pin(hand_over::measure(results))),
     Benchmark::new("starvation", 100, |results| Box::pin(starvation::measure(results))),
     Benchmark::new("peers", 540, |results| Box::pin(peers::measure(results))).installing(),
@@ -62,6 +64,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 15] = [
     Benchmark::new("held", 170, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 120, |results| Box::pin(waiting::measure(results))),
     Benchmark::new("kinds", 30, |results| Box::pin(kinds::measure(results))),
+    Benchmark::new("election", 15, |results| Box::pin(election::measure(results))),
     Benchmark::new("quorum", 15, |results| Box::pin(quorum::measure(results))),
     Benchmark::new("deployments", 110, |results| Box::pin(deployments::measure(results))),
 ];
