@@ -8,7 +8,7 @@ use tracing::{debug, trace};
 use super::grant;
 use super::timers::{self, MIN_INTERVAL, RecheckPolicy};
 use crate::backend::api::{
-    Acquire, AcquireReply, BackendError, BackendErrorKind, Call, LastContact, Mode, Reply,
+    Acquire, AcquireReply, BackendError, BackendErrorKind, Call, LastContact, Mode, Reply, ShardStatus,
 };
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::context::Context;
@@ -36,6 +36,7 @@ pub(crate) struct AcquireCall {
     first_sent: Moment,
     /// The server process that will reply, or an earlier one whose grants have expired.
     run_id: Option<RunId>,
+    round_trip: Duration,
     was_queued: bool,
     last_contact: LastContact,
 }
@@ -52,8 +53,18 @@ impl AcquireCall {
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
         let (spec, was_queued) = (pending.spec.clone(), pending.queued);
         let liveness_interval = RecheckPolicy::of(context, &table, &spec.keys).liveness_interval();
-        let run_id = context.backend.status(&spec.keys).run_id;
-        Some(Self { owner, spec, mode, liveness_interval, first_sent, run_id, was_queued, last_contact })
+        let ShardStatus { run_id, round_trip, .. } = context.backend.status(&spec.keys);
+        Some(Self {
+            owner,
+            spec,
+            mode,
+            liveness_interval,
+            first_sent,
+            run_id,
+            round_trip,
+            was_queued,
+            last_contact,
+        })
     }
 
     pub(crate) fn send<'a>(&'a self, context: &'a Context) -> Call<'a, Reply<AcquireReply>> {
@@ -63,7 +74,7 @@ impl AcquireCall {
             share: spec.share,
             owner: self.owner,
             lease: spec.lease,
-            claim_lease: lease::claim_time_at(spec.lease, context.backend.status(&spec.keys).round_trip),
+            claim_lease: lease::claim_time_at(spec.lease, self.round_trip),
             mode: self.mode,
             max_recheck_delay: self.liveness_interval,
             max_waiters: spec.max_waiters,

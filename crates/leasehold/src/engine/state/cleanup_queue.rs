@@ -60,12 +60,20 @@ impl CleanupQueue {
     }
 
     pub(crate) fn release_started(&self) {
-        self.unfinished.send_modify(|count| *count += 1);
+        self.update_unfinished(|count| count + 1);
     }
 
     pub(crate) fn release_finished(&self) {
         // The count is already zero after `abandon`.
-        self.unfinished.send_modify(|count| *count = count.saturating_sub(1));
+        self.update_unfinished(|count| count.saturating_sub(1));
+    }
+
+    /// Notifies [`idle`](Self::idle) only at zero, because a notification takes several locks.
+    fn update_unfinished(&self, update: impl FnOnce(usize) -> usize) {
+        self.unfinished.send_if_modified(|count| {
+            *count = update(*count);
+            *count == 0
+        });
     }
 
     /// Stops waiting for the unfinished releases.

@@ -20,7 +20,8 @@ pub(crate) struct Args {
 impl Args {
     /// Starts a call whose first `keys` arguments are keys.
     pub(super) fn new(keys: usize) -> Self {
-        Self { buffer: String::with_capacity(512), ends: Vec::with_capacity(16) }.arg(keys as u64)
+        let (buffer, ends) = (String::with_capacity(384 + 32 * keys), Vec::with_capacity(12 + keys));
+        Self { buffer, ends }.arg(keys as u64)
     }
 
     pub(super) fn arg(mut self, arg: impl Arg) -> Self {

@@ -159,20 +159,20 @@ impl Encoder {
         args.arg(request.min_hold).args(last)
     }
 
-    /// The acquisitions must come before the releases in `ops`.
+    /// The acquisitions must come before the releases in `ops`, and all owners must belong to this client.
     pub(crate) fn batch(&self, ops: &[&BatchOp]) -> Args {
         let (acquires, releases) = ops.split_at(ops.partition_point(|op| op.acquire.is_some()));
-        let mut args = Args::new(4 * acquires.len() + 3 * releases.len());
-        for BatchOp { keys, .. } in acquires {
-            args = args.arg(keys.name()).args([keys.queue(), keys.waiters()]);
-        }
-        args = args
-            .args(releases.iter().flat_map(|op| [op.keys.queue(), op.keys.waiters()]))
+        let args = Args::new(4 * acquires.len() + 2 * releases.len());
+        let args = acquires
+            .iter()
+            .fold(args, |args, op| args.arg(op.keys.name()).arg(op.keys.queue()).arg(op.keys.waiters()))
+            .args(releases.iter().map(|op| op.keys.waiters()))
             .args(acquires.iter().map(|op| op.keys.fence()))
             .args(releases.iter().map(|op| op.keys.name()))
             .arg(&*self.fence_ttl)
             .arg(acquires.len() as u64)
-            .args(ops.iter().map(|op| op.owner));
+            .arg(self.client)
+            .arg(&*owner_numbers(ops.iter().map(|op| op.owner)));
         // The lease and holder info are sent once if all acquisitions share them.
         let uniform = acquires.iter().all(|op| op.acquire == acquires[0].acquire);
         let options = acquires.iter().filter_map(|op| op.acquire.as_ref());
@@ -256,14 +256,20 @@ pub(crate) fn claim(request: &Claim<'_>, one_key: bool) -> Args {
 /// The client ID is sent once, and so is the lease if all holds share it.
 pub(crate) fn renew(batch: &[Renew]) -> Args {
     let Some(first) = batch.first() else { return Args::new(0) };
-    let mut counts = String::new();
-    for hold in batch {
-        hold.owner.count.write(&mut counts);
-        counts.push(' ');
-    }
+    let numbers = owner_numbers(batch.iter().map(|hold| hold.owner));
     let leases = if batch.iter().all(|hold| hold.lease == first.lease) { &batch[..1] } else { batch };
     let args = Args::new(batch.len()).args(batch.iter().map(|hold| hold.keys.name()));
-    args.arg(first.owner.client).arg(&*counts).args(leases.iter().map(|hold| hold.lease))
+    args.arg(first.owner.client).arg(&*numbers).args(leases.iter().map(|hold| hold.lease))
+}
+
+/// Joins the numbers of one client's owners, because each argument costs the client and the server time.
+fn owner_numbers(owners: impl Iterator<Item = OwnerId>) -> String {
+    let mut numbers = String::new();
+    for owner in owners {
+        owner.count.write(&mut numbers);
+        numbers.push(' ');
+    }
+    numbers
 }
 
 pub(crate) fn inspect(keys: &Keys) -> Args {

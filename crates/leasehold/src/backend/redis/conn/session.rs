@@ -19,6 +19,8 @@ pub(crate) struct Session {
     pub(crate) client: Client,
     /// `None` if the server does not identify itself, which is typical of a proxy.
     pub(crate) identity: Option<Identity>,
+    /// Parsed from `identity` once, because every request compares it.
+    run_id: Option<RunId>,
     /// Cancelled when the connection has ended.
     pub(crate) ended: CancellationToken,
     /// Asks the supervisor to ping the server now.
@@ -38,6 +40,7 @@ impl Session {
     pub(crate) fn new(client: Client, identity: Option<Identity>) -> Self {
         Self {
             client,
+            run_id: identity.as_ref().and_then(Identity::run_id),
             identity,
             ended: CancellationToken::new(),
             probe: Notify::new(),
@@ -50,7 +53,7 @@ impl Session {
     }
 
     pub(crate) fn run_id(&self) -> Option<RunId> {
-        self.identity.as_ref().and_then(Identity::run_id)
+        self.run_id
     }
 
     pub(crate) fn last_reply(&self) -> Moment {

@@ -202,7 +202,7 @@ impl Backend for RedisNode {
         {
             let op =
                 BatchOp { keys: keys.clone(), owner, acquire: Some((lease, request.holder_info.to_owned())) };
-            if let Some(at) = Box::pin(batch::submit(state, link, op, timeout)).await? {
+            if let Some(at) = batch::submit(state, link, op, timeout).await? {
                 return Ok(reply::acquired_at(at, lease));
             }
         }
@@ -238,7 +238,7 @@ impl Backend for RedisNode {
             && batch::accepts(state, link, keys)
         {
             let op = BatchOp { keys: keys.clone(), owner, acquire: None };
-            if Box::pin(batch::submit(state, link, op, timeout)).await?.is_some() {
+            if batch::submit(state, link, op, timeout).await?.is_some() {
                 return Ok(Reply::new(ServerTime(0), ReleaseReply::RELEASED));
             }
         }

@@ -6,7 +6,6 @@
 //! sends the operation individually, and the lock is excluded from further batches.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -46,6 +45,8 @@ pub(super) async fn submit(state: &NodeState, link: Link, op: BatchOp, timeout: 
         ops.push(QueuedOp { op, timeout, result });
         if ops.len() == 1 {
             queue.not_empty.notify_one();
+        } else if ops.len() == queue.batch_size() {
+            queue.full.notify_one();
         }
     }
     let applied_at = tokio::time::timeout(state.adapt(timeout), &mut pending.receiver)
@@ -68,12 +69,14 @@ pub(super) async fn run(state: Arc<NodeState>, link: Link) {
             () = state.closed.cancelled() => break,
             Some(()) = calls.next(), if !calls.is_empty() => {}
             () = queue.not_empty.notified() => {
-                // Lets the tasks that are ready add their operations first.
-                tokio::task::yield_now().await;
+                // Lets the tasks that are ready add their operations first, until there are enough for a batch.
+                tokio::select! {
+                    biased;
+                    () = queue.full.notified() => {}
+                    () = tokio::task::yield_now() => {}
+                }
                 let mut ops = std::mem::take(&mut *queue.ops.lock()).into_iter();
-                // With several batches in flight, the server runs one while the client writes the next. The upper
-                // limit bounds the time for which a batch blocks the server.
-                let size = (queue.in_flight.load(Ordering::Relaxed) / 8).clamp(32, 128);
+                let size = queue.even_size(ops.len());
                 while ops.len() > 0 {
                     calls.push(send(&state, link, ops.by_ref().take(size).collect()));
                 }

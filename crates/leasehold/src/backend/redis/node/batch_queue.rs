@@ -14,6 +14,12 @@ use crate::base::Keys;
 /// An operation is batched only if at least this many others are in flight.
 pub(crate) const BATCH_THRESHOLD: usize = 8;
 
+/// Below this size, the fixed cost of a call outweighs the earlier start.
+const MIN_BATCH_SIZE: usize = 32;
+
+/// Bounds the time for which a batch blocks the server.
+const MAX_BATCH_SIZE: usize = 128;
+
 /// The server's time if the batch applied the operation, or `None` if it must be sent individually.
 pub(super) type BatchResult = Result<Option<ServerTime>>;
 
@@ -30,12 +36,27 @@ pub(super) struct BatchQueue {
     pub(super) ops: Mutex<Vec<QueuedOp>>,
     /// Notified when `ops` gets its first entry.
     pub(super) not_empty: Notify,
+    /// Notified when `ops` has enough entries for a batch.
+    pub(super) full: Notify,
     /// Held from the moment a batch's operations are selected until the batch is in fred's queue.
     pub(super) sending: Mutex<()>,
     pub(super) contended: ContendedLocks,
 }
 
 impl BatchQueue {
+    /// Returns the number of queued operations from which a batch is sent without waiting for more.
+    ///
+    /// With several batches in flight, the server runs one while the client prepares the next.
+    pub(super) fn batch_size(&self) -> usize {
+        (self.in_flight.load(Ordering::Relaxed) / 8).clamp(MIN_BATCH_SIZE, MAX_BATCH_SIZE)
+    }
+
+    /// Returns the size that divides `queued` operations into even batches, so that no small remainder needs a call.
+    pub(super) fn even_size(&self, queued: usize) -> usize {
+        let batches = (queued / self.batch_size()).max(1);
+        queued.div_ceil(batches.max(queued.div_ceil(MAX_BATCH_SIZE)))
+    }
+
     /// Counts an operation as in flight until the returned value is dropped.
     pub(super) fn start_op(&self) -> InFlight<'_> {
         InFlight {

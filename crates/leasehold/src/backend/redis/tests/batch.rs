@@ -251,6 +251,29 @@ async fn contended_lock_is_not_batched() {
     assert_eq!(calls_per_acquire(&mut client).await, 1, "not batched after a hand-over");
 }
 
+/// A batched release does not read the queue key.
+#[tokio::test]
+async fn queue_without_its_waiters_hash_does_not_block_the_lock() {
+    let server = TestServer::dedicated().await;
+    let mut admin = server.admin().await;
+    let (mut client, mut other) = (Client::new(&server).await, Client::new(&server).await);
+    let wanted = [keys(&server, "wanted")];
+    let (owner, _) = client.hold(&wanted[0]).await;
+    other.ensure_subscribed().await;
+    other.enqueue(&wanted[0]).await;
+    admin_call(&mut admin, &["DEL", &wanted[0].waiters().concat()]).await;
+
+    let mut all = fillers(&server, &mut client).await;
+    all.push((wanted[0].clone(), owner));
+    let released = join_all(all.iter().map(|one| release(&client, one))).await;
+    assert!(released.into_iter().all(|reply| matches!(reply.unwrap().body, ReleaseReply::Released { .. })));
+
+    let fillers = fillers(&server, &mut client).await;
+    let acquired = acquire_batched(&mut client, &fillers, &wanted).await;
+    assert!(matches!(acquired[0].1, Ok(Reply { body: AcquireReply::Held { .. }, .. })), "{acquired:?}");
+    assert_eq!(admin_call(&mut admin, &["EXISTS", &wanted[0].queue().concat()]).await.int(), 0);
+}
+
 #[tokio::test]
 async fn denied_key_fails_only_its_own_operation() {
     let server = TestServer::dedicated().await;

@@ -17,6 +17,17 @@ fn contended_locks_rarely_collide_with_others() {
     assert!(!locks.iter().any(|keys| contended.contains(keys)));
 }
 
+#[test]
+fn queued_operations_are_divided_into_even_bounded_batches() {
+    let queue = BatchQueue::default();
+    for (in_flight, queued, size) in
+        [(9, 1, 1), (64, 33, 33), (64, 64, 32), (1_024, 130, 65), (9_000, 1_280, 128)]
+    {
+        queue.in_flight.store(in_flight, Ordering::Relaxed);
+        assert_eq!(queue.even_size(queued), size, "{queued} of {in_flight}");
+    }
+}
+
 /// Another thread may have selected the acquisition without having queued it yet. A release would overtake it.
 #[test]
 fn cancelling_waits_until_the_current_batch_is_queued() {
