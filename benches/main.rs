@@ -1,4 +1,4 @@
-//! Benchmarks of leasehold against raw Redis calls and other lock libraries.
+//! Benchmarks of leasehold beside other lock libraries.
 //!
 //! `cargo run --release -p benches -- report` runs them all and writes `docs/benchmarks.md`, which explains
 //! the method. `cargo bench -p benches` prints the same tables and writes nothing.
@@ -16,10 +16,11 @@ use std::time::{Duration, Instant};
 use std::{env, io, thread};
 
 use clap::{Parser, Subcommand};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::timeout;
 
 use self::figures::{BENCHMARKS, Benchmark};
-use self::measure::{Failure, Results, Row, record_environment};
+use self::measure::{Failure, Results, describe_machine};
 use self::report::{Report, save};
 
 /// The interval between progress messages.
@@ -61,6 +62,9 @@ enum Task {
         #[arg(default_value = "")]
         name: String,
     },
+    /// Act as leasehold's driver
+    #[command(hide = true)]
+    Driver { name: String, url: String },
     /// Lead an election until killed
     #[command(hide = true)]
     Lead { url: String },
@@ -68,6 +72,9 @@ enum Task {
     #[command(hide = true)]
     Measure {
         benchmark: String,
+        /// When the run of all benchmarks began
+        #[arg(long)]
+        started: String,
         #[arg(long)]
         into: Option<PathBuf>,
         #[arg(long)]
@@ -89,8 +96,9 @@ fn main() -> ExitCode {
         }
         Some(Task::Page) => write(&Report::new(false)),
         Some(Task::Peers { name }) => run(peers::check(&name)),
+        Some(Task::Driver { name, url }) => run(peers::serve(&name, &url)),
         Some(Task::Lead { url }) => run(figures::lead(&url)),
-        Some(Task::Measure { benchmark, into, quick }) => measure(&benchmark, into, quick),
+        Some(Task::Measure { benchmark, started, into, quick }) => measure(&benchmark, started, into, quick),
     };
     if let Err(failure) = result {
         eprintln!("{failure}");
@@ -120,6 +128,7 @@ fn run_all(
     }
     let mut remaining: u32 = benchmarks.iter().map(|benchmark| benchmark.seconds).sum();
     let mut failed = Vec::new();
+    let started = String::from_utf8(Command::new("date").args(["-u", "+%F %R"]).output()?.stdout)?;
     for benchmark in benchmarks {
         if !quick {
             eprintln!(
@@ -131,7 +140,7 @@ fn run_all(
         }
         remaining -= benchmark.seconds;
         let mut child = Command::new(env::current_exe()?);
-        child.args(["measure", benchmark.name]);
+        child.args(["measure", benchmark.name, "--started", started.trim()]);
         if let Some(report) = report {
             child.arg("--into").arg(report.results_path(benchmark.name));
         }
@@ -170,25 +179,28 @@ fn run_with_progress(child: &mut Command, benchmark: &Benchmark, quick: bool) ->
     })
 }
 
-fn measure(name: &str, into: Option<PathBuf>, quick: bool) -> Result<(), Failure> {
+fn measure(name: &str, started: String, into: Option<PathBuf>, quick: bool) -> Result<(), Failure> {
     let benchmark = BENCHMARKS.iter().find(|benchmark| benchmark.name == name).ok_or("no such benchmark")?;
-    let mut results = Results { quick, ..Results::default() };
-    record_environment(&mut results);
+    let mut results = Results { started, machine: describe_machine(), quick, ..Results::default() };
+    // Some libraries open a connection per task, and the delayed link needs two sockets for each.
+    setrlimit(
+        Resource::Nofile,
+        Rlimit { current: getrlimit(Resource::Nofile).maximum, ..getrlimit(Resource::Nofile) },
+    )?;
     if benchmark.installs {
-        // Install before timing starts, and before this process is pinned to one core.
+        // Install before the benchmark's timeout starts.
         run(async {
             peers::install().await;
             Ok(())
         })?;
     }
-    println!("\n{}", Row::header());
     let started = Instant::now();
     // The testkit reports errors by panicking.
     let result = catch_unwind(AssertUnwindSafe(|| run(measure_with_timeout(benchmark, &mut results))));
     let result = result.unwrap_or_else(|_| Err("the benchmark panicked".into()));
     results.seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
     if let Err(reason) = &result {
-        results.missing("the remaining rows", reason);
+        results.missing(&format!("the rest of `{name}`"), reason);
     }
     into.map_or(Ok(()), |file| save(&results, &file)).and(result)
 }
@@ -201,7 +213,7 @@ async fn measure_with_timeout(benchmark: &Benchmark, results: &mut Results) -> R
 }
 
 fn run<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
+    tokio::runtime::Runtime::new()?.block_on(work)
 }
 
 fn write(report: &Report) -> Result<(), Failure> {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold_testkit::Server;
 
-use super::drivers::{CORE, available, lock, records, remaining, rounds};
-use crate::measure::{Failure, Plot, Results, Scale, Shape, Spread, Target, start_server};
+use super::drivers::{lock, records, remaining, rounds};
+use crate::measure::{Failure, Results, start_server};
 use crate::peers::{Driver, LEASEHOLD, Peer, now};
 
 const LEASE: Duration = Duration::from_secs(2);
@@ -22,11 +22,15 @@ struct Successor {
     failed: Option<Failure>,
 }
 
-pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+/// Returns the name and the takeover delays in ms of each library.
+pub(super) async fn measure(
+    peers: &[Peer],
+    results: &mut Results,
+) -> Result<Vec<(String, Vec<f64>)>, Failure> {
     let mut successors = Vec::new();
-    for peer in available(results).await {
+    for &peer in peers {
         let server = start_server(results).await;
-        match peer.start(&server.admin_url(), CORE).await {
+        match peer.start(&server.admin_url()).await {
             Ok(waiter) => {
                 successors.push(Successor { peer, server, waiter, delays: Vec::new(), failed: None });
             }
@@ -42,41 +46,20 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
             .filter(|successor| successor.failed.is_none() && round < rounds(successor.peer, results))
         {
             // Start all holders before any timing begins, because starting a process would delay the others.
-            let holder = successor.peer.connect(&successor.server.admin_url(), CORE).await;
+            let holder = successor.peer.connect(&successor.server.admin_url()).await;
             crashes.push(successor.run_round(holder, kill_after));
         }
         join_all(crashes).await;
     }
 
-    results.line(["library", "takeover delay", "range (ms)"].map(str::to_owned));
-    let mut bars = Vec::new();
-    for Successor { peer, waiter, delays, failed, .. } in successors {
+    let mut all = Vec::new();
+    for Successor { peer, delays, failed, .. } in successors {
         if let Some(reason) = failed {
             results.missing(peer.name, reason);
         }
-        if delays.is_empty() {
-            continue;
-        }
-        let name = format!("{} {}", peer.name, waiter.version());
-        let delays = Spread::of(delays);
-        let range = format!("{:.1} to {:.1}", delays.min, delays.max);
-        results.line([name.clone(), format!("{:.1} ms", delays.median), range.clone()]);
-        if peer.name == LEASEHOLD.name {
-            let label = "takeover delay after the lease expires";
-            results.row(label, delays.median, " ms", Target::AtMost(20.0, ""), &range);
-        }
-        bars.push((name, delays));
+        all.push((peer.name.to_owned(), delays));
     }
-    bars.sort_by(|(_, one), (_, other)| one.median.total_cmp(&other.median));
-    results.plots.push(Plot {
-        name: "crash".into(),
-        title: "Takeover delay after a killed holder's lease expires".into(),
-        values: "ms".into(),
-        scale: Scale::Log,
-        reference_lines: vec![("target".into(), 20.0)],
-        shape: Shape::Bars(bars),
-    });
-    Ok(())
+    Ok(all)
 }
 
 impl Successor {

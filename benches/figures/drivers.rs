@@ -2,38 +2,10 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use leasehold_testkit::{Admin, keys};
 
 use crate::measure::{Failure, Results};
-use crate::peers::{Driver, LEASEHOLD, Peer, Turn, now, peers};
-
-/// The core for the drivers. The servers run on core 0.
-pub(super) const CORE: usize = 1;
-
-/// Two driver processes of one library, each with four contending tasks.
-pub(super) struct DriverPair(Vec<Driver>);
-
-impl DriverPair {
-    pub(super) const TASKS: u32 = 4;
-    /// The total number of tasks.
-    pub(super) const WAITERS: usize = 8;
-
-    pub(super) async fn start(peer: Peer, url: &str) -> Result<Self, Failure> {
-        Ok(Self(vec![peer.start(url, CORE).await?, peer.start(url, CORE).await?]))
-    }
-
-    pub(super) fn first(&mut self) -> &mut Driver {
-        &mut self.0[0]
-    }
-
-    /// Makes all tasks take turns holding one lock for `duration`.
-    pub(super) async fn turns(&mut self, hold: Duration, duration: Duration) -> Result<Vec<Turn>, Failure> {
-        let until = now() + u64::try_from(duration.as_nanos())?;
-        let turns = self.0.iter_mut().map(|driver| driver.turns("turns", Self::TASKS, hold, until));
-        Ok(try_join_all(turns).await?.concat())
-    }
-}
+use crate::peers::{LEASEHOLD, Peer, peers};
 
 /// Returns the libraries that could be installed, including this one, and records the others as missing.
 pub(super) async fn available(results: &mut Results) -> Vec<Peer> {

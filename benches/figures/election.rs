@@ -9,7 +9,7 @@ use leasehold_testkit::Server;
 use tokio::process::Command;
 use tokio::time::sleep;
 
-use crate::measure::{Failure, Ratio, Results, Spread, Target, median, start_server};
+use crate::measure::{Failure, Results, Target, median, start_server};
 
 const ROUNDS: usize = 15;
 const HAND_OVERS: usize = 20;
@@ -18,7 +18,7 @@ const LEASE: Duration = Duration::from_secs(1);
 /// Long enough for the next candidate to join the queue.
 const HOLD: Duration = Duration::from_millis(5);
 
-const VALUE_CAUSE: &str = "the new leader stores its value before it starts, which is one more round trip";
+const VALUE_CAUSE: &str = "The leader stores its value before it starts, which is one more round trip.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
@@ -26,33 +26,31 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let clients = [Client::connect(&url).await?, Client::connect(&url).await?];
     let locks = [clients[0].lock("lock")?, clients[1].lock("lock")?];
     let elections = [clients[0].election("election")?, clients[1].election("election")?];
-    let mut ratio = Ratio::default();
+    let (mut hand_overs, mut resignations) = (Vec::new(), Vec::new());
     for _ in 0..results.rounds(ROUNDS) {
         let lock = gap(async |side| locks[side].acquire().await, async |guard| guard.release().await);
-        let lock = lock.await?;
+        hand_overs.push(lock.await?);
         let campaign = async |side: usize| elections[side].campaign("10.0.0.7:8080").await;
-        ratio.record(gap(campaign, async |leadership| leadership.resign().await).await?, lock);
+        resignations.push(gap(campaign, async |leadership| leadership.resign().await).await?);
     }
-    ratio.report(
-        results,
-        "New leader after `resign`, vs a lock's hand-over",
-        Target::AtMost(1.5, VALUE_CAUSE),
-    );
+    let (hand_over, resignation) = (median(&hand_overs), median(&resignations));
+    let label = format!("New leader after `resign` ({:.2} ms), vs a lock's hand-over", resignation * 1e3);
+    results.target(&label, resignation / hand_over, "×", Target::AtMost(1.5), VALUE_CAUSE);
 
     let mut delays = Vec::new();
     for _ in 0..results.rounds(CRASHES) {
         delays.push(delay_after_crash(&server, &elections[0]).await?.as_secs_f64() * 1e3);
     }
     let label = "New leader after `kill -9`, past the end of the lease";
-    results.row(label, Spread::of(delays).median, " ms", Target::AtMost(20.0, ""), "");
+    results.target(label, median(&delays), " ms", Target::AtMost(20.0), "");
     Ok(())
 }
 
-/// Returns the median time from the start of `leave` until the other side's `enter` returns.
+/// Returns the median time in seconds from the start of `leave` until the other side's `enter` returns.
 async fn gap<G, O>(
     enter: impl AsyncFn(usize) -> Result<G, leasehold::Error>,
     leave: impl AsyncFn(G) -> Result<O, leasehold::Error>,
-) -> Result<Duration, Failure> {
+) -> Result<f64, Failure> {
     let (mut current, mut gaps) = (enter(0).await?, Vec::new());
     for turn in 1..=HAND_OVERS {
         let entering = async { enter(turn % 2).await.map(|next| (next, Instant::now())) };
@@ -62,7 +60,7 @@ async fn gap<G, O>(
             leave(current).await.map(|_| started)
         };
         let ((next, entered), left) = tokio::try_join!(entering, leaving)?;
-        gaps.push(entered - left);
+        gaps.push((entered - left).as_secs_f64());
         current = next;
     }
     leave(current).await?;

@@ -1,73 +1,49 @@
-//! The baseline for a hand-over: the latency of one message published by a script. Each sample follows the
-//! same idle time as a hand-over, because an idle machine responds more slowly.
+//! The lower limit for a hand-over: the latency of one message that a script publishes.
 
 use std::time::{Duration, Instant};
 
-use fred::clients::Client as FredClient;
-use fred::interfaces::{EventInterface, PubsubInterface};
-use leasehold_testkit::Server;
+use fred::clients::Client;
+use fred::interfaces::{ClientLike, EventInterface, LuaInterface, PubsubInterface};
+use fred::types::Builder;
+use fred::types::config::Config;
 
-use super::contention::pause;
-use crate::measure::{Call, Failure, median, raw_client, subscriber};
+use crate::measure::Failure;
+use crate::peers::Timer;
 
-/// A publisher and a subscriber.
-pub(super) struct MessageBaseline {
-    sender: FredClient,
-    receiver: FredClient,
-    /// A script that only publishes.
-    publish: Call,
-    /// A script that only extends an expiry.
-    extend: Call,
+const MESSAGES: usize = 500;
+
+/// Returns the time in seconds from each script call until its message arrives. Each follows `idle`, as a release
+/// follows its hold, because an idle machine responds more slowly.
+pub(super) async fn latencies(url: &str, idle: Duration) -> Result<Vec<f64>, Failure> {
+    let (sender, receiver) = (raw_client(url).await?, raw_client(url).await?);
+    receiver.subscribe("baseline").await?;
+    // `subscribe` returns before the server has confirmed it.
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    let script: String = sender.script_load("return redis.call('PUBLISH', 'baseline', ARGV[1])").await?;
+    let measure = async move {
+        let (mut messages, mut timer, mut latencies) = (receiver.message_rx(), Timer::new()?, Vec::new());
+        for _ in 0..MESSAGES {
+            timer.sleep(idle).await?;
+            // The payload has the size of a grant.
+            let (publish, sent) =
+                (sender.evalsha::<i64, _, _, _>(&script, (), "g".repeat(120)), Instant::now());
+            let (published, latency) =
+                tokio::join!(publish, async { messages.recv().await.map(|_| sent.elapsed()) });
+            published?;
+            latencies.push(latency?.as_secs_f64());
+        }
+        sender.quit().await?;
+        receiver.quit().await?;
+        Ok(latencies)
+    };
+    tokio::spawn(measure).await?
 }
 
-impl MessageBaseline {
-    pub(super) async fn new(server: &Server) -> Result<Self, Failure> {
-        let channel = format!("{}push:floor", server.prefix());
-        let receiver = subscriber(server).await?;
-        receiver.subscribe(channel.as_str()).await?;
-        let mut admin = server.admin().await;
-        let key = format!("{}floor", server.prefix());
-        admin.call(&["SET", &key, "held"]).await;
-        let mut script = async |command: String, argument: String| {
-            let text = format!("return redis.call({command}, ARGV[1])");
-            let sha = admin.call(&["SCRIPT", "LOAD", &text]).await.text();
-            Call::new([sha, "1".into(), key.clone(), argument])
-        };
-        // The payload has the size of a grant message.
-        let publish = script(format!("'PUBLISH', '{channel}'"), "g".repeat(120)).await;
-        let extend = script("'PEXPIRE', KEYS[1]".into(), "30000".into()).await;
-        Ok(Self { sender: raw_client(server).await?, receiver, publish, extend })
-    }
-
-    /// Returns the median time from sending the script until its message arrives.
-    pub(super) async fn message_only(&self, idle: Duration, times: usize) -> Result<Duration, Failure> {
-        self.measure(idle, times, async || Ok(())).await
-    }
-
-    /// Like `message_only`, plus the round trip of one more script.
-    pub(super) async fn message_and_script(&self, idle: Duration, times: usize) -> Result<Duration, Failure> {
-        self.measure(idle, times, async || self.extend.send(&self.sender).await.map(drop)).await
-    }
-
-    async fn measure(
-        &self,
-        idle: Duration,
-        times: usize,
-        then: impl AsyncFn() -> Result<(), Failure>,
-    ) -> Result<Duration, Failure> {
-        let mut messages = self.receiver.message_rx();
-        let mut baselines = Vec::with_capacity(times);
-        for _ in 0..times {
-            pause(idle).await;
-            let started = Instant::now();
-            let (published, received) = tokio::join!(self.publish.send(&self.sender), async {
-                messages.recv().await?;
-                then().await?;
-                Ok::<_, Failure>(started.elapsed())
-            });
-            published?;
-            baselines.push(received?);
-        }
-        Ok(median(&baselines))
-    }
+/// Connects a client of fred, the Redis client that the library uses.
+pub(super) async fn raw_client(url: &str) -> Result<Client, Failure> {
+    let client = Builder::from_config(Config::from_url(url)?)
+        .with_connection_config(|connection| connection.tcp.nodelay = Some(true))
+        .build()?;
+    client.init().await?;
+    Ok(client)
 }

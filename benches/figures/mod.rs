@@ -1,24 +1,19 @@
 //! The benchmarks. Each one has a file with its measurements, targets and the known causes of misses.
 
-mod contention;
+mod capacity;
+mod cluster;
+mod costs;
 mod crash;
-mod deployments;
 mod drivers;
 mod election;
-mod hand_over;
+mod failover;
+mod failures;
 mod held;
-mod kinds;
 mod loss;
 mod message;
 mod peers;
 mod probe;
-mod quorum;
-mod release;
-mod server_time;
-mod startup;
-mod starvation;
-mod token;
-mod uncontended;
+mod suite;
 mod waiting;
 
 use std::pin::Pin;
@@ -50,21 +45,15 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 16] = [
-    Benchmark::new("hand_over", 200, |results| Box::pin(hand_over::measure(results))),
-    Benchmark::new("starvation", 100, |results| Box::pin(starvation::measure(results))),
-    Benchmark::new("peers", 540, |results| Box::pin(peers::measure(results))).installing(),
-    Benchmark::new("crash", 70, |results| Box::pin(crash::measure(results))).installing(),
-    Benchmark::new("loss", 70, |results| Box::pin(loss::measure(results))).installing(),
-    Benchmark::new("uncontended", 120, |results| Box::pin(uncontended::measure(results))),
-    Benchmark::new("release", 240, |results| Box::pin(release::measure(results))),
-    Benchmark::new("server_time", 90, |results| Box::pin(server_time::measure(results))),
-    Benchmark::new("token", 10, |results| Box::pin(token::measure(results))),
-    Benchmark::new("startup", 5, |results| Box::pin(startup::measure(results))),
-    Benchmark::new("held", 170, |results| Box::pin(held::measure(results))),
-    Benchmark::new("waiting", 120, |results| Box::pin(waiting::measure(results))),
-    Benchmark::new("kinds", 30, |results| Box::pin(kinds::measure(results))),
+pub(crate) const BENCHMARKS: [Benchmark; 10] = [
+    Benchmark::new("peers_delayed", 280, |results| Box::pin(peers::delayed(results))).installing(),
+    Benchmark::new("peers_loopback", 260, |results| Box::pin(peers::loopback(results))).installing(),
+    Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
+    Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
+    Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
+    Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
+    Benchmark::new("capacity", 30, |results| Box::pin(capacity::measure(results))),
+    Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
+    Benchmark::new("failover", 30, |results| Box::pin(failover::measure(results))),
     Benchmark::new("election", 15, |results| Box::pin(election::measure(results))),
-    Benchmark::new("quorum", 15, |results| Box::pin(quorum::measure(results))),
-    Benchmark::new("deployments", 110, |results| Box::pin(deployments::measure(results))),
 ];

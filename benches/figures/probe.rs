@@ -1,70 +1,85 @@
-//! Measures an acquire and release on a loaded client, relative to an empty script. The ratio cancels out the
-//! machine's speed and shows whether the cost grows with the load.
+//! Times the acquire and release of one free lock, to show whether other locks or waiters slow it down.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use fred::clients::Client as FredClient;
+use fred::interfaces::ClientLike;
 use leasehold::Lock;
 use leasehold_testkit::Server;
 
-use crate::measure::{Call, Failure, Ratio, Results, Target, raw_client};
+use super::message::raw_client;
+use crate::measure::{Failure, Results, format_number, median};
 
-const ROUNDS: usize = 7;
-const PAIRS: u32 = 500;
+const ROUNDS: usize = 15;
+const PAIRS: usize = 200;
 
-/// An extra lock and the empty script that it is compared with.
+/// Returns the time in seconds of each of `count` pairs, which run in a task of the runtime.
+pub(super) async fn time_pairs(lock: &Lock, count: usize) -> Result<Vec<f64>, Failure> {
+    let lock = lock.clone();
+    time_each(count, move || {
+        let lock = lock.clone();
+        async move { Ok(lock.acquire().await?.release().await.map(drop)?) }
+    })
+    .await
+}
+
+/// Returns the time in seconds of each of `count` operations, which run in a task of the runtime.
+pub(super) async fn time_each<F>(
+    count: usize,
+    operation: impl Fn() -> F + Send + 'static,
+) -> Result<Vec<f64>, Failure>
+where
+    F: Future<Output = Result<(), Failure>> + Send,
+{
+    let measure = async move {
+        let mut times = Vec::with_capacity(count);
+        for _ in 0..count {
+            let started = Instant::now();
+            operation().await?;
+            times.push(started.elapsed().as_secs_f64());
+        }
+        Ok(times)
+    };
+    tokio::spawn(measure).await?
+}
+
+/// An extra lock, and a connection for the `PING` that it is compared with.
 pub(super) struct LatencyProbe {
     lock: Lock,
     fred: FredClient,
-    empty_script: Call,
 }
 
 impl LatencyProbe {
     pub(super) async fn new(server: &Server, lock: Lock) -> Result<Self, Failure> {
-        let sha = server.admin().await.call(&["SCRIPT", "LOAD", "return 1"]).await.text();
-        let empty_script = Call::new([sha, "1".into(), format!("{}nothing", server.prefix())]);
-        Ok(Self { lock, fred: raw_client(server).await?, empty_script })
+        Ok(Self { lock, fred: raw_client(&server.admin_url()).await? })
     }
 
-    /// Returns the time of an acquire and release as a multiple of the empty script's.
-    pub(super) async fn cost(&self, results: &Results) -> Result<f64, Failure> {
-        let mut ratio = Ratio::default();
-        for round in 0..=results.rounds(ROUNDS) {
-            let started = Instant::now();
-            for _ in 0..PAIRS {
-                let _ =
-                    self.lock.try_acquire().await?.acquired().ok_or("the lock is busy")?.release().await?;
-            }
-            let elapsed = started.elapsed();
-            let started = Instant::now();
-            for _ in 0..PAIRS {
-                self.empty_script.send(&self.fred).await?;
-            }
-            // Round 0 is a warm-up.
-            if round > 0 {
-                ratio.record(elapsed, started.elapsed());
-            }
+    /// Returns the median time of a pair in seconds, and as a multiple of a `PING`. The multiple cancels out the
+    /// machine's speed, which changes from one minute to the next.
+    pub(super) async fn cost(&self) -> Result<(f64, f64), Failure> {
+        let (mut times, mut ratios) = (Vec::new(), Vec::new());
+        for _ in 0..ROUNDS {
+            let (time, fred) = (median(&time_pairs(&self.lock, PAIRS).await?), self.fred.clone());
+            let ping = move || {
+                let fred = fred.clone();
+                async move { Ok(fred.ping::<()>(None).await?) }
+            };
+            ratios.push(time / median(&time_each(PAIRS, ping).await?));
+            times.push(time);
         }
-        Ok(ratio.times().median)
+        Ok((median(&times), median(&ratios)))
     }
 }
 
-/// Reports the cost at each load relative to the cost at the first one.
-pub(super) fn report_growth(results: &mut Results, unit: &str, costs: &[(u32, f64)]) {
-    let Some((first_count, first)) = costs.first().copied() else { return };
-    for (count, cost) in costs.iter().skip(1) {
-        let label = format!("acquire and release with {count} {unit} vs {first_count}");
-        let notes = format!("{cost:.2}× and {first:.2}× the time of an empty script");
-        results.row(&label, cost / first, "×", Target::AtMost(1.2, ""), &notes);
-    }
+/// Returns the numbers of locks or waiters to measure, each with its label.
+pub(super) fn counts(results: &Results) -> impl Iterator<Item = (u32, String)> + use<> {
+    let counts: &[u32] = if results.quick { &[1_000, 3_000] } else { &[10_000, 100_000, 1_000_000] };
+    counts.iter().map(|&count| (count, format_number(count.into())))
 }
 
-/// Returns the numbers of locks or waiters to measure.
-pub(super) fn counts(results: &Results) -> &'static [u32] {
-    if results.quick { &[1_000, 3_000] } else { &[1_000, 10_000, 100_000] }
-}
-
-/// Returns the lease for the background locks. A quick run shortens it, and with it the renewal interval.
-pub(super) fn lease(results: &Results, lease: Duration) -> Duration {
-    if results.quick { lease / 10 } else { lease }
+/// Returns the largest value as a multiple of the first.
+pub(super) fn growth(values: impl IntoIterator<Item = f64>) -> f64 {
+    let mut values = values.into_iter();
+    let first = values.next().unwrap_or(f64::NAN);
+    values.fold(f64::NAN, f64::max) / first
 }

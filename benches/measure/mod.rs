@@ -1,22 +1,19 @@
-//! Measurement tools shared by the benchmarks: core pinning, baselines, statistics and result tables.
-//!
-//! A benchmark and its baseline alternate within one run, so changes in the machine's speed affect both and
-//! cancel out of their ratio.
+//! Measurement tools shared by the benchmarks: a delayed link, statistics and results.
 
-mod baseline;
 mod counts;
 mod failure;
+mod link;
 mod machine;
-mod ratio;
 mod results;
 mod stats;
+mod table;
 mod turns;
 
-pub(crate) use baseline::{Call, PrebuiltCall, raw_client, record_calls, simple_lock, subscriber};
-pub(crate) use counts::{Counts, count_traffic, info};
-pub(crate) use failure::Failure;
-pub(crate) use machine::{cpu_percent, record_environment, resident_kib, start_pinned, start_server};
-pub(crate) use ratio::Ratio;
-pub(crate) use results::{Plot, Results, Row, Scale, Series, Shape, Target};
-pub(crate) use stats::{Spread, median};
-pub(crate) use turns::{gaps, longest_wait_ratio, waits};
+pub(crate) use counts::info;
+pub(crate) use failure::{Failure, NO_BINARY};
+pub(crate) use link::DelayedLink;
+pub(crate) use machine::{cpu_time, describe_machine, resident_bytes, start_server};
+pub(crate) use results::{Plot, Results, Scale, Target};
+pub(crate) use stats::{Spread, float, median, percentile};
+pub(crate) use table::{Better, Cell, Table, format_number};
+pub(crate) use turns::Contention;

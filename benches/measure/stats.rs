@@ -1,7 +1,5 @@
 //! Summary statistics.
 
-use std::time::Duration;
-
 use serde::{Deserialize, Serialize};
 
 /// The minimum, median and maximum of some values.
@@ -15,17 +13,23 @@ pub(crate) struct Spread {
 impl Spread {
     /// Summarises the finite values, since JSON cannot store the others. If there are none, all fields are NaN.
     pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Self {
-        let mut values: Vec<f64> = values.into_iter().filter(|value| value.is_finite()).collect();
-        values.sort_by(f64::total_cmp);
-        let nth = |index: usize| values.get(index).copied().unwrap_or(f64::NAN);
-        Self { min: nth(0), median: nth(values.len() / 2), max: nth(values.len().saturating_sub(1)) }
+        let values: Vec<f64> = values.into_iter().collect();
+        Self { min: percentile(&values, 0), median: median(&values), max: percentile(&values, 100) }
     }
 }
 
-/// Returns the median, or zero for an empty slice.
-#[must_use]
-pub(crate) fn median(durations: &[Duration]) -> Duration {
-    let mut durations = durations.to_vec();
-    durations.sort_unstable();
-    durations.get(durations.len() / 2).copied().unwrap_or_default()
+/// Returns a percentile of the finite values, or NaN if there are none.
+pub(crate) fn percentile(values: &[f64], percent: usize) -> f64 {
+    let mut values: Vec<f64> = values.iter().copied().filter(|value| value.is_finite()).collect();
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() * percent / 100).or(values.last()).copied().unwrap_or(f64::NAN)
+}
+
+pub(crate) fn median(values: &[f64]) -> f64 {
+    percentile(values, 50)
+}
+
+/// Converts a count, which is far below the range in which `f64` loses digits.
+pub(crate) fn float(count: usize) -> f64 {
+    f64::from(u32::try_from(count).unwrap_or(u32::MAX))
 }

@@ -1,14 +1,12 @@
 //! Runs each driver command once, to check a new peer or a new version of one.
 
-use std::error::Error;
 use std::time::Duration;
 
 use leasehold_testkit::{Admin, Server};
 
-use super::driver::{Driver, Turn, now};
+use super::driver::{Driver, Turn};
 use super::libraries::{Peer, peers};
-
-type Failure = Box<dyn Error + Send + Sync>;
+use super::protocol::{Failure, now};
 
 const LEASE: Duration = Duration::from_secs(3);
 
@@ -35,13 +33,14 @@ pub(crate) async fn check(filter: &str) -> Result<(), Failure> {
 }
 
 async fn exercise(peer: &Peer, url: &str, admin: &mut Admin) -> Result<String, Failure> {
-    let (mut one, mut other) = (peer.start(url, 0).await?, peer.start(url, 0).await?);
+    let (mut one, mut other) = (peer.start(url).await?, peer.start(url).await?);
     let pair = one.pairs("check-pairs", 64, 1_000).await? / 1_000;
 
     let (hold, until) = (Duration::from_millis(5), now() + 2_000_000_000);
     let turns = async |driver: &mut Driver| driver.turns("check-turns", 4, hold, until).await;
     let (mut turns, other_turns) = tokio::try_join!(turns(&mut one), turns(&mut other))?;
     turns.extend(other_turns);
+    turns.retain(|turn| turn.acquired < until);
     turns.sort_unstable_by_key(|turn: &Turn| turn.acquired);
     if turns.windows(2).any(|pair| pair[1].acquired < pair[0].releasing) {
         return Err("two tasks held the lock at the same time".into());

@@ -1,18 +1,16 @@
 //! Controls a driver process. Every command has a timeout, after which the driver is killed.
 
-use std::error::Error;
+use std::env;
 use std::fs::File;
 use std::process::Stdio;
 use std::time::Duration;
 
-use rustix::time::{ClockId, clock_gettime};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
 use super::libraries::Peer;
-
-type Failure = Box<dyn Error + Send + Sync>;
+use super::protocol::{Failure, now};
 
 /// The time allowed beyond a command's own duration. It is twice the longest lease that a waiter may wait
 /// for.
@@ -25,12 +23,6 @@ pub(crate) struct Turn {
     pub(crate) acquired: u64,
     /// Just before the release was sent.
     pub(crate) releasing: u64,
-}
-
-/// Returns `CLOCK_MONOTONIC` in nanoseconds.
-pub(crate) fn now() -> u64 {
-    let now = clock_gettime(ClockId::Monotonic);
-    now.tv_sec.unsigned_abs() * 1_000_000_000 + now.tv_nsec.unsigned_abs()
 }
 
 /// A process that runs one client of a library. It is killed when this is dropped.
@@ -46,22 +38,27 @@ pub(crate) struct Driver {
 }
 
 impl Peer {
-    /// Starts a driver pinned to `core`, connects it to `url` and warms it up. Call
+    /// Starts a driver, connects it to `url` and warms it up. Call
     /// [`prepare`](Self::prepare) first.
-    pub(crate) async fn start(&self, url: &str, core: usize) -> Result<Driver, Failure> {
-        let mut driver = self.connect(url, core).await?;
+    pub(crate) async fn start(&self, url: &str) -> Result<Driver, Failure> {
+        let mut driver = self.connect(url).await?;
         driver.pairs("warming", 16, self.language.warm_up_pairs).await?;
         Ok(driver)
     }
 
     /// Like [`start`](Self::start) without the warm-up, for a driver whose speed is not measured.
-    pub(crate) async fn connect(&self, url: &str, core: usize) -> Result<Driver, Failure> {
+    pub(crate) async fn connect(&self, url: &str) -> Result<Driver, Failure> {
         let dir = self.language.build_dir();
         let driver = self.language.driver.replace("PEER", self.name);
         let log = File::create(dir.join(format!("{}.log", self.name)))?;
-        let mut process = Command::new("taskset")
-            .args(["--cpu-list", &core.to_string()])
-            .args(driver.split(' '))
+        let mut arguments = driver.split(' ');
+        let program = match arguments.next().ok_or("no driver")? {
+            "SELF" => env::current_exe()?,
+            relative if relative.contains('/') => dir.join(relative),
+            program => program.into(),
+        };
+        let mut process = Command::new(program)
+            .args(arguments)
             .args([self.name, url])
             .current_dir(dir)
             .stdin(Stdio::piped())
@@ -91,7 +88,7 @@ impl Driver {
         Ok(Duration::from_nanos(self.expect_reply("pairs", TIMEOUT).await?.parse()?))
     }
 
-    /// Makes `tasks` tasks take turns holding one lock until the time `until`. There is no separate warm-up.
+    /// Makes `tasks` tasks take turns holding one lock until the time `until`. Each task's last turn may begin later.
     pub(crate) async fn turns(
         &mut self,
         lock: &str,

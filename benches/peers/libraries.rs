@@ -12,13 +12,23 @@ use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 /// This library, which runs behind the same kind of driver as the others.
-pub(crate) static LEASEHOLD: Peer = Peer { name: "leasehold", language: &RUST };
+pub(crate) static LEASEHOLD: Peer = Peer { name: "leasehold", language: &OWN };
 
-static LANGUAGES: [&Language; 5] = [&RUST, &PYTHON, &JAVASCRIPT, &JAVA, &GO];
+static LANGUAGES: [&Language; 6] = [&OWN, &RUST, &PYTHON, &JAVASCRIPT, &JAVA, &GO];
+
+static OWN: Language = Language {
+    name: "Rust",
+    peers: &["leasehold"],
+    dir: "cargo",
+    steps: &[],
+    driver: "SELF driver",
+    warm_up_pairs: 2_000,
+    prepared: OnceCell::const_new(),
+};
 
 static RUST: Language = Language {
     name: "Rust",
-    peers: &["leasehold", "rslock", "rlock", "distkit", "async-redis-lock"],
+    peers: &["rslock", "rlock", "distkit", "async-redis-lock"],
     dir: "cargo",
     steps: &["cargo build --release --quiet --target-dir target"],
     driver: "target/release/peers",
@@ -82,7 +92,7 @@ pub(crate) struct Language {
     /// The source directory in `benches/peers`. It is copied below `target/` and built there.
     dir: &'static str,
     steps: &'static [&'static str],
-    /// The driver's command line. `PEER` is replaced by the library's name.
+    /// The driver's command line. `PEER` is replaced by the library's name, and `SELF` by this program.
     pub(super) driver: &'static str,
     /// How many times a driver acquires and releases a lock before measurement starts.
     pub(super) warm_up_pairs: u32,
@@ -119,6 +129,9 @@ impl Language {
     async fn prepare(&self) -> Result<(), String> {
         let dir = self.build_dir();
         fs::create_dir_all(&dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
+        if self.steps.is_empty() {
+            return Ok(());
+        }
         // `--archive` preserves modification times, which the build tools use to skip unchanged files.
         let source = format!("{}/peers/{}/.", env!("CARGO_MANIFEST_DIR"), self.dir);
         self.step(&["cp", "--archive", "--update", &source, "."]).await?;

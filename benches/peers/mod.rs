@@ -2,8 +2,17 @@
 
 mod check;
 mod driver;
+mod leasehold;
 mod libraries;
+// Shared with the driver of the other Rust libraries, so that the same code measures all of them.
+#[path = "cargo/src/protocol.rs"]
+mod protocol;
+#[path = "cargo/src/timer.rs"]
+mod timer;
 
-pub(crate) use check::check;
-pub(crate) use driver::{Driver, Turn, now};
-pub(crate) use libraries::{LEASEHOLD, Peer, install, peers};
+pub(crate) use self::check::check;
+pub(crate) use self::driver::{Driver, Turn};
+pub(crate) use self::leasehold::serve;
+pub(crate) use self::libraries::{LEASEHOLD, Peer, install, peers};
+pub(crate) use self::protocol::now;
+pub(crate) use self::timer::Timer;

@@ -3,23 +3,17 @@
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
 
-use super::style::{Area, GRID, INK, PRIMARY, SECONDARY, Values, font, format_value, label};
-use crate::measure::{Failure, Plot, Spread};
+use super::style::{Area, GRID, INK, PRIMARY, SECONDARY, Values, font, label};
+use crate::measure::{Failure, Plot, format_number};
 
-pub(super) fn draw<X: Values>(
-    root: &Area<'_>,
-    plot: &Plot,
-    bars: &[(String, Spread)],
-    from: f64,
-    values: X,
-) -> Result<(), Failure> {
-    let count = f64::from(u32::try_from(bars.len())?);
+pub(super) fn draw<X: Values>(root: &Area<'_>, plot: &Plot, from: f64, values: X) -> Result<(), Failure> {
+    let count = f64::from(u32::try_from(plot.bars.len())?);
     let mut chart = ChartBuilder::on(root)
-        .margin_top(56)
+        .margin_top(40)
         .margin_right(24)
         .margin_left(8)
         .x_label_area_size(40)
-        .y_label_area_size(170)
+        .y_label_area_size(190)
         .build_cartesian_2d(values, count..0.0)?;
     chart
         .configure_mesh()
@@ -30,14 +24,14 @@ pub(super) fn draw<X: Values>(
         .bold_line_style(GRID)
         .axis_style(INK)
         .label_style(font(13).color(&INK))
-        .x_label_formatter(&|value| format_value(*value))
+        .x_label_formatter(&|value| format_number(*value))
         .x_desc(&plot.values)
         .axis_desc_style(font(13).color(&INK))
         .draw()?;
-    let (columns, rows) = chart.plotting_area().get_pixel_range();
-    for (index, (name, spread)) in bars.iter().enumerate() {
+    let (columns, _) = chart.plotting_area().get_pixel_range();
+    for (index, (name, spread)) in plot.bars.iter().enumerate() {
         let top = f64::from(u32::try_from(index)?);
-        let colour = if name.starts_with("leasehold") { PRIMARY } else { SECONDARY[1] };
+        let colour = if name.starts_with("leasehold") { PRIMARY } else { SECONDARY };
         // Clamp to the start of the axis, because a log scale cannot show zero.
         let clamp = |value: f64| value.max(from);
         let bar = [(from, top + 0.2), (clamp(spread.median), top + 0.8)];
@@ -53,12 +47,7 @@ pub(super) fn draw<X: Values>(
             if colour == PRIMARY { PRIMARY } else { INK },
         )?;
         let end = chart.backend_coord(&(clamp(spread.max), top + 0.5)).0;
-        label(root, &format_value(spread.median), (end + 6, y), HPos::Left, INK)?;
-    }
-    for (name, value) in &plot.reference_lines {
-        chart.draw_series([PathElement::new([(*value, 0.0), (*value, count)], INK.stroke_width(2))])?;
-        let (x, _) = chart.backend_coord(&(*value, 0.0));
-        label(root, name, (x, rows.start - 10), HPos::Center, INK)?;
+        label(root, &format_number(spread.median), (end + 6, y), HPos::Left, INK)?;
     }
     Ok(())
 }

@@ -3,7 +3,6 @@
 
 mod bars;
 mod draw;
-mod lines;
 mod page;
 mod readme;
 mod style;
@@ -34,16 +33,14 @@ impl Report {
     pub(crate) fn write(&self) -> Result<PathBuf, Failure> {
         let mut sections = Vec::new();
         for benchmark in &BENCHMARKS {
-            // A benchmark without saved results is shown as not measured.
-            let text = fs::read_to_string(self.results_path(benchmark.name)).ok();
-            let results: Option<Results> = text.map(|text| serde_json::from_str(&text)).transpose()?;
-            sections.push((benchmark.name, results));
+            // The page shows a benchmark without saved results as not measured.
+            if let Ok(text) = fs::read_to_string(self.results_path(benchmark.name)) {
+                sections.push(serde_json::from_str::<Results>(&text)?);
+            }
         }
         let images = self.root.join("docs/images");
         fs::create_dir_all(&images)?;
-        for plot in
-            sections.iter().filter_map(|(_, results)| results.as_ref()).flat_map(|results| &results.plots)
-        {
+        for plot in sections.iter().flat_map(|results| &results.plots) {
             draw::render(plot, &images.join(&plot.name).with_extension("svg"))?;
         }
         let file = self.root.join("docs/benchmarks.md");

@@ -1,57 +1,69 @@
-//! Fills in the template `benches/page.md`, where `{name}` stands for the results of that benchmark.
+//! Fills in the template `benches/page.md`, where `{name}` stands for a table, a plot or a phrase.
 
-use std::fmt::Write as _;
+use std::collections::BTreeSet;
 
-use crate::measure::{Results, Row};
-
-/// Each benchmark's name and its saved results, if any.
-pub(super) type Sections = [(&'static str, Option<Results>)];
+use crate::measure::Results;
 
 const TEMPLATE: &str = include_str!("../page.md");
 
 /// Returns the complete page.
-pub(super) fn page(sections: &Sections) -> String {
-    let machine = sections.iter().find_map(|(_, results)| Some(results.as_ref()?.machine.as_str()));
-    let machine = machine.unwrap_or("an unknown machine");
-    let mut page = TEMPLATE.replace("{machine}", &format!("Measured on {machine}."));
-    for (name, results) in sections {
-        let text =
-            results.as_ref().map_or_else(|| "Not measured yet.".into(), |results| section(results, machine));
-        page = page.replace(&format!("{{{name}}}"), text.trim_end());
+pub(super) fn page(sections: &[Results]) -> String {
+    let mut parts = TEMPLATE.split('{');
+    let mut page = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (name, rest) = part.split_once('}').unwrap_or(("", part));
+        page += &expand(name, sections).unwrap_or_else(|| "(not measured)".into());
+        page += rest;
     }
     page
 }
 
-fn section(results: &Results, machine: &str) -> String {
-    let mut text = String::new();
-    for plot in &results.plots {
-        // Writing to a string does not fail.
-        let _ = writeln!(text, "![{}](images/{}.svg)\n", plot.title, plot.name);
+fn expand(name: &str, sections: &[Results]) -> Option<String> {
+    match name {
+        "run" => run(sections),
+        "targets" => Some(targets(sections)),
+        _ => sections.iter().find_map(|results| {
+            let table = || Some(results.tables.get(name)?.markdown());
+            let plot = results.plots.iter().find(|plot| plot.name == name);
+            let plot = plot.map(|plot| format!("![{}](images/{name}.svg)", plot.title));
+            results.phrases.get(name).cloned().or_else(table).or(plot)
+        }),
     }
-    let elsewhere = if results.machine == machine { "" } else { &format!(", on {}", results.machine) };
-    let _ = writeln!(
-        text,
-        "Measured on {} with {} in {} s{elsewhere}:\n",
-        results.date, results.server, results.seconds
-    );
-    if let Some((header, lines)) = results.table.split_first() {
-        let _ = writeln!(text, "| {} |\n|{}", header.join(" | "), "---|".repeat(header.len()));
-        for line in lines {
-            let _ = writeln!(text, "| {} |", line.join(" | "));
-        }
-        text.push('\n');
+}
+
+/// Describes when and where the benchmarks ran, and what they could not measure.
+fn run(sections: &[Results]) -> Option<String> {
+    let distinct = |field: fn(&Results) -> &str| {
+        let values: BTreeSet<_> = sections.iter().map(field).filter(|value| !value.is_empty()).collect();
+        Vec::from_iter(values)
+    };
+    let runs = match &distinct(|results| &results.started)[..] {
+        [] => return None,
+        [one] => format!("one run, which began at {one} UTC"),
+        several => format!("runs that began at {} UTC", several.join(" and ")),
+    };
+    let minutes = sections.iter().map(|results| results.seconds).sum::<u64>().div_ceil(60);
+    let (machine, server) = (distinct(|results| &results.machine), distinct(|results| &results.server));
+    let mut lines = vec![format!(
+        "The figures are from {runs} and measured for {minutes} minutes, on {} with {}.",
+        machine.join(" and "),
+        server.join(" and ")
+    )];
+    let missing: BTreeSet<_> = sections.iter().flat_map(|results| &results.missing).collect();
+    lines.extend(missing.into_iter().map(|line| format!("Not measured: {line}.")));
+    Some(lines.join("\n"))
+}
+
+fn targets(sections: &[Results]) -> String {
+    let mut lines =
+        vec!["| Figure | Result | Target | Cause of a miss |".to_owned(), "|---|--:|--:|---|".to_owned()];
+    for verdict in sections.iter().flat_map(|results| &results.targets) {
+        let (bold, cause) =
+            verdict.miss.as_ref().map_or(("", String::new()), |cause| ("**", format!("{cause} ")));
+        lines.push(format!(
+            "| {} | {bold}{}{bold} | {} | {cause}|",
+            verdict.label, verdict.measured, verdict.target
+        ));
     }
-    if !results.rows.is_empty() {
-        let _ = writeln!(text, "{}", Row::header());
-    }
-    for row in &results.rows {
-        let _ = writeln!(text, "{}", row.line());
-    }
-    if !results.missing.is_empty() {
-        let _ = writeln!(text, "\nNot measured:\n");
-    }
-    for line in &results.missing {
-        let _ = writeln!(text, "- {line}");
-    }
-    text
+    lines.join("\n")
 }

@@ -12,9 +12,9 @@ use crate::measure::Failure;
 
 pub(super) type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 
-/// The colour of this library, or of the first series.
+/// The colour of this library.
 pub(super) const PRIMARY: RGBColor = RGBColor(0x0b, 0x3c, 0x8c);
-pub(super) const SECONDARY: [RGBColor; 2] = [RGBColor(0xd9, 0x6a, 0x0b), RGBColor(0x7a, 0xa8, 0x9a)];
+pub(super) const SECONDARY: RGBColor = RGBColor(0x7a, 0xa8, 0x9a);
 pub(super) const INK: RGBColor = RGBColor(0x33, 0x33, 0x33);
 pub(super) const GRID: RGBColor = RGBColor(0xe4, 0xe4, 0xe4);
 pub(super) const WIDTH: u32 = 760;
@@ -41,17 +41,4 @@ pub(super) fn label(
         at,
         font(13).color(&colour).pos(Pos::new(side, VPos::Center)),
     ))?)
-}
-
-/// Formats a value with few decimals and no trailing zeros.
-pub(super) fn format_value(value: f64) -> String {
-    match value {
-        value if value >= 100.0 => format!("{value:.0}"),
-        value if value >= 10.0 => trimmed(format!("{value:.1}")),
-        _ => trimmed(format!("{value:.2}")),
-    }
-}
-
-fn trimmed(text: String) -> String {
-    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
 }

@@ -7,6 +7,7 @@ import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 
 const now = () => process.hrtime.bigint();
+const unchanged = new Int32Array(new SharedArrayBuffer(4));
 const say = (...words) => process.stdout.write(words.join(" ") + "\n");
 const together = (tasks, work) => Promise.all(Array.from({ length: tasks }, (_, task) => work(task)));
 
@@ -29,10 +30,9 @@ async function turns(client, name, tasks, hold, until) {
     for (let asked = now(); asked < until; asked = now()) {
       const held = await client.acquire(lock);
       const acquired = now();
-      if (acquired < until) {
-        if (hold > 0) await new Promise((wake) => setTimeout(wake, hold / 1000));
-        turns.push(["turn", asked, acquired, now()].join(" "));
-      }
+      // setTimeout would round to whole milliseconds.
+      if (acquired < until && hold > 0) Atomics.wait(unchanged, 0, 0, (hold / 1000) * (0.5 + Math.random()));
+      turns.push(["turn", asked, acquired, now()].join(" "));
       await client.release(held);
     }
     return turns;

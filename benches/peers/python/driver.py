@@ -5,6 +5,7 @@ has `acquire()` and `release()`. Tasks are threads: both libraries block.
 """
 
 import importlib
+import random
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -43,10 +44,9 @@ def turns(client, name, tasks, hold, until):
         while (asked := time.monotonic_ns()) < until:
             lock.acquire()
             acquired = time.monotonic_ns()
-            if acquired < until:
-                if hold:
-                    time.sleep(hold / 1e6)
-                taken.append((asked, acquired, time.monotonic_ns()))
+            if acquired < until and hold:
+                time.sleep(hold / 1e6 * random.uniform(0.5, 1.5))
+            taken.append((asked, acquired, time.monotonic_ns()))
             lock.release()
         return taken
 

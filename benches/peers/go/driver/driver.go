@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand"
 	"os"
 	"runtime/debug"
 	"strings"
@@ -112,17 +113,20 @@ func turns(client Client, name string, tasks int64, hold time.Duration, until in
 			timer.Stop()
 			if err != nil {
 				if waiting.Err() != nil {
+					taken[task] = append(taken[task], [3]int64{asked, max(until, now()), now()})
 					return nil
 				}
 				giveUp()
 				return err
 			}
-			if acquired := now(); acquired < until {
-				if hold > 0 {
-					time.Sleep(hold)
+			acquired := now()
+			if acquired < until && hold > 0 {
+				// time.Sleep can round up to whole milliseconds.
+				left := syscall.NsecToTimespec(int64(float64(hold) * (0.5 + rand.Float64())))
+				for syscall.Nanosleep(&left, &left) == syscall.EINTR {
 				}
-				taken[task] = append(taken[task], [3]int64{asked, acquired, now()})
 			}
+			taken[task] = append(taken[task], [3]int64{asked, acquired, now()})
 			err = held.Release()
 			giveUp()
 			if err != nil {

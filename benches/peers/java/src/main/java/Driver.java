@@ -9,6 +9,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * The driver of the peers in Java: {@code Driver PEER redis://ADDRESS} speaks the protocol of ../README.md.
@@ -84,12 +85,14 @@ public final class Driver {
                 for (long asked = System.nanoTime(); asked < until; asked = System.nanoTime()) {
                     lock.lock();
                     long acquired = System.nanoTime();
-                    if (acquired < until) {
-                        if (hold > 0) {
-                            Thread.sleep(hold / 1_000, (int) (hold % 1_000) * 1_000);
+                    if (acquired < until && hold > 0) {
+                        // Thread.sleep would round up to whole milliseconds.
+                        long end = acquired + (long) (hold * 1_000 * (0.5 + Math.random()));
+                        while (System.nanoTime() < end) {
+                            LockSupport.parkNanos(end - System.nanoTime());
                         }
-                        turns.add(new long[] {asked, acquired, System.nanoTime()});
                     }
+                    turns.add(new long[] {asked, acquired, System.nanoTime()});
                     lock.unlock();
                 }
                 return turns;

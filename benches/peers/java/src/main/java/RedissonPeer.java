@@ -1,3 +1,4 @@
+import java.net.URI;
 import java.util.concurrent.locks.Lock;
 import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
@@ -13,7 +14,16 @@ final class RedissonPeer implements Driver.Peer {
 
     RedissonPeer(String url, long lease, boolean fair) {
         Config config = new Config().setLockWatchdogTimeout(lease);
-        config.useSingleServer().setAddress(url);
+        if (url.startsWith("redis-cluster://")) {
+            URI seed = URI.create(url);
+            String[] login = seed.getUserInfo().split(":", 2);
+            config.useClusterServers()
+                    .addNodeAddress("redis://" + seed.getHost() + ":" + seed.getPort())
+                    .setUsername(login[0])
+                    .setPassword(login[1]);
+        } else {
+            config.useSingleServer().setAddress(url);
+        }
         this.client = Redisson.create(config);
         this.fair = fair;
     }

@@ -1,12 +1,22 @@
-//! leasehold with its defaults except for the lease.
+//! leasehold with its defaults except for the lease. Its driver is part of this program, which saves a second build.
 
 use std::time::Duration;
 
 use leasehold::{Guard, Lock};
 
-use crate::{Failure, Peer};
+use super::protocol::{self, Failure, Peer};
 
-pub(crate) struct Client(leasehold::Client);
+pub(crate) async fn serve(name: &str, url: &str) -> Result<(), Failure> {
+    protocol::serve::<Client>(name, leasehold_version(), url).await
+}
+
+/// Returns the version of the workspace, which the published crates share.
+fn leasehold_version() -> &'static str {
+    let version = include_str!("../../Cargo.toml").lines().find_map(|line| line.strip_prefix("version = "));
+    version.unwrap_or_default().trim_matches('"')
+}
+
+struct Client(leasehold::Client);
 
 impl Peer for Client {
     type Lock = Lock;

@@ -1,0 +1,175 @@
+//! The workloads on which libraries are compared. Each library runs in its own driver processes, and the libraries
+//! take turns in every round, so that a change in the machine's speed affects all of them.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+
+use crate::measure::{Better, Cell, Contention, Failure, Results, Table, float, median, percentile};
+use crate::peers::{Driver, Peer, now};
+
+/// The processes that contend for the hot lock.
+const PROCESSES: u32 = 4;
+const TASKS: [u32; 2] = [64, 1_024];
+const CONTENDERS: [u32; 2] = [8, 100];
+/// The mean hold time on the hot lock.
+pub(super) const HOLD: Duration = Duration::from_millis(1);
+const HOT_ROUND: Duration = Duration::from_secs(2);
+const UNCONTENDED_ROUND: Duration = Duration::from_millis(300);
+
+/// The columns of [`table`].
+pub(super) mod column {
+    pub(crate) const P50: usize = 0;
+    pub(crate) const P99: usize = 1;
+    pub(crate) const THROUGHPUT: [usize; 2] = [2, 3];
+    pub(crate) const HOT_RATE: [usize; 2] = [4, 6];
+    pub(crate) const HOT_WAIT: [usize; 2] = [5, 7];
+    pub(crate) const GAP: usize = 8;
+}
+
+#[derive(Clone, Copy)]
+enum Workload {
+    Latency,
+    /// An index into [`TASKS`].
+    Throughput(usize),
+    /// An index into [`CONTENDERS`].
+    Hot(usize),
+}
+
+/// Each workload and its number of rounds.
+const WORKLOADS: [(Workload, usize); 5] = [
+    (Workload::Latency, 5),
+    (Workload::Throughput(0), 5),
+    (Workload::Throughput(1), 3),
+    (Workload::Hot(0), 2),
+    (Workload::Hot(1), 2),
+];
+
+/// One library's processes and samples.
+pub(super) struct Library {
+    pub(super) name: &'static str,
+    pub(super) version: String,
+    drivers: Vec<Driver>,
+    /// The time of each uncontended acquire and release, in seconds.
+    pairs: Vec<f64>,
+    /// The pairs per second of each round.
+    pub(super) throughput: [Vec<f64>; 2],
+    pub(super) hot: [Contention; 2],
+    /// The pairs per second in the last round, from which the size of the next one is estimated.
+    pace: f64,
+}
+
+/// Runs all workloads. A library that fails is reported, and keeps the samples that it has.
+pub(super) async fn run(peers: &[Peer], url: &str, results: &mut Results) -> Vec<Library> {
+    let mut libraries = Vec::new();
+    for peer in peers {
+        match Library::start(peer, url).await {
+            Ok(library) => libraries.push(library),
+            Err(reason) => results.missing(peer.name, reason),
+        }
+    }
+    for (workload, rounds) in WORKLOADS {
+        for _ in 0..results.rounds(rounds) {
+            for library in libraries.iter_mut().filter(|library| !library.drivers.is_empty()) {
+                if let Err(reason) = library.round(workload).await {
+                    results.missing(library.name, reason);
+                    library.drivers.clear();
+                }
+            }
+        }
+    }
+    libraries.iter_mut().for_each(|library| library.drivers.clear());
+    libraries
+}
+
+impl Library {
+    async fn start(peer: &Peer, url: &str) -> Result<Self, Failure> {
+        let mut drivers = Vec::new();
+        for _ in 0..PROCESSES {
+            drivers.push(peer.start(url).await?);
+        }
+        let (name, version) = (peer.name, drivers[0].version().to_owned());
+        let (throughput, hot) = Default::default();
+        let mut library = Self { name, version, drivers, pairs: Vec::new(), throughput, hot, pace: 0.0 };
+        // These rounds are a further warm-up.
+        library.contend(CONTENDERS[0], HOT_ROUND / 2, &mut Contention::default()).await?;
+        library.pace = library.rate(TASKS[0]).await?;
+        Ok(library)
+    }
+
+    async fn round(&mut self, workload: Workload) -> Result<(), Failure> {
+        match workload {
+            Workload::Latency => {
+                let until = now() + u64::try_from(UNCONTENDED_ROUND.as_nanos())?;
+                let turns =
+                    self.drivers[0].turns(&format!("{}-alone", self.name), 1, Duration::ZERO, until).await?;
+                let pairs = turns
+                    .windows(2)
+                    .map(|turns| Duration::from_nanos(turns[1].requested - turns[0].requested));
+                self.pairs.extend(pairs.map(|pair| pair.as_secs_f64()));
+            }
+            Workload::Throughput(index) => {
+                self.pace = self.rate(TASKS[index]).await?;
+                self.throughput[index].push(self.pace);
+            }
+            Workload::Hot(index) => {
+                let mut samples = std::mem::take(&mut self.hot[index]);
+                self.contend(CONTENDERS[index], HOT_ROUND, &mut samples).await?;
+                self.hot[index] = samples;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the pairs per second of `tasks` tasks, each with its own lock.
+    async fn rate(&mut self, tasks: u32) -> Result<f64, Failure> {
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a small positive count")]
+        let count = ((self.pace * UNCONTENDED_ROUND.as_secs_f64()) as u32).max(tasks * 8);
+        let elapsed = self.drivers[0].pairs(&format!("{}-many", self.name), tasks, count).await?;
+        Ok(f64::from(count) / elapsed.as_secs_f64())
+    }
+
+    async fn contend(
+        &mut self,
+        contenders: u32,
+        duration: Duration,
+        samples: &mut Contention,
+    ) -> Result<(), Failure> {
+        let (lock, start) = (format!("{}-hot", self.name), now());
+        let end = start + u64::try_from(duration.as_nanos())?;
+        let turns =
+            self.drivers.iter_mut().map(|driver| driver.turns(&lock, contenders / PROCESSES, HOLD, end));
+        samples.add(try_join_all(turns).await?.concat(), start, end);
+        Ok(())
+    }
+}
+
+/// Returns one row per library.
+pub(super) fn table(libraries: &[Library]) -> Table {
+    let mut table = Table::new(
+        "Library",
+        &[
+            ("Pair, p50", "ms", Better::Lower),
+            ("Pair, p99", "ms", Better::Lower),
+            ("Pairs, 64 tasks", "/s", Better::Higher),
+            ("Pairs, 1,024 tasks", "/s", Better::Higher),
+            ("Hot lock, 8", "/s", Better::Higher),
+            ("p99 wait, 8", "ms", Better::Lower),
+            ("Hot lock, 100", "/s", Better::Higher),
+            ("p99 wait, 100", "ms", Better::Lower),
+            ("Gap, p50", "ms", Better::Lower),
+        ],
+    );
+    for Library { name, pairs, throughput, hot, .. } in libraries {
+        let millis = |samples: &[f64], percent| Cell::from(percentile(samples, percent) * 1e3);
+        let mut cells = vec![millis(pairs, 50), millis(pairs, 99)];
+        cells.extend(throughput.iter().map(|rates| Cell::from(median(rates))));
+        for Contention { rates, waits, starves, .. } in hot {
+            cells.push((rates.iter().sum::<f64>() / float(rates.len())).into());
+            cells.push(if *starves { Cell::Text("starves".into()) } else { millis(waits, 99) });
+        }
+        cells.push(millis(&hot[0].gaps, 50));
+        table.push(name, cells);
+    }
+    table
+}

@@ -1,0 +1,148 @@
+//! The driver protocol of `benches/peers/README.md`, for any Rust library.
+
+use std::error::Error;
+use std::fmt::Write as _;
+use std::future::pending;
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin, stdin};
+use tokio::task::JoinSet;
+
+use super::timer::Timer;
+
+pub(crate) type Failure = Box<dyn Error + Send + Sync>;
+
+/// One client of the library.
+pub(crate) trait Peer: Sized + Send + Sync + 'static {
+    /// The handle that a task reuses for each acquisition.
+    type Lock: Send + 'static;
+    type Guard: Send;
+
+    /// Connects a client whose locks all use `lease`.
+    async fn connect(url: &str, lease: Duration) -> Result<Self, Failure>;
+    fn lock(&self, name: &str) -> Result<Self::Lock, Failure>;
+    /// Acquires the lock, using the library's own way of waiting.
+    fn acquire(lock: &Self::Lock) -> impl Future<Output = Result<Self::Guard, Failure>> + Send;
+    fn release(guard: Self::Guard) -> impl Future<Output = Result<(), Failure>> + Send;
+    /// Completes when the library reports that the lock is lost.
+    async fn lost(_: &Self::Guard) {
+        pending::<()>().await;
+    }
+}
+
+/// Runs commands from standard input until it ends.
+pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Result<(), Failure> {
+    let client = P::connect(url, Duration::from_secs(30)).await?;
+    println!("ready {name} {version}");
+    let mut commands = BufReader::new(stdin()).lines();
+    while let Some(line) = commands.next_line().await? {
+        let arguments: Vec<&str> = line.split_whitespace().collect();
+        let result = match arguments.as_slice() {
+            ["pairs", lock, tasks, count] => pairs(&client, lock, tasks.parse()?, count.parse()?).await,
+            ["turns", lock, tasks, hold, until] => {
+                let hold = Duration::from_micros(hold.parse()?);
+                turns(&client, lock, tasks.parse()?, hold, until.parse()?).await
+            }
+            ["hold", lock, lease] => {
+                hold::<P>(url, lock, Duration::from_millis(lease.parse()?), &mut commands).await
+            }
+            ["quit"] => break,
+            _ => Err(format!("unknown command {line}").into()),
+        };
+        if let Err(failure) = result {
+            println!("error {}", failure.to_string().replace('\n', " "));
+        }
+    }
+    Ok(())
+}
+
+async fn pairs<P: Peer>(client: &P, lock: &str, tasks: u64, count: u64) -> Result<(), Failure> {
+    let locks = (0..tasks).map(|task| client.lock(&format!("{lock}-{task}")));
+    let locks: Vec<P::Lock> = locks.collect::<Result<_, _>>()?;
+    let started = now();
+    let mut running = JoinSet::new();
+    for (task, lock) in (0..).zip(locks) {
+        // These shares add up to `count`.
+        let share = (count + task) / tasks;
+        running.spawn(async move {
+            for _ in 0..share {
+                P::release(P::acquire(&lock).await?).await?;
+            }
+            Ok::<_, Failure>(())
+        });
+    }
+    while let Some(result) = running.join_next().await {
+        result??;
+    }
+    println!("pairs {}", now() - started);
+    Ok(())
+}
+
+async fn turns<P: Peer>(
+    client: &P,
+    lock: &str,
+    tasks: u64,
+    hold: Duration,
+    until: u64,
+) -> Result<(), Failure> {
+    let mut running = JoinSet::new();
+    for _ in 0..tasks {
+        let (lock, mut timer) = (client.lock(lock)?, Timer::new()?);
+        running.spawn(async move {
+            let mut turns = Vec::new();
+            loop {
+                let requested = now();
+                if requested >= until {
+                    return Ok::<_, Failure>(turns);
+                }
+                let guard = P::acquire(&lock).await?;
+                let acquired = now();
+                if acquired < until {
+                    timer.sleep(hold.mul_f64(0.5 + fastrand::f64())).await?;
+                }
+                turns.push((requested, acquired, now()));
+                P::release(guard).await?;
+            }
+        });
+    }
+    let mut output = String::new();
+    while let Some(turns) = running.join_next().await {
+        for (requested, acquired, releasing) in turns?? {
+            writeln!(output, "turn {requested} {acquired} {releasing}")?;
+        }
+    }
+    println!("{output}done");
+    Ok(())
+}
+
+async fn hold<P: Peer>(
+    url: &str,
+    lock: &str,
+    lease: Duration,
+    commands: &mut Lines<BufReader<Stdin>>,
+) -> Result<(), Failure> {
+    let client = P::connect(url, lease).await?;
+    let lock = client.lock(lock)?;
+    let guard = P::acquire(&lock).await?;
+    println!("held {}", now());
+    let command = tokio::select! {
+        command = commands.next_line() => command,
+        () = P::lost(&guard) => {
+            println!("lost {}", now());
+            commands.next_line().await
+        }
+    };
+    if command?.as_deref() != Some("release") {
+        return Err("expected `release` while a lock is held".into());
+    }
+    P::release(guard).await?;
+    println!("released {}", now());
+    Ok(())
+}
+
+/// Returns `CLOCK_MONOTONIC` in nanoseconds.
+pub(crate) fn now() -> u64 {
+    let now = clock_gettime(ClockId::Monotonic);
+    now.tv_sec.unsigned_abs() * 1_000_000_000 + now.tv_nsec.unsigned_abs()
+}
