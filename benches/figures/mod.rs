@@ -46,8 +46,8 @@ impl Benchmark {
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
 pub(crate) const BENCHMARKS: [Benchmark; 10] = [
-    Benchmark::new("peers_delayed", 280, |results| Box::pin(peers::delayed(results))).installing(),
-    Benchmark::new("peers_loopback", 260, |results| Box::pin(peers::loopback(results))).installing(),
+    Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
+    Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),

@@ -78,7 +78,9 @@ pub(super) async fn run(peers: &[Peer], url: &str, results: &mut Results) -> Vec
             }
         }
     }
-    libraries.iter_mut().for_each(|library| library.drivers.clear());
+    for library in &mut libraries {
+        library.drivers.clear();
+    }
     libraries
 }
 

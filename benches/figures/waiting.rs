@@ -68,7 +68,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
 
 /// Adds a batch of waiters, and waits until the last lock has `expected`.
 async fn add_waiters(locks: &[Lock], guards: &[Guard], expected: u64) -> Result<(), Failure> {
-    for lock in (0..BATCH_PER_LOCK).flat_map(|_| locks).cloned() {
+    for lock in (0..BATCH_PER_LOCK).flat_map(|_| locks.to_vec()) {
         tokio::spawn(async move { lock.acquire().await.map(drop) });
     }
     let last = locks.last().ok_or("no lock")?;

@@ -44,7 +44,8 @@ impl Report {
             draw::render(plot, &images.join(&plot.name).with_extension("svg"))?;
         }
         let file = self.root.join("docs/benchmarks.md");
-        fs::write(&file, page::page(&sections))?;
+        let template = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/page.md"))?;
+        fs::write(&file, page::page(&template, &sections))?;
         let readme = self.root.join("README.md");
         if let Ok(text) = fs::read_to_string(&readme) {
             fs::write(&readme, readme::update(&text, &sections)?)?;

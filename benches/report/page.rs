@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::measure::Results;
 
-const TEMPLATE: &str = include_str!("../page.md");
-
 /// Returns the complete page.
-pub(super) fn page(sections: &[Results]) -> String {
-    let mut parts = TEMPLATE.split('{');
+pub(super) fn page(template: &str, sections: &[Results]) -> String {
+    let mut parts = template.split('{');
     let mut page = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let (name, rest) = part.split_once('}').unwrap_or(("", part));

@@ -37,7 +37,7 @@ async fn replica(name: &str, url: &str, slot: &Slot) -> Result<(), Box<dyn Error
         Once::Ran(ran) => match ran.record {
             Ok(_) => println!("{name} wrote {} pages and closed the slot", ran.output),
             Err(error) => {
-                println!("{name} wrote {} pages, but the report may run again: {error}", ran.output)
+                println!("{name} wrote {} pages, but the report may run again: {error}", ran.output);
             }
         },
         Once::Failed(error) => println!("{name} failed, so the slot stays open: {error}"),

@@ -137,7 +137,7 @@ fn update_links(state: &mut State) {
         match (client.link.unreachable.swap(unreachable, Ordering::SeqCst), unreachable) {
             (false, true) => client.unreachable_since = now,
             (true, false) => {
-                reconnected.push((*id, client.link.clone(), now.since(client.unreachable_since)))
+                reconnected.push((*id, client.link.clone(), now.since(client.unreachable_since)));
             }
             _ => {}
         }
