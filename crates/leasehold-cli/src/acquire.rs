@@ -89,7 +89,7 @@ pub(crate) async fn acquire(
     acquire_with(connected, settings, name, lock_options, mode, signals).await
 }
 
-/// Like [`acquire`], given the result of [`connect`].
+/// Like [`acquire`], given the result of [`connect()`].
 pub(crate) async fn acquire_with(
     (client, remaining): (Client, Duration),
     settings: &Settings,

@@ -117,7 +117,7 @@ impl Election {
     /// Runs `work` whenever this candidate leads, until `work` completes. It then resigns.
     ///
     /// If the leadership is lost, `work` is dropped as in [`Lock::run`]. The candidate campaigns again after a
-    /// backoff, and calls `work` anew in its next term.
+    /// backoff, and calls `work` again in its next term.
     ///
     /// ```
     /// # async fn schedule_jobs(_: leasehold::Token) {}

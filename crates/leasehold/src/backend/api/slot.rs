@@ -17,7 +17,7 @@ pub(crate) struct CheckSlot<'a> {
 }
 
 /// Closes a slot and replaces the last success, if the slot is open and `owner` holds the lock. A closed slot keeps its
-/// record, whoever holds the lock.
+/// record, regardless of the holder.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RecordSuccess<'a> {
     pub(crate) keys: &'a Keys,
