@@ -15,6 +15,7 @@ mod random;
 mod requests;
 mod server;
 mod slots;
+mod soak;
 mod summary;
 mod worker;
 mod workload;

@@ -33,7 +33,7 @@ pub(crate) async fn for_each_seed(label: &str, count: u64, round: impl AsyncFn(u
     }
 }
 
-fn env_number(name: &str) -> Option<u64> {
+pub(crate) fn env_number(name: &str) -> Option<u64> {
     let value = std::env::var(name).ok().filter(|value| !value.is_empty())?;
     Some(value.parse().unwrap_or_else(|_| panic!("{name}={value}: not a number")))
 }

@@ -144,6 +144,12 @@ impl Relay {
         let _ = done_rx.recv();
     }
 
+    /// Frees the records of closed connections, so that a long test does not grow. [`accepted`](Self::accepted) and
+    /// [`conn`](Self::conn) no longer count them.
+    pub fn forget_closed(&self) {
+        self.registry.lock().conns.retain(Conn::is_open);
+    }
+
     /// Returns the number of connections accepted so far, including closed ones.
     #[must_use]
     pub fn accepted(&self) -> usize {
