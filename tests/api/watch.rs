@@ -225,6 +225,52 @@ async fn watches_share_their_reads_and_stop_when_dropped() {
     assert_eq!((stats(&mut admin).await - before).scripts(), 0);
 }
 
+#[tokio::test]
+async fn dropped_watches_leave_nothing_in_the_tracking_table() {
+    redis_only!("reads the server's statistics");
+    let server = Server::dedicated().await;
+    if skip_on(SHARDED, "reads the statistics of one server") || server.lacks("tracking", (7, 0)) {
+        return;
+    }
+    let client = client(&server).await;
+    let tracks = async |count: usize| {
+        let info = server.admin().await.call(&["INFO", "stats"]).await.text();
+        info.contains(&format!("tracking_total_keys:{count}\r"))
+    };
+    let mut watches = ["a", "b"].map(|name| client.lock(name).unwrap().watch());
+    futures_util::future::join_all(watches.iter_mut().map(next)).await;
+    assert!(tracks(2).await);
+    drop(watches);
+    eventually("no key is tracked", SOON, async || tracks(0).await).await;
+
+    // This watch is dropped while its first read is in flight.
+    let mut watch = client.lock("c").unwrap().watch();
+    let (mut admin, before) = (server.admin().await, stats(&mut server.admin().await).await);
+    server.pause().await;
+    assert_silent(&mut watch, ms(100)).await;
+    drop(watch);
+    server.resume().await;
+    eventually("the read ends", SOON, async || (stats(&mut admin).await - before.clone()).scripts() > 0)
+        .await;
+    eventually("no key is tracked", SOON, async || tracks(0).await).await;
+    assert_eq!(admin.call(&["DBSIZE"]).await.int(), 0);
+}
+
+#[tokio::test]
+async fn dropping_a_watch_does_not_silence_other_watches() {
+    let server = Server::start().await;
+    let (lock, other) = (client(&server).await.lock("a").unwrap(), client(&server).await.lock("a").unwrap());
+    let mut watches = [other.watch(), lock.watch()];
+    assert!(next(&mut watches[0]).await.is_free());
+    assert!(next(&mut lock.watch()).await.is_free());
+    assert!(next(&mut watches[1]).await.is_free());
+    assert_silent(&mut watches[0], ms(150)).await;
+    let guard = acquire_free(&client(&server).await.lock("a").unwrap()).await;
+    for watch in &mut watches {
+        until_holder(watch, Some(&guard)).await;
+    }
+}
+
 /// Each group has its own server, on which one client holds and renews the locks.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_watchers_send_no_more_than_idle_waiters() {

@@ -71,6 +71,11 @@ pub(crate) trait Backend: Send + Sync + 'static {
         Ok(seen.into_iter().map(untracked).collect())
     }
 
+    /// Frees what the server stores to track a free lock that this client no longer watches.
+    async fn untrack(&self, _keys: &Keys, _timeout: Duration) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns `None` if requests for this lock can be sent now. During an outage, returns a call that completes
     /// when they can.
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>>;

@@ -39,7 +39,7 @@ pub(super) async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
 }
 
 /// Sends a request after this client's pending releases of the lock, and retries temporary failures.
-pub(super) async fn send_with_retries<'a, T>(
+pub(crate) async fn send_with_retries<'a, T>(
     context: &Context,
     keys: &Keys,
     phase: Phase,

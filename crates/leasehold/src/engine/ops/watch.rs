@@ -50,6 +50,9 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        self.context.watches.lock().remove(&self.keys);
+        let must_untrack = self.context.watches.lock().remove(&self.keys);
+        if must_untrack {
+            self.context.wake_watch.notify_one();
+        }
     }
 }

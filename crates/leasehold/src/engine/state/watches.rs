@@ -31,6 +31,8 @@ pub(crate) struct Watches {
     locks: HashMap<Arc<str>, Watched>,
     /// Every lock that is not being read.
     schedule: BTreeSet<(Moment, Arc<str>)>,
+    /// Free locks that the server still tracks, although their last watcher is gone.
+    unwatched: Vec<Keys>,
     next_read: u64,
     closed: bool,
 }
@@ -48,6 +50,8 @@ struct Watched {
     /// When the holder is expected to renew.
     renewal: Option<Range<Moment>>,
     failures: u32,
+    /// The last successful read had the key tracked and found the lock free.
+    tracked_while_free: bool,
 }
 
 /// A read that has begun.
@@ -96,6 +100,7 @@ impl Watches {
             reading: None,
             renewal: None,
             failures: 0,
+            tracked_while_free: false,
         });
         lock.watchers += 1;
         lock.awaited_read = self.next_read;
@@ -104,13 +109,22 @@ impl Watches {
         Some((self.next_read, receiver))
     }
 
-    pub(crate) fn remove(&mut self, keys: &Keys) {
-        let Some(lock) = self.locks.get_mut(keys.name()) else { return };
+    /// Removes a watcher. Returns `true` if the lock must now be untracked.
+    pub(crate) fn remove(&mut self, keys: &Keys) -> bool {
+        let Some(lock) = self.locks.get_mut(keys.name()) else { return false };
         lock.watchers -= 1;
+        // A read in flight may have the key tracked again, so its end decides.
+        let must_untrack = lock.watchers == 0 && lock.reading.is_none() && lock.tracked_while_free;
         if lock.watchers == 0 {
             self.schedule.remove(&(lock.due, keys.shared_name()));
             self.locks.remove(keys.name());
         }
+        self.unwatched.extend(must_untrack.then(|| keys.clone()));
+        must_untrack
+    }
+
+    pub(crate) fn take_unwatched(&mut self) -> Vec<Keys> {
+        std::mem::take(&mut self.unwatched)
     }
 
     /// Refuses new watchers. Dropping the result ends the existing ones.
@@ -183,8 +197,14 @@ impl Watches {
         now: Moment,
         delay: Duration,
     ) -> Option<Delivery> {
+        let tracked_while_free =
+            observation.map(|observation| observation.tracked && observation.seen.is_free());
+        if tracked_while_free == Some(true) && !self.locks.contains_key(read.keys.name()) {
+            self.unwatched.push(read.keys.clone());
+        }
         let lock = self.locks.get_mut(read.keys.name()).filter(|lock| lock.reading == Some(read.number))?;
         lock.reading = None;
+        lock.tracked_while_free = tracked_while_free.unwrap_or(lock.tracked_while_free);
         lock.renewal = observation.and_then(|observation| expected_renewal(observation, now));
         lock.failures = if observation.is_none() { lock.failures.saturating_add(1) } else { 0 };
         lock.due = lock.due.min(now + delay);

@@ -14,7 +14,7 @@ use crate::backend::api::{BackendError, Observation, Observe};
 use crate::base::{Keys, Moment};
 use crate::engine::context::Context;
 use crate::engine::events::timers::{FIRST_WAITER_DELAY, MAX_INTERVAL, MIN_INTERVAL};
-use crate::engine::ops::retry::may_retry;
+use crate::engine::ops::retry::{may_retry, send_with_retries};
 use crate::engine::state::Read;
 use crate::types::{Phase, Remaining, Seen};
 
@@ -31,8 +31,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     context.watches.lock().abandon_reads();
     let mut in_flight = FuturesUnordered::new();
+    let mut untracking = FuturesUnordered::new();
     let mut paused_until = Moment::default();
     loop {
+        let unwatched = context.watches.lock().take_unwatched();
+        untracking.extend(unwatched.into_iter().map(|keys| untrack(context, keys)));
         let now = context.now();
         let wakeup = context.watches.lock().next_wakeup().max(paused_until);
         if wakeup <= now {
@@ -45,9 +48,18 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             biased;
             () = stop.cancelled() => return,
             Some(()) = in_flight.next() => {}
+            Some(()) = untracking.next() => {}
             () = context.wake_watch.notified() => {}
             () = context.clock.sleep_until(wakeup) => {}
         }
+    }
+}
+
+/// A failure only leaves an entry in the server's tracking table, whose size the server limits.
+async fn untrack(context: &Context, keys: Keys) {
+    let send = || context.backend.untrack(&keys, context.settings.command_timeout);
+    if let Err(error) = send_with_retries(context, &keys, Phase::Inspect, send).await {
+        tracing::debug!(%error, "cannot end change tracking");
     }
 }
 

@@ -281,6 +281,10 @@ pub(crate) fn observe(locks: &[Keys]) -> Args {
     locks.iter().fold(Args::new(locks.len() * 3), add)
 }
 
+pub(crate) fn untrack(keys: &Keys) -> Args {
+    Args::new(1).arg(keys.name())
+}
+
 pub(crate) fn proclaim(request: &Proclaim<'_>) -> Args {
     Args::new(1).arg(request.keys.name()).arg(request.owner).arg(request.value)
 }

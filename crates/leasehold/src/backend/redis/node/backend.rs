@@ -266,6 +266,14 @@ impl Backend for RedisNode {
         observe::observe(&self.state, request, timeout).await.map_err(BackendError::without_effect)
     }
 
+    async fn untrack(&self, keys: &Keys, timeout: Duration) -> Result<()> {
+        let state = &self.state;
+        state
+            .call(state.links.nearest(), &SCRIPTS.untrack, timeout, || request::untrack(keys))
+            .await
+            .map(drop)
+    }
+
     fn ready<'a>(&'a self, _: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
         let link = self.state.links.nearest();
         if self.state.links.pick(link).is_some() {

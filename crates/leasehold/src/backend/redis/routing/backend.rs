@@ -186,6 +186,12 @@ impl Backend for Router {
         self.call(first, timeout, |node| async move { node.observe(request, timeout).await }).await
     }
 
+    async fn untrack(&self, keys: &Keys, timeout: Duration) -> Result<()> {
+        // A new watcher of this client must have the key tracked again.
+        let _report = ReportWrite(self, keys);
+        self.call(keys, timeout, |node| async move { node.untrack(keys, timeout).await }).await
+    }
+
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
         if self.opened(keys).is_some_and(|node| node.ready(keys, timeout).is_none()) {
             return None;
