@@ -17,7 +17,7 @@ use leasehold_testkit::{Relay, Server, print_notice};
 use leasehold_tests::rng::Rng;
 use leasehold_tests::{builder_via, client_builder, ms};
 use tokio::runtime::Handle;
-use tokio::time::{Instant, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use self::faults::{FAULTS, Fault};
 use self::samples::Samples;
@@ -25,8 +25,10 @@ use self::scenarios::SCENARIOS;
 use crate::TIMEOUT;
 use crate::random::env_number;
 
-/// The time between the starts of two scenarios. It does not depend on their progress, so the load is constant.
-const PACE: Duration = ms(20);
+/// The time between the starts of two scenarios.
+const PACE: Duration = ms(30);
+/// No scenario starts while this many are running. Without a limit, a busy machine would never catch up.
+const MAX_RUNNING: usize = 80;
 /// The time between the end of a fault and the next sample.
 const RECOVERY: Duration = ms(2_500);
 
@@ -51,7 +53,7 @@ async fn soak() {
         let (completed, share) = (soak.total(&format!("{scenario:?}")), scenarios / SCENARIOS.len() as u64);
         assert!(completed > share / 2, "{scenario:?} completed {completed} of about {share} times");
     }
-    assert!(scenarios >= length.as_secs() * 40, "only {scenarios} scenarios started");
+    assert!(scenarios >= length.as_secs() * 25, "only {scenarios} scenarios started");
     assert!(faults >= length.as_secs() / 6, "only {faults} faults were injected");
     for event in ["Restart", "deleted records", "lost holds", "short-lived clients", "watched changes"] {
         assert!(soak.total(event) > 0, "no {event}");
@@ -120,9 +122,10 @@ impl Soak {
             }
         };
         let (mut running, mut ticks) = (FuturesUnordered::new(), interval(PACE));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             tokio::select! {
-                _ = ticks.tick() => running.push(run(self.scenarios.replace(self.scenarios.get() + 1), rng.split())),
+                _ = ticks.tick(), if running.len() < MAX_RUNNING => running.push(run(self.scenarios.replace(self.scenarios.get() + 1), rng.split())),
                 Some(()) = running.next() => {}
             }
         }

@@ -50,7 +50,7 @@ struct Watched {
     /// When the holder is expected to renew.
     renewal: Option<Range<Moment>>,
     failures: u32,
-    /// The last successful read had the key tracked and found the lock free.
+    /// The last read had the key tracked and found the lock free, or failed and may have done so.
     tracked_while_free: bool,
 }
 
@@ -198,13 +198,13 @@ impl Watches {
         delay: Duration,
     ) -> Option<Delivery> {
         let tracked_while_free =
-            observation.map(|observation| observation.tracked && observation.seen.is_free());
-        if tracked_while_free == Some(true) && !self.locks.contains_key(read.keys.name()) {
+            observation.is_none_or(|observation| observation.tracked && observation.seen.is_free());
+        if tracked_while_free && !self.locks.contains_key(read.keys.name()) {
             self.unwatched.push(read.keys.clone());
         }
         let lock = self.locks.get_mut(read.keys.name()).filter(|lock| lock.reading == Some(read.number))?;
         lock.reading = None;
-        lock.tracked_while_free = tracked_while_free.unwrap_or(lock.tracked_while_free);
+        lock.tracked_while_free = tracked_while_free;
         lock.renewal = observation.and_then(|observation| expected_renewal(observation, now));
         lock.failures = if observation.is_none() { lock.failures.saturating_add(1) } else { 0 };
         lock.due = lock.due.min(now + delay);

@@ -268,6 +268,9 @@ impl Backend for RedisNode {
 
     async fn untrack(&self, keys: &Keys, timeout: Duration) -> Result<()> {
         let state = &self.state;
+        if !state.tracks_changes() {
+            return Ok(());
+        }
         state
             .call(state.links.nearest(), &SCRIPTS.untrack, timeout, || request::untrack(keys))
             .await
