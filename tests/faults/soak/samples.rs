@@ -1,10 +1,16 @@
 //! Samples resource use, and compares the quarters of a run.
 
+use std::alloc::System;
 use std::fmt::Write;
 use std::time::Duration;
 
+use cap::Cap;
 use leasehold_testkit::{Server, print_notice};
 use tokio::runtime::Handle;
+
+/// Resident memory also contains what the allocator keeps for reuse, and so could hide or feign a slow leak.
+#[global_allocator]
+static HEAP: Cap<System> = Cap::new(System, usize::MAX);
 
 /// The server's keys reach their steady number after about two minutes.
 const KEY_WARM_UP: Duration = Duration::from_secs(120);
@@ -22,10 +28,11 @@ enum Tolerance {
     Count(u64),
 }
 
-const QUANTITIES: [Quantity; 10] = {
+const QUANTITIES: [Quantity; 11] = {
     use Tolerance::{Count, Percent};
     [
         Quantity { name: "resident memory, KiB", tolerance: Percent(5), follows_keys: false },
+        Quantity { name: "allocated memory, KiB", tolerance: Percent(5), follows_keys: false },
         Quantity { name: "tasks, caller's runtime", tolerance: Count(2), follows_keys: false },
         Quantity { name: "tasks, background", tolerance: Count(10), follows_keys: false },
         Quantity { name: "threads", tolerance: Count(0), follows_keys: false },
@@ -57,6 +64,7 @@ impl Samples {
         let sample = [
             // Excludes the pages of the executable, which the kernel loads and evicts at will.
             number_after(&status, "RssAnon:"),
+            HEAP.allocated() as u64 / 1024,
             Handle::current().metrics().num_alive_tasks() as u64,
             background.metrics().num_alive_tasks() as u64,
             number_after(&status, "Threads:"),
