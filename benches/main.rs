@@ -213,7 +213,11 @@ async fn measure_with_timeout(benchmark: &Benchmark, results: &mut Results) -> R
 }
 
 fn run<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    tokio::runtime::Runtime::new()?.block_on(work)
+    let runtime = tokio::runtime::Runtime::new()?;
+    let result = runtime.block_on(work);
+    // Does not wait until a million remaining tasks have been dropped.
+    runtime.shutdown_background();
+    result
 }
 
 fn write(report: &Report) -> Result<(), Failure> {

@@ -8,7 +8,7 @@ use futures_util::stream::FuturesUnordered;
 use leasehold::{Client, Guard};
 use tokio::time::sleep;
 
-use super::probe::{LatencyProbe, counts, growth};
+use super::probe::{counts, growth, typical_pair};
 use crate::measure::Better::Lower;
 use crate::measure::{Failure, Results, Table, Target, cpu_time, float, info, resident_bytes, start_server};
 
@@ -27,10 +27,10 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let builder =
         Client::builder(&server.url()).prefix(server.prefix()).keep_counters(Duration::from_secs(3_600));
     let client = builder.lease(lease).command_timeout(Duration::from_secs(10)).connect().await?;
-    let probe = LatencyProbe::new(&server, client.lock("another")?).await?;
+    let another = client.lock("another")?;
     // Warm up, so that fixed allocations are not counted as memory per lock.
     drop(acquire_range(&client, "warm", 0..BATCH).await?);
-    probe.cost().await?;
+    typical_pair(&another).await?;
     let (resident, memory) = (resident_bytes(), info(&mut admin).await.memory);
 
     let mut table = Table::new(
@@ -41,10 +41,10 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
             ("Client memory", "B", Lower),
             ("Server memory", "B", Lower),
             ("Renewal, client", "µs", Lower),
-            ("Renewal, server", "µs", Lower),
+            ("Renewal, server script", "µs", Lower),
         ],
     );
-    let (mut guards, mut relative_pairs) = (Vec::new(), Vec::new());
+    let mut guards = Vec::new();
     for (count, label) in counts(results) {
         let (before, started) = (u32::try_from(guards.len())?, Instant::now());
         for from in (before..count).step_by(BATCH as usize) {
@@ -59,8 +59,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         if !guards.iter().all(|guard| guard.is_held()) {
             return Err(format!("some of {label} locks were lost").into());
         }
-        let (pair, relative_pair) = probe.cost().await?;
-        relative_pairs.push(relative_pair);
+        let pair = typical_pair(&another).await?;
         let totals = [
             resident_bytes() - resident,
             server_after.memory - memory,
@@ -71,17 +70,23 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
             &label,
             [acquire * 1e6, pair * 1e6].into_iter().chain(totals.map(|total| total / float(guards.len()))),
         );
+        // Saved after each size, in case the next one fails.
+        results.table("held", table.clone());
     }
 
-    let of = |column| growth(table.rows.iter().map(|(name, _)| table.number(name, column)));
-    for (label, growth, cause) in [
-        ("time per operation", of(0).max(growth(relative_pairs)), OPERATION_CAUSE),
-        ("memory per lock", of(2).max(of(3)), ""),
-        ("time per renewal", of(4).max(of(5)), RENEWAL_CAUSE),
+    for (label, columns, cause) in [
+        ("time per operation", [0, 1], OPERATION_CAUSE),
+        ("memory per lock", [2, 3], ""),
+        ("time per renewal", [4, 5], RENEWAL_CAUSE),
     ] {
-        results.target(&format!("Growth with held locks: {label}"), growth, "×", Target::AtMost(1.3), cause);
+        results.target(
+            &format!("Growth with held locks: {label}"),
+            growth(&table, columns),
+            "×",
+            Target::AtMost(1.3),
+            cause,
+        );
     }
-    results.table("held", table);
     // Releasing them would only prolong the run. The server ends with this process.
     std::mem::forget(guards);
     Ok(())

@@ -24,11 +24,11 @@ pub(super) async fn measure(peers: &[Peer], results: &mut Results) -> Vec<Result
 async fn latencies(peer: Peer, server: Server, rounds: usize) -> Result<Vec<f64>, Failure> {
     let (mut driver, mut admin) = (peer.connect(&server.admin_url()).await?, server.admin().await);
     let (lock, mut latencies) = (lock(peer), Vec::new());
-    for round in 0..u32::try_from(rounds)? {
+    for _ in 0..rounds {
         driver.hold(&lock, LEASE).await?;
         let records = records(&mut admin, &lock, LEASE).await?;
-        // A different point of the renewal interval in each round, late enough that a client tracks the key.
-        tokio::time::sleep(LEASE / 2 + LEASE / 20 * round).await;
+        // A random point of the renewal interval, late enough that a client tracks the key.
+        tokio::time::sleep(LEASE.mul_f64(0.4 + fastrand::f64() / 2.0)).await;
         let deleted = now();
         for record in &records {
             admin.call(&["DEL", record]).await;

@@ -62,7 +62,7 @@ pub(crate) async fn delayed(results: &mut Results) -> Result<(), Failure> {
     ));
     let gaps = bars(&libraries, |library| {
         let [min, median, max] = [10, 50, 90].map(|percent| percentile(&library.hot[0].gaps, percent) * 1e3);
-        Spread { min, median, max }
+        Spread { min, median: if library.hot[0].starves { f64::NAN } else { median }, max }
     });
     let title = "From a release until a waiter has the lock: 8 contenders, 0.5 ms round trip";
     results.plots.push(plot("gap", title, "ms, median with p10 to p90", Scale::Log, gaps));

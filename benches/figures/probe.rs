@@ -2,16 +2,11 @@
 
 use std::time::Instant;
 
-use fred::clients::Client as FredClient;
-use fred::interfaces::ClientLike;
 use leasehold::Lock;
-use leasehold_testkit::Server;
 
-use super::message::raw_client;
-use crate::measure::{Failure, Results, format_number, median};
+use crate::measure::{Failure, Results, Table, format_number, median};
 
-const ROUNDS: usize = 15;
-const PAIRS: usize = 200;
+const PAIRS: usize = 10_000;
 
 /// Returns the time in seconds of each of `count` pairs, which run in a task of the runtime.
 pub(super) async fn time_pairs(lock: &Lock, count: usize) -> Result<Vec<f64>, Failure> {
@@ -43,32 +38,9 @@ where
     tokio::spawn(measure).await?
 }
 
-/// An extra lock, and a connection for the `PING` that it is compared with.
-pub(super) struct LatencyProbe {
-    lock: Lock,
-    fred: FredClient,
-}
-
-impl LatencyProbe {
-    pub(super) async fn new(server: &Server, lock: Lock) -> Result<Self, Failure> {
-        Ok(Self { lock, fred: raw_client(&server.admin_url()).await? })
-    }
-
-    /// Returns the median time of a pair in seconds, and as a multiple of a `PING`. The multiple cancels out the
-    /// machine's speed, which changes from one minute to the next.
-    pub(super) async fn cost(&self) -> Result<(f64, f64), Failure> {
-        let (mut times, mut ratios) = (Vec::new(), Vec::new());
-        for _ in 0..ROUNDS {
-            let (time, fred) = (median(&time_pairs(&self.lock, PAIRS).await?), self.fred.clone());
-            let ping = move || {
-                let fred = fred.clone();
-                async move { Ok(fred.ping::<()>(None).await?) }
-            };
-            ratios.push(time / median(&time_each(PAIRS, ping).await?));
-            times.push(time);
-        }
-        Ok((median(&times), median(&ratios)))
-    }
+/// Returns the median time of a pair in seconds.
+pub(super) async fn typical_pair(lock: &Lock) -> Result<f64, Failure> {
+    Ok(median(&time_pairs(lock, PAIRS).await?))
 }
 
 /// Returns the numbers of locks or waiters to measure, each with its label.
@@ -77,9 +49,14 @@ pub(super) fn counts(results: &Results) -> impl Iterator<Item = (u32, String)> +
     counts.iter().map(|&count| (count, format_number(count.into())))
 }
 
-/// Returns the largest value as a multiple of the first.
-pub(super) fn growth(values: impl IntoIterator<Item = f64>) -> f64 {
-    let mut values = values.into_iter();
-    let first = values.next().unwrap_or(f64::NAN);
-    values.fold(f64::NAN, f64::max) / first
+/// Returns the largest factor by which one of these columns grows from one row to a later one.
+pub(super) fn growth(table: &Table, columns: [usize; 2]) -> f64 {
+    let mut largest = f64::NAN;
+    for (index, (earlier, _)) in table.rows.iter().enumerate() {
+        for (later, _) in &table.rows[index + 1..] {
+            let factors = columns.map(|column| table.number(later, column) / table.number(earlier, column));
+            largest = factors.into_iter().fold(largest, f64::max);
+        }
+    }
+    largest
 }

@@ -15,7 +15,8 @@ const CONTENDERS: [u32; 2] = [8, 100];
 /// The mean hold time on the hot lock.
 pub(super) const HOLD: Duration = Duration::from_millis(1);
 const HOT_ROUND: Duration = Duration::from_secs(2);
-const UNCONTENDED_ROUND: Duration = Duration::from_millis(300);
+const THROUGHPUT_ROUND: Duration = Duration::from_millis(300);
+const LATENCY_ROUND: Duration = Duration::from_millis(600);
 
 /// The columns of [`table`].
 pub(super) mod column {
@@ -38,9 +39,9 @@ enum Workload {
 
 /// Each workload and its number of rounds.
 const WORKLOADS: [(Workload, usize); 5] = [
-    (Workload::Latency, 5),
     (Workload::Throughput(0), 5),
     (Workload::Throughput(1), 3),
+    (Workload::Latency, 5),
     (Workload::Hot(0), 2),
     (Workload::Hot(1), 2),
 ];
@@ -102,7 +103,7 @@ impl Library {
     async fn round(&mut self, workload: Workload) -> Result<(), Failure> {
         match workload {
             Workload::Latency => {
-                let until = now() + u64::try_from(UNCONTENDED_ROUND.as_nanos())?;
+                let until = now() + u64::try_from(LATENCY_ROUND.as_nanos())?;
                 let turns =
                     self.drivers[0].turns(&format!("{}-alone", self.name), 1, Duration::ZERO, until).await?;
                 let pairs = turns
@@ -126,7 +127,7 @@ impl Library {
     /// Returns the pairs per second of `tasks` tasks, each with its own lock.
     async fn rate(&mut self, tasks: u32) -> Result<f64, Failure> {
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a small positive count")]
-        let count = ((self.pace * UNCONTENDED_ROUND.as_secs_f64()) as u32).max(tasks * 8);
+        let count = ((self.pace * THROUGHPUT_ROUND.as_secs_f64()) as u32).max(tasks * 8);
         let elapsed = self.drivers[0].pairs(&format!("{}-many", self.name), tasks, count).await?;
         Ok(f64::from(count) / elapsed.as_secs_f64())
     }
@@ -170,7 +171,8 @@ pub(super) fn table(libraries: &[Library]) -> Table {
             cells.push((rates.iter().sum::<f64>() / float(rates.len())).into());
             cells.push(if *starves { Cell::Text("starves".into()) } else { millis(waits, 99) });
         }
-        cells.push(millis(&hot[0].gaps, 50));
+        // The length of a round limits the gaps of a starving contender.
+        cells.push(if hot[0].starves { Cell::Text("starves".into()) } else { millis(&hot[0].gaps, 50) });
         table.push(name, cells);
     }
     table

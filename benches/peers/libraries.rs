@@ -63,7 +63,7 @@ static JAVA: Language = Language {
     steps: &["mvn --quiet --batch-mode compile dependency:copy-dependencies"],
     driver: "java -cp target/classes:target/dependency/* Driver",
     // Enough for the JIT compiler to optimise the hot paths.
-    warm_up_pairs: 20_000,
+    warm_up_pairs: 10_000,
     prepared: OnceCell::const_new(),
 };
 

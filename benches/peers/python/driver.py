@@ -7,6 +7,7 @@ has `acquire()` and `release()`. Tasks are threads: both libraries block.
 import importlib
 import random
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from importlib.metadata import version
@@ -24,17 +25,21 @@ def together(tasks, work):
 
 def pairs(client, name, tasks, count):
     locks = [client.lock(f"{name}-{task}") for task in range(tasks)]
+    # The time excludes starting and stopping the threads.
+    began = []
+    start = threading.Barrier(tasks, lambda: began.append(time.monotonic_ns()))
 
     def work(task):
         lock = locks[task]
+        start.wait()
         # These shares add up to `count`.
         for _ in range((count + task) // tasks):
             lock.acquire()
             lock.release()
+        return time.monotonic_ns()
 
-    began = time.monotonic_ns()
-    together(tasks, work)
-    say("pairs", time.monotonic_ns() - began)
+    ended = max(together(tasks, work))
+    say("pairs", ended - began[0])
 
 
 def turns(client, name, tasks, hold, until):

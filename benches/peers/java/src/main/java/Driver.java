@@ -2,8 +2,10 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -58,22 +60,25 @@ public final class Driver {
     }
 
     private static void pairs(Peer client, String name, int tasks, long count) throws Exception {
-        List<Callable<Void>> work = new ArrayList<>();
+        List<Callable<Long>> work = new ArrayList<>();
+        // The time excludes starting and stopping the threads.
+        long[] began = new long[1];
+        CyclicBarrier start = new CyclicBarrier(tasks, () -> began[0] = System.nanoTime());
         for (int task = 0; task < tasks; task++) {
             Lock lock = client.lock(name + "-" + task);
             // These shares add up to `count`.
             long share = (count + task) / tasks;
             work.add(() -> {
+                start.await();
                 for (long left = share; left > 0; left--) {
                     lock.lock();
                     lock.unlock();
                 }
-                return null;
+                return System.nanoTime();
             });
         }
-        long began = System.nanoTime();
-        together(work);
-        System.out.println("pairs " + (System.nanoTime() - began));
+        long ended = Collections.max(together(work));
+        System.out.println("pairs " + (ended - began[0]));
     }
 
     private static void turns(Peer client, String name, int tasks, long hold, long until) throws Exception {
