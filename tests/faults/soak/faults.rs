@@ -40,7 +40,7 @@ impl Fault {
                 relay.resume();
             }
             Self::ScriptFlush => {
-                assert_eq!(server.admin().await.call(&["SCRIPT", "FLUSH"]).await.text(), "OK")
+                assert_eq!(server.admin().await.call(&["SCRIPT", "FLUSH"]).await.text(), "OK");
             }
             Self::Refuse => {
                 relay.refuse();
