@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use crate::measure::{Better, Cell, Contention, Failure, Results, Table, float, median, percentile};
+use crate::measure::{
+    Better, Cell, Contention, Failure, Results, Table, float, median, percentile, until_idle,
+};
 use crate::peers::{Driver, Peer, now};
 
 /// The processes that contend for the hot lock.
@@ -101,6 +103,7 @@ impl Library {
     }
 
     async fn round(&mut self, workload: Workload) -> Result<(), Failure> {
+        until_idle().await;
         match workload {
             Workload::Latency => {
                 let until = now() + u64::try_from(LATENCY_ROUND.as_nanos())?;

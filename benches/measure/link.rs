@@ -13,6 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 
 use super::failure::Failure;
+use super::machine::until_idle;
 use super::stats::median;
 use crate::peers::Timer;
 
@@ -41,17 +42,22 @@ impl DelayedLink {
         });
 
         let mut connection = server.login(&address).await?;
-        let (mut one_way, mut measured) = (0.0, round_trip.as_secs_f64() / 3.0);
-        for _ in 0..5 {
-            one_way = (one_way + (round_trip.as_secs_f64() - measured) / 2.0).max(0.0);
+        let (mut one_way, mut measured) = (round_trip.as_secs_f64() / 3.0, 0.0);
+        // Half steps, because one measurement is noisy. The last ones only measure.
+        let mut last = Vec::new();
+        for step in 0..12 {
+            if (1..8).contains(&step) {
+                one_way = (one_way + (round_trip.as_secs_f64() - measured) / 4.0).max(0.0);
+                last.clear();
+            }
             delay.store(u64::try_from(Duration::from_secs_f64(one_way).as_nanos())?, Ordering::Relaxed);
-            let mut pings = Vec::new();
+            until_idle().await;
             for _ in 0..500 {
                 let sent = Instant::now();
                 connection.call(&["PING"]).await;
-                pings.push(sent.elapsed().as_secs_f64());
+                last.push(sent.elapsed().as_secs_f64());
             }
-            measured = median(&pings);
+            measured = median(&last);
         }
         Ok(Self {
             url: server.admin_url().replace(server.address(), &address),

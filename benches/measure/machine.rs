@@ -40,3 +40,19 @@ pub(crate) fn resident_bytes() -> f64 {
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     line.and_then(|line| line.split_whitespace().next()?.parse().ok()).unwrap_or(0.0) * 1_024.0
 }
+
+/// Waits, for about two seconds at most, until no other thread is running. A JVM keeps compiling after its round, which
+/// would take a core from the next library.
+pub(crate) async fn until_idle() {
+    let mut idle_samples = 0;
+    for _ in 0..400 {
+        // The fourth field is `running/all`, and counts this thread.
+        let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
+        let is_idle = load.split(' ').nth(3).is_none_or(|threads| threads.starts_with("1/"));
+        idle_samples = if is_idle { idle_samples + 1 } else { 0 };
+        if idle_samples == 3 {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(4)).await;
+    }
+}

@@ -12,7 +12,7 @@ mod turns;
 pub(crate) use counts::info;
 pub(crate) use failure::{Failure, NO_BINARY};
 pub(crate) use link::DelayedLink;
-pub(crate) use machine::{cpu_time, describe_machine, resident_bytes, start_server};
+pub(crate) use machine::{cpu_time, describe_machine, resident_bytes, start_server, until_idle};
 pub(crate) use results::{Plot, Results, Scale, Target};
 pub(crate) use stats::{Spread, float, median, percentile};
 pub(crate) use table::{Better, Cell, Table, format_number};
