@@ -16,7 +16,8 @@ use crate::measure::{Failure, Results, Table, Target, cpu_time, float, info, res
 const LEASE: Duration = Duration::from_secs(60);
 const BATCH: u32 = 1_000;
 
-const OPERATION_CAUSE: &str = "Calls share the server and the cores with the renewals of the other locks.";
+const OPERATION_CAUSE: &str =
+    "Probably noise: the first bulk acquisition lasts only 0.2 s, and the larger two are alike.";
 const RENEWAL_CAUSE: &str = "The tables of client and server outgrow the processor's cache.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {

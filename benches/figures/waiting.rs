@@ -15,6 +15,9 @@ const LEASE: Duration = Duration::from_secs(6);
 /// Waiters join in batches, because the peak memory of requests in flight stays resident.
 const BATCH_PER_LOCK: u32 = 2;
 
+const GROWTH_CAUSE: &str =
+    "Not established. Only the last row of *another pair* grows, and it did not under a profiler.";
+
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
     let mut admin = server.admin().await;
@@ -67,7 +70,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         growth(&table, [0, 1]),
         "×",
         Target::AtMost(1.3),
-        "",
+        GROWTH_CAUSE,
     );
     // A release would start a million hand-overs. The server ends with this process.
     std::mem::forget(guards);
