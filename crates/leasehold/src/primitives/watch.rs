@@ -52,6 +52,9 @@ impl Lock {
 ///
 /// A client's streams of one lock share their reads, which stop when the last stream is dropped. Like any handle, a
 /// stream keeps its client open.
+///
+/// If the lock is free when the last stream is dropped, the client writes and deletes its key in one script, because only
+/// a write ends the server's tracking of a key. This never affects a holder, and a refusal is ignored.
 #[must_use = "a stream does nothing unless it is polled"]
 pub struct Watch<T> {
     /// The mutex is never locked. It only makes the type `Sync`.

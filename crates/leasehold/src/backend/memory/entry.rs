@@ -221,7 +221,7 @@ impl Entry {
         (positions.map(|(removed, position)| self.queue.remove(position - removed).1).collect(), blocked)
     }
 
-    /// Describes the hold that ends first. If nothing ends by itself, the waiter should recheck after `otherwise`.
+    /// Describes the hold that ends first. If nothing has an expiry, the waiter should recheck after `otherwise`.
     pub(super) fn busy(&self, now: Moment, otherwise: Duration) -> Busy {
         let first = self.holds.iter().min_by_key(|hold| hold.end);
         let (end, holder) = match (first, &self.resting, &self.latch) {

@@ -1,4 +1,4 @@
-//! Reads watched locks, after asking the server to report their next change.
+//! Enables change tracking for watched locks, and then reads them.
 
 use std::time::Duration;
 

@@ -126,3 +126,14 @@ local function queue_status(ctx, request, stored)
   local missing = request.ticket and not stored.ticket
   return rank, missing and 1 or 0, request.mode == 'p' and -1 or count_subscribers(request.channel)
 end
+
+-- Returns the number of waiters, or nil and an error reply. A key of another type counts as an empty queue.
+local function queue_length(queue)
+  local length = redis.pcall('ZCARD', queue)
+  if type(length) ~= 'table' then
+    return length, nil
+  elseif is_wrong_type(length) then
+    return 0, nil
+  end
+  return nil, length
+end

@@ -9,15 +9,12 @@
 --   None, so a full server or a replica also runs it.
 local name, queue = KEYS[1], KEYS[2]
 
---@include server_time is_wrong_type read_lock_record describe_holder
+--@include server_time queue_length read_lock_record describe_holder
 local now = server_time()
 local remaining = redis.call('PTTL', name)
-local queued = redis.pcall('ZCARD', queue)
-if type(queued) == 'table' then
-  if not is_wrong_type(queued) then
-    return queued
-  end
-  queued = 0
+local queued, failure = queue_length(queue)
+if failure then
+  return failure
 end
 
 local state, owner, metadata, who = describe_holder(name, read_lock_record(name))

@@ -8,18 +8,15 @@
 --     value    v<value> if the holder has proclaimed one, or ''
 -- First write
 --   None, so a full server or a replica also runs it.
---@include server_time is_wrong_type read_lock_record describe_holder read_leader_value
+--@include server_time queue_length read_lock_record describe_holder read_leader_value
 local now = server_time()
 local replies = {}
 for first = 1, #KEYS, 3 do
   local name, queue, waiters = KEYS[first], KEYS[first + 1], KEYS[first + 2]
   local remaining = redis.call('PTTL', name)
-  local queued = redis.pcall('ZCARD', queue)
-  if type(queued) == 'table' then
-    if not is_wrong_type(queued) then
-      return queued
-    end
-    queued = 0
+  local queued, failure = queue_length(queue)
+  if failure then
+    return failure
   end
 
   local state, owner, metadata, who = '', '', '', ''
