@@ -83,12 +83,13 @@ pub(crate) fn direct(endpoint: &str) -> Arc<dyn ObjectStore> {
 
 /// Returns a client whose requests pass through `filter`, which can change them or reply with a status.
 ///
-/// The proxy forwards one put at a time, because the server delays a put that overlaps another by a second.
+/// The proxy forwards one put at a time, because the server delays a put that overlaps another by a second. It also
+/// repeats requests that the server fails with 500, so `filter` sees each request once.
 pub(crate) async fn proxied(
     endpoint: &'static str,
     filter: impl Fn(&mut Request) -> Option<StatusCode> + Send + Sync + 'static,
 ) -> Arc<dyn ObjectStore> {
-    let (filter, Transport(client)) = (Arc::new(filter), Transport::new());
+    let (filter, transport) = (Arc::new(filter), Transport::new());
     let puts = Arc::new(Mutex::new(()));
     let forward = move |mut request: Request| async move {
         let rejection = filter(&mut request);
@@ -100,9 +101,10 @@ pub(crate) async fn proxied(
         // the puts of other tests.
         let response = tokio::spawn(async move {
             let _turn = if head.method == Method::PUT { Some(puts.lock().await) } else { None };
-            client.request(Request::from_parts(head, body.into())).await
+            transport.call(Request::from_parts(head, body.into())).await
         });
-        response.await.ok().and_then(Result::ok).ok_or(StatusCode::BAD_GATEWAY)
+        let response = response.await.ok().and_then(Result::ok).ok_or(StatusCode::BAD_GATEWAY);
+        response.map(|response| response.map(Body::new))
     };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let proxy = format!("http://{}", listener.local_addr().unwrap());

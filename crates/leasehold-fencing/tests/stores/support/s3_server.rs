@@ -68,7 +68,7 @@ async fn start(program: PathBuf) -> Server {
     let mut command = Command::new("sh");
     // The server reads credentials, proxies and configuration from the environment.
     command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", &directory);
-    // One volume is enough. Version 4.18 still delays the second put until 15 seconds after its start.
+    // One volume is enough.
     command.env("WEED_MASTER_VOLUME_GROWTH_COPY_1", "1");
     command.args(["-c", SUPERVISOR, "sh"]).arg(&directory).arg(sockets.join(" ")).arg(program);
     command.args(["server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false"]);
@@ -78,8 +78,11 @@ async fn start(program: PathBuf) -> Server {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
     let server = Server { endpoint, _supervisor: command.spawn().unwrap() };
 
-    let deadline = Instant::now() + Duration::from_secs(60);
-    for (path, body) in [(BUCKET.to_owned(), ""), (format!("{BUCKET}/ready"), "ready")] {
+    // The server is ready only after the second object. Version 4.18 accepts the first at once, but delays later
+    // puts until 15 seconds after its start, and fails some with 500 if they overlap during that time.
+    let deadline = Instant::now() + Duration::from_secs(90);
+    let object = |name| (format!("{BUCKET}/{name}"), "ready");
+    for (path, body) in [(BUCKET.to_owned(), ""), object("first"), object("second")] {
         let url = format!("{}/{path}", server.endpoint);
         while !send(Method::PUT, &url, body).await.is_ok_and(|reply| reply.status().is_success()) {
             let log = || std::fs::read_to_string(directory.join("log")).unwrap_or_default();
