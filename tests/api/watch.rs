@@ -103,7 +103,7 @@ async fn watch_has_no_backlog() {
         guard = Some(lock.acquire().await.unwrap());
         until_holder(&mut fast, guard.as_ref()).await;
     }
-    let seen = StreamExt::next(&mut slow).await.unwrap().unwrap();
+    let seen = within("the latest state", SOON, StreamExt::next(&mut slow)).await.unwrap().unwrap();
     assert_eq!(token(&seen), guard.map(|guard| guard.token().sequence()));
 }
 
@@ -262,8 +262,10 @@ async fn dropping_a_watch_does_not_silence_other_watches() {
     let (lock, other) = (client(&server).await.lock("a").unwrap(), client(&server).await.lock("a").unwrap());
     let mut watches = [other.watch(), lock.watch()];
     assert!(next(&mut watches[0]).await.is_free());
+    // A watch starts when it is first polled. This one is therefore its client's only watch, and the next is not.
     assert!(next(&mut lock.watch()).await.is_free());
     assert!(next(&mut watches[1]).await.is_free());
+    assert!(next(&mut lock.watch()).await.is_free());
     assert_silent(&mut watches[0], ms(150)).await;
     let guard = acquire_free(&client(&server).await.lock("a").unwrap()).await;
     for watch in &mut watches {

@@ -5,6 +5,7 @@ mod pending;
 mod record;
 mod renewals;
 mod waiters;
+mod watches;
 
 use std::sync::Arc;
 use std::time::Duration;
