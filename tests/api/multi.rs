@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use leasehold::{AllAttempt, ErrorKind, Held, Holder, Outcome};
-use leasehold_testkit::{Fault, Proxy, Server, eventually, stats};
+use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually, stats};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, builder_through, client, redis_only};
+use leasehold_tests::{acquire_free, builder_through, builder_via, client, client_without_push, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -62,13 +62,36 @@ async fn multi_timeout_covers_all_locks_and_releases_them() {
     let client = client(&server).await;
     let blocker = acquire_free(&client.lock("c").unwrap()).await;
     let all = client.all(["a", "b", "c"]).unwrap();
-    assert!(all.acquire_within(Duration::from_millis(300)).await.unwrap().is_busy());
+    assert!(all.acquire_within(Duration::from_secs(2)).await.unwrap().is_busy());
     for name in ["a", "b"] {
         let lock = client.lock(name).unwrap();
         let _free =
             tokio::time::timeout(TIMEOUT, lock.acquire()).await.expect("the lock was released").unwrap();
     }
     drop(blocker);
+}
+
+/// The first try takes one round trip, and the wait for the busy lock would begin only after two more.
+#[tokio::test]
+async fn multi_timeout_on_a_slow_link_reports_the_busy_lock() {
+    redis_only!("injects network faults");
+    let server = Server::start().await;
+    let relay = Relay::to(&server);
+    let slow = builder_via(&relay, &server).command_timeout(TIMEOUT).connect().await.unwrap();
+    let [b, c, d] = ["b", "c", "d"].map(|name| beside_a(&server, name));
+    let all = slow.all([&b, &c, &d]).unwrap();
+    let blocker = acquire_free(&client(&server).await.lock(&d).unwrap()).await;
+    assert!(all.try_acquire().await.unwrap().is_busy());
+
+    relay.delay(Direction::ToClient, Duration::from_secs(1));
+    let attempt = all.acquire_within(Duration::from_millis(2_900)).await.unwrap();
+    let AllAttempt::Busy(busy) = attempt else { panic!("d is held") };
+    assert_eq!(busy.holder().unwrap().client().unwrap().owner(), blocker.owner_id());
+
+    // Without any reply, the state of the locks is unknown.
+    relay.pause(Direction::ToClient);
+    let error = all.acquire_within(Duration::from_millis(100)).await.unwrap_err();
+    assert!(error.kind() == ErrorKind::TimedOut && error.to_string().contains("time limit"), "{error}");
 }
 
 #[tokio::test]
@@ -214,7 +237,7 @@ async fn multi_try_skips_dead_waiters() {
     redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let client = client(&server).await;
+    let client = client_without_push(&server).await;
     let guard = acquire_free(&client.lock("a").unwrap()).await;
     let mut dead = Child::start(Role::Waiters(3), &server, "a", Duration::from_secs(10));
     inspector.wait_for_queue_len("a", 3).await;

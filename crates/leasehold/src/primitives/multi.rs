@@ -205,10 +205,11 @@ impl AllLocks {
 
     async fn wait(&self, deadline: Option<Moment>) -> Result<AllAttempt, Error> {
         let timers = self.start_timers();
-        match self.until(deadline, self.try_once()).await {
-            // The waits below record their own metrics, and retry during an outage.
-            None | Some(Ok(AllAttempt::Busy(_))) => timers.into_iter().for_each(AcquireTimer::forget),
-            Some(Err(error)) if error.is_temporary() => timers.into_iter().for_each(AcquireTimer::forget),
+        let first_busy = match self.until(deadline, self.try_once()).await {
+            Some(Ok(AllAttempt::Busy(busy))) => Some(busy),
+            // The waits below retry during an outage.
+            Some(Err(error)) if error.is_temporary() => None,
+            None => None,
             Some(result) => {
                 let outcome = if result.is_ok() { "acquired" } else { "failed" };
                 for timer in timers {
@@ -216,7 +217,9 @@ impl AllLocks {
                 }
                 return result;
             }
-        }
+        };
+        // The waits below record their own metrics.
+        timers.into_iter().for_each(AcquireTimer::forget);
         // An early return drops the guards, which releases them.
         let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
@@ -230,9 +233,15 @@ impl AllLocks {
                 Some(deadline) => {
                     // Zero would make a try, which can take three command timeouts.
                     let left = deadline.since(self.now()).max(Duration::from_millis(1));
-                    match lock.acquire_within(left).await? {
-                        Attempt::Acquired(guard) => guard,
-                        Attempt::Busy(busy) => return Ok(AllAttempt::Busy(busy)),
+                    let is_cut_short = left < lock.driver.context.settings.command_timeout;
+                    match lock.acquire_within(left).await {
+                        Ok(Attempt::Acquired(guard)) => guard,
+                        Ok(Attempt::Busy(busy)) => return Ok(AllAttempt::Busy(busy)),
+                        // The time ran out before the reply was overdue, so the server has not failed.
+                        Err(error) if is_cut_short && error.kind() == ErrorKind::TimedOut => {
+                            return first_busy.map(AllAttempt::Busy).ok_or(error);
+                        }
+                        Err(error) => return Err(error),
                     }
                 }
             };

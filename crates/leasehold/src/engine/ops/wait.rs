@@ -49,7 +49,7 @@ pub(crate) async fn wait(
         Err(_) => match (acquisition.last_error(), acquisition.busy()) {
             (Some(error), _) => Err(acquisition.error(error)),
             (None, Some(busy)) if acquisition.phase != Phase::Claim => Ok(Acquired::Busy(busy)),
-            (None, _) => Err(no_reply_error(&acquisition, within)),
+            (None, _) => Err(no_reply_error(&acquisition)),
         },
     }
 }
@@ -102,7 +102,7 @@ pub(crate) async fn wait_until_free(
     match acquisition.last_error() {
         Some(error) => Err(acquisition.error(error)),
         None if acquisition.with_pending(|pending| pending.queued || pending.busy.is_some())? => Ok(false),
-        None => Err(no_reply_error(&acquisition, within)),
+        None => Err(no_reply_error(&acquisition)),
     }
 }
 
@@ -276,9 +276,8 @@ async fn back_off_or_fail(
     acquisition.with_pending(|_| ())
 }
 
-fn no_reply_error(acquisition: &Acquisition<'_>, within: Duration) -> Error {
-    let (address, seconds) = (acquisition.context.backend.address(), within.as_secs_f64());
-    let message = format!("{address} did not reply within {seconds:.1} s");
+fn no_reply_error(acquisition: &Acquisition<'_>) -> Error {
+    let message = format!("{} did not reply before the time limit", acquisition.context.backend.address());
     acquisition.error(BackendError::maybe_applied(BackendErrorKind::TimedOut, message))
 }
 
