@@ -1,18 +1,17 @@
 //! `Client::health` with a server that works. The `topology` and `cluster` targets cover outages.
 
 use leasehold::ErrorKind;
-use leasehold_testkit::{Server, eventually};
+use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
 
-use crate::support::TIMEOUT;
+use crate::support::{TIMEOUT, until_push_works};
 
 #[tokio::test]
 async fn health_reports_a_working_client_and_writes_nothing() {
     let server = Server::start().await;
     let client = client(&server).await;
-    // On a busy machine the push connection can take longer to open than one check waits.
-    eventually("push works", TIMEOUT, async || client.health().await.is_push_working()).await;
+    until_push_works(&client).await;
     assert_eq!(Inspector::on(&server).await.leftovers().await, [""; 0]);
 
     let _guard = acquire_free(&client.lock("a").unwrap()).await;

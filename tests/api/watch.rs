@@ -12,7 +12,7 @@ use leasehold_tests::{
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::support::{idle_client, key, until_queued, within};
+use crate::support::{idle_client, key, until_push_works, until_queued, within};
 
 /// Shorter than the safety check, so that only a push or a poll can deliver a change in time.
 pub(crate) const SOON: Duration = Duration::from_secs(8);
@@ -208,7 +208,9 @@ async fn watches_share_their_reads_and_stop_when_dropped() {
     if skip_on(&[TestTopology::Proxy], "watches poll") || server.lacks("tracking", (7, 0)) {
         return;
     }
-    let (mut admin, lock) = (server.admin().await, idle_client(&server).await.lock("a").unwrap());
+    let client = idle_client(&server).await;
+    until_push_works(&client).await;
+    let (mut admin, lock) = (server.admin().await, client.lock("a").unwrap());
     let mut watches: Vec<_> = (0..100).map(|_| lock.watch()).collect();
     futures_util::future::join_all(watches.iter_mut().map(next)).await;
     let before = stats(&mut admin).await;
@@ -232,7 +234,8 @@ async fn dropped_watches_leave_nothing_in_the_tracking_table() {
     if skip_on(SHARDED, "reads the statistics of one server") || server.lacks("tracking", (7, 0)) {
         return;
     }
-    let client = client(&server).await;
+    let client = idle_client(&server).await;
+    until_push_works(&client).await;
     let tracks = async |count: usize| {
         let info = server.admin().await.call(&["INFO", "stats"]).await.text();
         info.contains(&format!("tracking_total_keys:{count}\r"))
@@ -287,6 +290,7 @@ async fn idle_watchers_send_no_more_than_idle_waiters() {
             return None;
         }
         let (holder, client) = (client_without_push(&server).await, client(&server).await);
+        until_push_works(&client).await;
         let (mut guards, mut streams, mut waiters) = (Vec::new(), Vec::new(), JoinSet::new());
         for name in (0..LOCKS).map(|n| n.to_string()) {
             guards.push(acquire_free(&holder.lock(&name).unwrap().renewed(LEASE).unwrap()).await);

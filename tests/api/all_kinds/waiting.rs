@@ -6,11 +6,11 @@ use leasehold::{Client, ErrorKind, Guard, Outcome};
 use leasehold_testkit::{Server, Stats, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
-use leasehold_tests::redis_only;
 use leasehold_tests::topology::{is_cluster, until_quiet};
+use leasehold_tests::{client_builder, redis_only};
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
-use crate::support::{TIMEOUT, idle_client};
+use crate::support::{TIMEOUT, idle_client, until_push_works};
 
 #[tokio::test]
 async fn timed_out_wait_leaves_the_queue() {
@@ -81,10 +81,13 @@ async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
     redis_only!("counts Redis commands");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (a, b) = (idle_client(&server).await, idle_client(&server).await);
+    // With push, a hold that lasts a second would be renewed early.
+    let a = client_builder(&server).without_push().lease(Duration::from_secs(600)).command_timeout(TIMEOUT);
+    let (a, b) = (a.connect().await.unwrap(), idle_client(&server).await);
+    until_push_works(&b).await;
     for kind in ["lock", "rw", "semaphore"] {
         let mut calls = Stats::default();
-        // Only the second round counts. The first opens the push connection and loads the scripts.
+        // Only the second round counts. The first loads the scripts.
         for _ in 0..2 {
             until_quiet(&mut admin).await;
             let before = stats(&mut admin).await;

@@ -5,7 +5,7 @@ use std::time::Instant;
 use leasehold::{Attempt, ErrorKind, Outcome};
 use leasehold_testkit::{Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, redis_only};
+use leasehold_tests::{acquire_free, builder_via, client, client_without_push, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold, until_free};
 use crate::support::{exists, key, load_scripts_on_every_node, pttl, until_queued};
@@ -147,7 +147,7 @@ async fn waits_for_different_locks_share_one_channel() {
     redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client(&server).await, client_builder(&server).connect().await.unwrap());
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
     let held = [acquire_free(&one.lock("a").unwrap()).await, acquire_free(&one.lock("b").unwrap()).await];
     let waiters = ["a", "b"].map(|name| {
         let lock = two.lock(name).unwrap();

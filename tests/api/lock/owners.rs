@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use leasehold::{Attempt, Client, ErrorKind, Guard, Held, LostReason, Outcome, Owner};
 use leasehold_testkit::Server;
 use leasehold_tests::{acquire_free, client, client_builder, current_thread_runtime, ms, slow_on_memory};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, until_free};
-use crate::support::loss_reason;
+use crate::support::{loss_reason, until_queued};
 
 /// Detects whether `T` is `Clone` without a compile error: the inherent constant takes precedence over the
 /// trait's if its bound is met.
@@ -107,10 +108,12 @@ async fn ten_thousand_tasks_do_not_block_the_runtime() {
             }
         }
     });
+    // All tasks queue before the first one acquires. A release behind 10,000 commands could outlast its grant.
+    let locks: Vec<_> = (0..NAMES).map(|n| client.lock(&format!("a{n}")).unwrap()).collect();
+    let blockers = join_all(locks.iter().map(acquire_free)).await;
     let mut tasks = JoinSet::new();
     for n in 0..10_000 {
-        let lock = client.lock(&format!("a{}", n % NAMES)).unwrap();
-        let inside = inside.clone();
+        let (lock, inside) = (locks[n % NAMES].clone(), inside.clone());
         tasks.spawn(async move {
             let guard = lock.acquire().await.unwrap();
             assert!(!inside[n % NAMES].swap(true, Ordering::AcqRel), "two holders");
@@ -119,6 +122,10 @@ async fn ten_thousand_tasks_do_not_block_the_runtime() {
             guard.release().await.unwrap()
         });
     }
+    for lock in &locks {
+        until_queued(lock, (10_000 / NAMES) as u64).await;
+    }
+    drop(blockers);
     let outcomes = tasks.join_all().await;
     assert_eq!(outcomes.len(), 10_000);
     let unexpected: Vec<_> = outcomes.iter().filter(|outcome| **outcome != Outcome::Released).collect();

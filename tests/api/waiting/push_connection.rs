@@ -186,7 +186,7 @@ async fn waiter_polls_when_the_push_connection_is_refused() {
     redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let connections = inspector.admin.call(&["CLIENT", "LIST"]).await.text().lines().count().to_string();
     let set = inspector.admin.call(&["CONFIG", "SET", "maxclients", &connections]).await;
