@@ -3,15 +3,14 @@
 use leasehold::ErrorKind;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
+use leasehold_tests::{acquire_free, client, client_with_push, client_without_push, redis_only};
 
-use crate::support::{TIMEOUT, until_push_works};
+use crate::support::TIMEOUT;
 
 #[tokio::test]
 async fn health_reports_a_working_client_and_writes_nothing() {
     let server = Server::start().await;
-    let client = client(&server).await;
-    until_push_works(&client).await;
+    let client = client_with_push(&server).await;
     assert_eq!(Inspector::on(&server).await.leftovers().await, [""; 0]);
 
     let _guard = acquire_free(&client.lock("a").unwrap()).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{builder_through, client, client_builder, redis_only};
+use leasehold_tests::{builder_through, client, client_builder, client_with_push, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -48,7 +48,7 @@ async fn count_down_to_zero_releases_all_waiters() {
     let mut admin = server.admin().await;
     let mut clients = Vec::new();
     for _ in 0..5 {
-        clients.push(client(&server).await);
+        clients.push(client_with_push(&server).await);
     }
     let ready = clients[0].latch("ready").unwrap();
     assert!(ready.close(2).await.unwrap());

@@ -141,11 +141,6 @@ pub(crate) async fn idle_client(server: &Server) -> Client {
     client_builder(server).lease(Duration::from_secs(600)).command_timeout(TIMEOUT).connect().await.unwrap()
 }
 
-/// Waits for the client's push connection. Waiters and watches poll instead if it is slow to open.
-pub(crate) async fn until_push_works(client: &Client) {
-    eventually("push works", TIMEOUT, async || client.health().await.is_push_working()).await;
-}
-
 /// Sets its flag when dropped.
 pub(crate) struct DropFlag(pub(crate) Arc<AtomicBool>);
 

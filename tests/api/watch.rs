@@ -7,12 +7,12 @@ use leasehold::{Client, ErrorKind, Guard, Outcome, Seen, Watch};
 use leasehold_testkit::{Relay, Server, TestTopology, eventually, stats};
 use leasehold_tests::topology::{SHARDED, skip_on};
 use leasehold_tests::{
-    acquire_free, builder_via, client, client_builder, client_without_push, ms, redis_only,
+    acquire_free, builder_via, client, client_builder, client_without_push, ms, redis_only, until_push_works,
 };
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::support::{idle_client, key, until_push_works, until_queued, within};
+use crate::support::{idle_client, key, until_queued, within};
 
 /// Shorter than the safety check, so that only a push or a poll can deliver a change in time.
 pub(crate) const SOON: Duration = Duration::from_secs(8);

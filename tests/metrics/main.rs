@@ -10,7 +10,7 @@ use leasehold::{LostReason, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::{acquire_free, client, until_push_works};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
 
 /// Long enough to survive a stall on a busy machine. The test waits for a third of it.
@@ -115,6 +115,7 @@ async fn trigger_every_metric(totals: &mut Totals) {
     assert_eq!(newer, guard.token());
     totals.wait_for("leasehold_tokens_reissued_total{class=orders}", 1.0).await;
 
+    until_push_works(&client).await;
     admin.call(&["CLIENT", "KILL", "TYPE", "normal"]).await;
     admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
     totals.wait_for_nonzero("leasehold_reconnects_total{connection=commands}").await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, Evicted, LostReason, Outcome, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
-use leasehold_tests::{acquire_free, builder_via, client, time_out_in_queue};
+use leasehold_tests::{acquire_free, builder_via, client, client_with_push};
 
 use crate::SOON;
 
@@ -50,11 +50,7 @@ async fn deleted_key_is_reported() {
 #[tokio::test]
 async fn forced_release_frees_the_inspected_hold_and_notifies_its_holder() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
-    let held = acquire_free(&two.lock("warm").unwrap()).await;
-    // The first wait opens the client's push connection.
-    time_out_in_queue(&one.lock("warm").unwrap()).await;
-    drop(held);
+    let (one, two) = (client_with_push(&server).await, client(&server).await);
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let operator = two.lock("a").unwrap();
     let seen = operator.inspect().await.unwrap();

@@ -73,6 +73,23 @@ pub async fn client_without_push(server: &Server) -> Client {
     connect(client_builder(server).without_push(), server).await
 }
 
+/// Opens the client's push connection. Waiters and watches poll while it is slow to open, so a test that depends on a
+/// push, or counts commands or connections, calls this first.
+///
+/// # Panics
+///
+/// After 30 s.
+pub async fn until_push_works(client: &Client) {
+    eventually("push works", Duration::from_secs(30), async || client.health().await.is_push_working()).await;
+}
+
+/// Connects a client whose push connection is [open](until_push_works).
+pub async fn client_with_push(server: &Server) -> Client {
+    let client = client(server).await;
+    until_push_works(&client).await;
+    client
+}
+
 async fn connect(builder: ClientBuilder, server: &Server) -> Client {
     let client = builder.connect().await.unwrap_or_else(|error| panic!("{error}"));
     server.outdate_slot_maps().await;

@@ -7,10 +7,10 @@ use leasehold_testkit::{Server, Stats, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::topology::{is_cluster, until_quiet};
-use leasehold_tests::{client_builder, redis_only};
+use leasehold_tests::{client_builder, redis_only, until_push_works};
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
-use crate::support::{TIMEOUT, idle_client, until_push_works};
+use crate::support::{TIMEOUT, idle_client};
 
 #[tokio::test]
 async fn timed_out_wait_leaves_the_queue() {

@@ -9,7 +9,7 @@ use leasehold::{Client, ErrorKind, Holder, Outcome, QuorumClient};
 use leasehold_fencing::Issuer;
 use leasehold_testkit::{Admin, Server, eventually};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, client, client_without_push, ms, redis_only};
+use leasehold_tests::{acquire_free, client, client_with_push, client_without_push, ms, redis_only};
 use tokio::time::timeout;
 
 use crate::lock::support::{TIMEOUT, assert_busy};
@@ -132,8 +132,11 @@ async fn yield_is_announced_to_every_waiting_client() {
         return;
     }
     let server = Server::dedicated().await;
-    let (holder, first, last) =
-        (unrestricted_client(&server).await, client(&server).await, client(&server).await);
+    let (holder, first, last) = (
+        unrestricted_client(&server).await,
+        client_with_push(&server).await,
+        client_with_push(&server).await,
+    );
     let _waiter = redisson_waiter(&server, &["a".into()]).await;
     let lock = holder.lock("a").unwrap();
     let guard = acquire_free(&lock).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use leasehold::{Guard, Outcome};
 use leasehold_testkit::{Admin, Fault, Proxy, Server, TestTopology, stats};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{acquire_free, builder_through, client, client_builder, redis_only};
+use leasehold_tests::{acquire_free, builder_through, client_builder, client_with_push, redis_only};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{TIMEOUT, check_during};
@@ -84,7 +84,7 @@ async fn released_holds_are_not_renewed() {
     const LEASE: Duration = Duration::from_secs(3);
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = client(&server).await;
+    let client = client_with_push(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
     for _ in 0..5_000 {
         assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Attempt, Guard, HoldState, LostReason, Remaining};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, redis_only, time_out_in_queue};
+use leasehold_tests::{acquire_free, client, client_with_push, redis_only, time_out_in_queue};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -81,7 +81,7 @@ async fn expiring_holds_are_passed_on_in_order() {
     let lease = Duration::from_secs(1);
     let mut clients = Vec::new();
     for _ in 0..8 {
-        clients.push(client(&server).await);
+        clients.push(client_with_push(&server).await);
     }
     let lock = |n: usize| clients[n % 8].lock("a").unwrap().fixed(lease).unwrap();
     // Write a hold that has no guard, so that no client cleans it up and only the server expires it.

@@ -6,7 +6,7 @@ use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_cluster;
-use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
+use leasehold_tests::{acquire_free, client_with_push, client_without_push, redis_only};
 use tokio::task::JoinSet;
 
 use crate::waiting::support::TIMEOUT;
@@ -26,7 +26,7 @@ async fn idle_waiters_send_only_rechecks() {
     let mut clients = Vec::new();
     let mut waiters = JoinSet::new();
     for _ in 0..10 {
-        let client = client(&server).await;
+        let client = client_with_push(&server).await;
         let lock = client.lock("a").unwrap();
         for _ in 0..100 {
             let lock = lock.clone();

@@ -8,7 +8,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_cluster;
 use leasehold_tests::{
     acquire_free, builder_via, client, client_builder, client_without_push, command_connections,
-    push_connection, redis_only,
+    push_connection, redis_only, until_push_works,
 };
 use tokio::task::JoinSet;
 
@@ -78,6 +78,7 @@ async fn recheck_recovers_a_grant_that_never_arrives() {
     let relay = Relay::to(&server);
     let one = client(&server).await;
     let two = builder_via(&relay, &server).connect().await.unwrap();
+    until_push_works(&two).await;
     let lock = |client: &Client| client.lock("a").unwrap().renewed(lease).unwrap();
     let guard = acquire_free(&lock(&one)).await;
     let waiter = spawn_waiter(&mut inspector, "a", &lock(&two), 1).await;

@@ -1,8 +1,7 @@
 //! The names of a client's connections in `CLIENT LIST`.
 
-use leasehold::{Client, Outcome};
 use leasehold_testkit::{Admin, Server, eventually};
-use leasehold_tests::{acquire_free, client, client_builder, wait_for_waiters};
+use leasehold_tests::{acquire_free, client, client_builder, until_push_works};
 
 use super::support::{SOON, acquire_eventually};
 
@@ -19,23 +18,13 @@ async fn names(admin: &mut Admin) -> Vec<String> {
     names
 }
 
-/// Waits for a lock once, which makes the client open its push connection.
-async fn open_push_connection(client: &Client) {
-    let guard = acquire_free(&client.lock("warm").unwrap()).await;
-    let lock = client.lock("warm").unwrap();
-    let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
-    wait_for_waiters(&client.lock("warm").unwrap(), 1, SOON).await;
-    assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    drop(waiter.await.unwrap());
-}
-
 #[tokio::test]
 async fn all_connections_are_named_in_client_list() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client_builder(&server).label("web-3").connect().await.unwrap();
     assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 2]);
-    open_push_connection(&client).await;
+    until_push_works(&client).await;
     assert_eq!(names(&mut admin).await, ["leasehold-web-3"; 3]);
     client.close_within(SOON).await;
     eventually("all connections are closed", SOON, async || names(&mut admin).await.is_empty()).await;
@@ -69,7 +58,7 @@ async fn reopened_connections_are_named() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client_builder(&server).label("web-3").connect().await.unwrap();
-    open_push_connection(&client).await;
+    until_push_works(&client).await;
     admin.call(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
     admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
     drop(acquire_eventually(&client.lock("a").unwrap()).await);
@@ -84,7 +73,7 @@ async fn dropped_client_releases_and_then_disconnects() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client_builder(&server).label("web-3").connect().await.unwrap();
-    open_push_connection(&client).await;
+    until_push_works(&client).await;
     let guard = acquire_free(&client.lock("a").unwrap()).await;
     drop(client);
     assert!(guard.confirm().await.is_ok(), "a guard must keep its client alive");

@@ -5,7 +5,7 @@ use fred::types::Builder as FredBuilder;
 use fred::types::config::Config;
 use leasehold::{Client, ErrorKind, Outcome, Phase};
 use leasehold_testkit::{Relay, Server};
-use leasehold_tests::{acquire_free, client_builder, ms, wait_for_waiters};
+use leasehold_tests::{acquire_free, client_builder, ms, until_push_works, wait_for_waiters};
 
 use super::support::SOON;
 
@@ -217,6 +217,7 @@ async fn fred_client_supplies_only_its_configuration() {
     let relay = Relay::to(&server);
     let fred = FredBuilder::from_config(Config::from_url(&relay.url()).unwrap()).build().unwrap();
     let client = Client::builder_from_fred(&fred).prefix(server.prefix()).connect().await.unwrap();
+    until_push_works(&client).await;
     assert_hand_over_works(&client).await;
     assert_eq!(client.address(), relay.address());
     assert_eq!(relay.accepted(), 3, "expected two command connections and one push connection");

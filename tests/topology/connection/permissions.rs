@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Client, Error, ErrorKind, Evicted, Guard, Lock, LostReason, Outcome, Phase};
 use leasehold_testkit::{ACL_RULE, Admin, Server, eventually, keys};
-use leasehold_tests::{acquire_free, client, client_builder, ms, wait_for_waiters};
+use leasehold_tests::{acquire_free, client, client_builder, ms, until_push_works, wait_for_waiters};
 
 use super::support::SOON;
 
@@ -229,6 +229,8 @@ async fn keys_and_channels_stay_within_their_prefix() {
     for key in keys(&mut admin).await {
         assert!(key.starts_with("t:") || key.starts_with("{t:"), "{key}");
     }
+    until_push_works(&one).await;
+    until_push_works(&two).await;
     let channels = admin.call(&["PUBSUB", "CHANNELS"]).await.texts();
     assert_eq!(channels.len(), 2);
     assert!(channels.iter().any(|channel| channel.starts_with("t:b:push:")), "{channels:?}");

@@ -164,9 +164,11 @@ async fn fault_f20_killed_push_connection_resubscribes() {
     let keys = keys(&server, "pubsub");
     let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
     b.ensure_subscribed().await;
+    b.discard_pushes();
     for _ in 0..3 {
         admin_call(&mut admin, &["CLIENT", "KILL", "TYPE", "pubsub"]).await;
         wait_for_missed(&mut b).await;
+        b.ensure_subscribed().await;
         let (owner, _) = a.hold(&keys).await;
         let (waiter, _) = b.enqueue(&keys).await;
         a.release(&keys, owner).await;
@@ -232,8 +234,10 @@ async fn unresponsive_push_connection_is_replaced() {
     let mut a = Client::new(&server).await;
     let mut b = Client::connect(relay.url(), server.prefix(), fast_config()).await.unwrap();
     b.ensure_subscribed().await;
+    b.discard_pushes();
     relay.conn(1).pause(Direction::Both);
     wait_for_missed(&mut b).await;
+    b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
     let (waiter, _) = b.enqueue(&keys).await;
     a.release(&keys, owner).await;
@@ -252,10 +256,12 @@ async fn repeated_requests_reopen_the_push_connection_once() {
     let reply = b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { subscribers: Some(0), .. }));
     b.ensure_subscribed().await;
+    b.discard_pushes();
     for _ in 0..100 {
         b.server.reopen_push();
     }
     wait_for_missed(&mut b).await;
+    b.ensure_subscribed().await;
     let reply = b.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
     assert!(matches!(reply.body, AcquireReply::Queued { subscribers: Some(1), .. }));
     assert_eq!(relay.accepted(), 3, "expected one command connection and two push connections");

@@ -152,10 +152,15 @@ impl Client {
             .map(|reply| reply.body)
     }
 
+    /// Waits until the attempt to subscribe has ended. `subscribe` alone returns earlier if the attempt is slow.
     async fn ensure_subscribed(&self) {
         if let Some(subscribed) = self.subscribe() {
             subscribed.await.unwrap();
         }
+        eventually("the attempt to subscribe ends", TIMEOUT, async || {
+            self.status().delivery != Delivery::Subscribing
+        })
+        .await;
     }
 
     fn subscribe(&self) -> Option<Call<'_, ()>> {
@@ -168,6 +173,11 @@ impl Client {
 
     fn polls(&self) -> bool {
         self.status().delivery != Delivery::Push
+    }
+
+    /// Discards the `Missed` that a slow first subscription reports.
+    fn discard_pushes(&mut self) {
+        while self.pushes.try_recv().is_ok() {}
     }
 
     async fn next_push(&mut self) -> Push {

@@ -210,11 +210,14 @@ async fn fault_f34_documented_acl_rule_is_sufficient() {
     ));
     admin_call(&mut admin, &["SET", super::keys(&server, "s").name(), "x"]).await;
     assert!(!b.server.inspect(&super::keys(&server, "s"), TIMEOUT).await.unwrap().is_free());
-    let clients = admin_call(&mut admin, &["CLIENT", "LIST"]).await.text();
     // Each client has a command and a push connection, because one has waited and the other has renewed.
     // On Redis 6, a renewal does not start change tracking.
     let expected = if server.version_number() >= (7, 0) { 4 } else { 3 };
-    assert_eq!(clients.matches(" name=leasehold-").count(), expected, "{clients}");
+    eventually("every connection has a name", TIMEOUT, async || {
+        admin_call(&mut admin, &["CLIENT", "LIST"]).await.text().matches(" name=leasehold-").count()
+            == expected
+    })
+    .await;
     let log = admin_call(&mut admin, &["ACL", "LOG"]).await.array();
     assert!(log.is_empty(), "{log:?}");
 
