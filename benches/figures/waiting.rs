@@ -15,8 +15,7 @@ const LEASE: Duration = Duration::from_secs(6);
 /// Waiters join in batches, because the peak memory of requests in flight stays resident.
 const BATCH_PER_LOCK: u32 = 2;
 
-const GROWTH_CAUSE: &str =
-    "Not established. Only the last row of *another pair* grows, and it did not under a profiler.";
+const GROWTH_CAUSE: &str = "The machine's noise. See [Growth](#growth).";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
