@@ -17,7 +17,7 @@ const LEASE: Duration = Duration::from_secs(60);
 const BATCH: u32 = 1_000;
 
 const OPERATION_CAUSE: &str =
-    "The machine's noise, and the resizing of the server's hash tables. See [Growth](#growth).";
+    "The machine's noise, and probably the server's hash table resizing. See [Growth](#growth).";
 const RENEWAL_CAUSE: &str = "The tables of client and server outgrow the processor's cache.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
