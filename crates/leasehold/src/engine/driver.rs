@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::context::{Context, Settings};
 use super::events::{loss, push};
-use super::state::{OwnerState, Record, ReleaseJob, ServerResidue};
+use super::state::{OwnerState, Record};
 use super::tasks::{cleanup, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, LostReason, panic};
@@ -144,13 +144,8 @@ fn cancel_pending(context: &Context) -> usize {
     let owners = context.table().pending_owners();
     for &owner in &owners {
         let Some(OwnerState::Pending(pending)) = context.table().remove(owner) else { continue };
-        if pending.residue != ServerResidue::None {
-            let tombstone = pending.needs_tombstone();
-            context.queue_release(ReleaseJob::for_owner(
-                &pending.spec.keys,
-                context.owner_id(owner),
-                tombstone,
-            ));
+        if let Some(job) = pending.cleanup(context.owner_id(owner)) {
+            context.queue_release(job);
         }
         if let Some(waker) = pending.waker {
             waker.wake();

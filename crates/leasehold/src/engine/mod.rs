@@ -1,27 +1,9 @@
 //! The life cycle of a hold: acquiring, waiting, renewing, losing and releasing.
 //!
-//! ```text
-//!                    free                          release
-//!   acquire ──────────────────────────▶ held ───────────────────▶ released
-//!      │                                ▲  │  renewed every third of the lease
-//!      │ queued                   claim │  ▼
-//!      ▼         push or reply          │ lost ─▶ observers are notified once,
-//!   waiting ──────────────────────▶ granted       and the cleanup task releases it
-//!      rechecks when the holder's lease ends
-//! ```
+//! `docs/architecture.md` has the states of an owner, their transitions and the invariants.
 //!
 //! Each module imports only those after it: [`driver`], [`tasks`], [`ops`], [`events`], [`context`], [`shutdown`],
 //! [`state`].
-//!
-//! # Invariants
-//!
-//! 1. An owner is registered before its first request is queued, and has exactly one state. The state changes when
-//!    a reply or message is read, not when the waiting task wakes.
-//! 2. An owner that is not in the table is finished. A grant for it is released at once.
-//! 3. An owner is never reused after a release. A caller that keeps waiting uses a new owner with the old ticket.
-//! 4. Every lock with waiters has a recheck timer or an acquire request in flight.
-//! 5. Cleanup is arranged before the first await, so a dropped future passes its owner to the cleanup task.
-//! 6. A deadline counts from the first transmission of the request, not from its reply.
 //!
 //! One mutex protects the table. It is never held across an await or while a caller's task is woken.
 //! A [`Record`] has its own mutex, under which no other lock is taken.

@@ -12,20 +12,9 @@ use crate::backend::api::{
 };
 use crate::base::{Kind, Moment, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::state::{ReleaseJob, Spec, Stage, Table, Win};
+use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Table, Win};
 use crate::lease::{self, Anchor, GrantSource, GrantedLease, RunId};
 use crate::types::{Busy, Holder, Remaining};
-
-/// Why an acquire request is sent.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    /// The caller tries to acquire the lock without joining the queue.
-    Try,
-    /// The caller acquires the lock or joins the queue.
-    Wait,
-    /// The recheck task repeats a waiter's request.
-    Recheck,
-}
 
 /// An acquire request that is recorded in the table as in flight.
 pub(crate) struct AcquireCall {
@@ -48,8 +37,7 @@ impl AcquireCall {
         let mut table = context.table();
         let pending = table.pending(owner.count).filter(|pending| pending.is_idle())?;
         let now = context.now();
-        let (first_sent, last_contact) = (pending.begin_request(now), pending.last_contact(now));
-        pending.is_recheck = purpose == Purpose::Recheck;
+        let (first_sent, last_contact) = (pending.begin_request(purpose, now), pending.last_contact(now));
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
         let (spec, was_queued) = (pending.spec.clone(), pending.queued);
         let liveness_interval = RecheckPolicy::of(context, &table, &spec.keys).liveness_interval();

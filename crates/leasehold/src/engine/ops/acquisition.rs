@@ -8,10 +8,8 @@ use tracing::{debug, warn};
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, Moment, OwnerId, metrics};
 use crate::engine::context::Context;
-use crate::engine::events::acquire_reply::{AcquireCall, Purpose};
-use crate::engine::state::{
-    Hold, OwnerState, PendingAcquire, Record, ReleaseJob, ServerResidue, Spec, Stage, TRACKING_DELAY,
-};
+use crate::engine::events::acquire_reply::AcquireCall;
+use crate::engine::state::{Hold, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY};
 use crate::lease::{self, Schedule};
 use crate::types::{Busy, Error, Phase};
 
@@ -27,21 +25,9 @@ pub(crate) enum Accepted {
     Held(Arc<Record>),
     /// The hold must be released: less than half of its lease remains, or the replicas did not acknowledge it.
     Unusable,
-    /// Enough remains, but the request was first sent too long ago to rely on that. A new request can confirm it.
-    Stale,
-    /// The claim was rejected, or its outcome is unknown.
-    NotClaimed,
-}
-
-/// How far an acquisition has gone towards waiting. It only moves forward.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Role {
-    /// Its requests do not join the queue.
-    Trying,
-    /// It is registered as a waiter, so a grant can find it.
-    Waiting,
-    /// It found the lock taken, so the metrics also count it as a waiter.
-    Blocked,
+    /// Another acquire request must show whether the owner holds the lock: the last one was first sent too long ago, or
+    /// the claim did not succeed.
+    Unconfirmed,
 }
 
 /// Keeps a pending owner in the table. If this is dropped before the owner holds the lock, it removes the owner and
@@ -52,7 +38,8 @@ pub(crate) struct Acquisition<'a> {
     pub(crate) owner: OwnerId,
     /// The phase to report in errors.
     pub(crate) phase: Phase,
-    role: Role,
+    /// The lock was found taken, so the metrics count this acquisition as a waiter.
+    is_blocked: bool,
     started: Moment,
     registered: bool,
     /// An earlier owner of this acquisition may have changed the server.
@@ -70,7 +57,7 @@ impl<'a> Acquisition<'a> {
             spec,
             owner: context.new_owner(),
             phase: Phase::Acquire,
-            role: Role::Trying,
+            is_blocked: false,
             started: context.now(),
             registered: false,
             changed_server: false,
@@ -86,9 +73,6 @@ impl<'a> Acquisition<'a> {
         }
         table.insert_pending(self.owner.count, pending);
         self.registered = true;
-        if self.role != Role::Trying {
-            table.make_waiter(self.owner.count);
-        }
         Ok(())
     }
 
@@ -100,10 +84,9 @@ impl<'a> Acquisition<'a> {
         let OwnerState::Pending(pending) = self.context.table().remove(self.owner.count)? else {
             return None;
         };
-        if pending.residue != ServerResidue::None {
+        if let Some(job) = pending.cleanup(self.owner) {
             self.changed_server = true;
-            let tombstone = pending.needs_tombstone();
-            self.context.queue_release(ReleaseJob::for_owner(&self.spec.keys, self.owner, tombstone));
+            self.context.queue_release(job);
         }
         Some(pending)
     }
@@ -111,6 +94,12 @@ impl<'a> Acquisition<'a> {
     /// Ends the acquisition before it is dropped.
     pub(crate) fn leave(&mut self) {
         self.unregister();
+    }
+
+    /// Ends the acquisition of an owner that needs no further release. Fails if the client has been closed.
+    pub(crate) fn leave_without_release(&self) -> Result<(), Error> {
+        let state = self.context.table().remove(self.owner.count);
+        state.map(drop).ok_or_else(|| self.closed_error())
     }
 
     /// Releases the current owner, and continues as a new owner with the same ticket.
@@ -126,17 +115,14 @@ impl<'a> Acquisition<'a> {
     }
 
     /// Registers the owner as a waiter. This must precede any request that may join the queue.
-    pub(crate) fn become_waiter(&mut self) {
-        if self.role == Role::Trying {
-            self.role = Role::Waiting;
-            self.context.table().make_waiter(self.owner.count);
-        }
+    pub(crate) fn become_waiter(&self) {
+        self.context.table().make_waiter(self.owner.count);
     }
 
     /// Records that the lock was not available at once.
     pub(crate) fn mark_blocked(&mut self) {
-        self.become_waiter();
-        if std::mem::replace(&mut self.role, Role::Blocked) != Role::Blocked {
+        if !std::mem::replace(&mut self.is_blocked, true) {
+            self.become_waiter();
             metrics::waiters_changed(&self.spec.class, 1);
             if self.context.table().holders.should_warn(&self.spec.keys, self.context.now()) {
                 warn!(
@@ -167,8 +153,8 @@ impl<'a> Acquisition<'a> {
         result.ok_or_else(|| self.closed_error())
     }
 
-    pub(crate) fn stage(&self) -> Stage {
-        self.with_pending(|pending| pending.stage.clone()).unwrap_or(Stage::Closed)
+    pub(crate) fn stage(&self) -> Result<Stage, Error> {
+        self.with_pending(|pending| pending.stage.clone())
     }
 
     /// Returns to [`Stage::Waiting`] after the caller has handled another stage.
@@ -212,7 +198,7 @@ impl<'a> Acquisition<'a> {
         if deadline.since(now) < spec.lease / 2 {
             debug!(lock = spec.keys.name(), owner = %self.owner, token, ?remaining, "less than half of the lease is left");
             let best_case = lease::deadline(now, remaining, margin).since(now);
-            return Ok(if best_case < spec.lease / 2 { Accepted::Unusable } else { Accepted::Stale });
+            return Ok(if best_case < spec.lease / 2 { Accepted::Unusable } else { Accepted::Unconfirmed });
         }
         let will_be_tracked = spec.keys.kind() == Kind::Lock
             && context.backend.status(&spec.keys).tracks_changes
@@ -289,7 +275,7 @@ impl<'a> Acquisition<'a> {
 impl Drop for Acquisition<'_> {
     fn drop(&mut self) {
         self.unregister();
-        if self.role == Role::Blocked {
+        if self.is_blocked {
             metrics::waiters_changed(&self.spec.class, -1);
         }
     }

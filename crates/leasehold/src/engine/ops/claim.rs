@@ -56,7 +56,7 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
             Ok(Ownership::Held { token, remaining }) => return acquisition.accept(sent, token, remaining),
             Ok(Ownership::NotHeld(found)) => {
                 debug!(lock = spec.keys.name(), %owner, ?found, "the grant ended before it was claimed");
-                return Ok(Accepted::NotClaimed);
+                return Ok(Accepted::Unconfirmed);
             }
             Err(error) => error,
         };
@@ -70,7 +70,7 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
         let delay = context.retry_delay(retry);
         if context.now() + delay >= expires {
             // The next acquire request shows whether the claim took effect.
-            return Ok(Accepted::NotClaimed);
+            return Ok(Accepted::Unconfirmed);
         }
         tokio::time::sleep(delay).await;
         retry += 1;

@@ -10,7 +10,7 @@ use crate::backend::api::{Adopt, Ownership, TOMBSTONE_TTL};
 use crate::base::Kind;
 use crate::engine::context::Context;
 use crate::engine::events::loss;
-use crate::engine::state::{PendingAcquire, Record, Spec};
+use crate::engine::state::{PendingAcquire, Purpose, Record, Spec};
 use crate::types::{Error, HandOff, Phase};
 
 /// Ends the hold in this client, but leaves it on the server for another client to adopt. Sends no request.
@@ -52,7 +52,7 @@ pub(crate) async fn adopt(
     acquisition.phase = Phase::Claim;
     let (end, mut retry, mut stale_replies) = (context.now() + spec.lease, 0, 0);
     loop {
-        let sent = acquisition.with_pending(|pending| pending.begin_request(context.now()))?;
+        let sent = acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?;
         let request = Adopt {
             keys: &spec.keys,
             previous_owner: hand_off.owner(),

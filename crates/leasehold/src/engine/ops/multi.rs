@@ -12,7 +12,7 @@ use crate::backend::api::{AcquireAll, AcquireAllReply};
 use crate::base::Moment;
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::foreign_data_error;
-use crate::engine::state::{Record, Spec};
+use crate::engine::state::{Purpose, Record, Spec};
 use crate::types::{Error, ErrorKind};
 
 /// Acquires all locks if all are free, and otherwise reports the first busy one. All get the lease of the first.
@@ -42,7 +42,9 @@ pub(crate) async fn try_acquire_all(
         let (mut locks, mut sent) = (Vec::new(), Vec::new());
         for acquisition in &all {
             locks.push((&acquisition.spec.keys, acquisition.owner));
-            sent.push(acquisition.with_pending(|pending| pending.begin_request(context.now()))?);
+            sent.push(
+                acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?,
+            );
         }
         let request = AcquireAll { locks, lease: first.lease, holder_info: &first.holder_info };
         let result = backend.acquire_all(request, context.settings.command_timeout).await;

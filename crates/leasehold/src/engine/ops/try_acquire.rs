@@ -9,8 +9,7 @@ use super::claim::accept_win;
 use super::retry::may_retry;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::engine::context::Context;
-use crate::engine::events::acquire_reply::Purpose;
-use crate::engine::state::{Spec, Stage};
+use crate::engine::state::{Purpose, Spec, Stage};
 use crate::types::{Error, ErrorKind};
 
 /// Acquires the lock if it is free, and otherwise reports its holder.
@@ -20,14 +19,14 @@ pub(crate) async fn try_acquire(context: &Context, spec: &Arc<Spec>) -> Result<A
     let mut retry = 0;
     loop {
         acquisition.send(Purpose::Try).await;
-        match acquisition.stage() {
+        match acquisition.stage()? {
             Stage::Waiting => {
                 let malformed = || acquisition.error(BackendError::unexpected_reply("acquire"));
                 return acquisition.confirm_busy(acquisition.busy().ok_or_else(malformed)?).await;
             }
             Stage::Won(win) => match accept_win(&mut acquisition, win).await? {
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),
-                Accepted::Stale if may_retry(retry) => {}
+                Accepted::Unconfirmed if may_retry(retry) => {}
                 Accepted::Unusable if may_retry(retry) => {
                     acquisition.restart()?;
                     context.back_off(retry).await;
@@ -46,7 +45,6 @@ pub(crate) async fn try_acquire(context: &Context, spec: &Arc<Spec>) -> Result<A
             Stage::Foreign(message) => {
                 return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
             }
-            Stage::Closed => return Err(acquisition.closed_error()),
             Stage::Tombstoned | Stage::QueueFull => {
                 acquisition.restart()?;
                 context.back_off(retry).await;

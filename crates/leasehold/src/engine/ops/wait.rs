@@ -17,8 +17,7 @@ use super::retry::may_retry;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, LostReason};
 use crate::engine::context::Context;
-use crate::engine::events::acquire_reply::Purpose;
-use crate::engine::state::{Record, ReleaseJob, ServerResidue, Spec, Stage, Win};
+use crate::engine::state::{Purpose, Record, ReleaseJob, Spec, Stage, Win};
 use crate::types::{Busy, ClientHolder, Error, ErrorKind, Holder, Phase};
 
 /// A callback that reports who holds the lock while the caller waits.
@@ -68,7 +67,7 @@ async fn wait_for_hold(
         let win = wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await?;
         match Box::pin(accept_win(acquisition, win)).await? {
             Accepted::Held(record) => return Ok(record),
-            Accepted::Stale | Accepted::NotClaimed => acquisition.resume_waiting(),
+            Accepted::Unconfirmed => acquisition.resume_waiting(),
             Accepted::Unusable => {
                 acquisition.restart()?;
                 Box::pin(acquisition.context.back_off(retry)).await;
@@ -102,7 +101,7 @@ pub(crate) async fn wait_until_free(
     if spec.share.count == 0 && acquisition.last_error().is_none() && check_turn(&acquisition).await? {
         return Ok(true);
     }
-    fail_if_forgotten(&acquisition, &acquisition.stage())?;
+    fail_if_forgotten(&acquisition, &acquisition.stage()?)?;
     match acquisition.last_error() {
         Some(error) => Err(acquisition.error(error)),
         None if acquisition.with_pending(|pending| pending.queued || pending.busy.is_some())? => Ok(false),
@@ -115,7 +114,7 @@ async fn is_free_now(acquisition: &mut Acquisition<'_>) -> Result<bool, Error> {
     acquisition.context.earlier_releases(&acquisition.spec.keys).await;
     let mut retry = 0;
     while !check_turn(acquisition).await? {
-        match acquisition.stage() {
+        match acquisition.stage()? {
             Stage::Waiting => return Ok(false),
             Stage::Failed(error) if !may_retry(retry) => return Err(acquisition.error(error)),
             stage => recover(acquisition, stage, &mut retry).await?,
@@ -127,7 +126,7 @@ async fn is_free_now(acquisition: &mut Acquisition<'_>) -> Result<bool, Error> {
 /// Sends one request. If it is the caller's turn, gives the turn up and returns `true`.
 async fn check_turn(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
     acquisition.send(Purpose::Wait).await;
-    let has_turn = matches!(acquisition.stage(), Stage::Won(_));
+    let has_turn = matches!(acquisition.stage()?, Stage::Won(_));
     if has_turn {
         give_up_turn(acquisition).await?;
     }
@@ -145,7 +144,7 @@ async fn give_up_turn(acquisition: &Acquisition<'_>) -> Result<(), Error> {
             return Ok(());
         }
     }
-    acquisition.with_pending(|pending| pending.residue = ServerResidue::None)
+    acquisition.leave_without_release()
 }
 
 /// Joins the queue and sleeps until the server makes the owner the holder.
@@ -156,10 +155,10 @@ async fn wait_for_turn(
 ) -> Result<Win, Error> {
     loop {
         Box::pin(join_queue(acquisition)).await?;
-        if !matches!(acquisition.stage(), Stage::Won(_)) {
+        if !matches!(acquisition.stage()?, Stage::Won(_)) {
             acquisition.mark_blocked();
         }
-        match next_stage(acquisition, progress.as_deref_mut()).await {
+        match next_stage(acquisition, progress.as_deref_mut()).await? {
             Stage::Won(win) => return Ok(win),
             stage => Box::pin(recover(acquisition, stage, retry)).await?,
         }
@@ -182,7 +181,7 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
             acquisition.restart()?;
         }
         acquisition.send(Purpose::Try).await;
-        if !matches!(acquisition.stage(), Stage::Waiting) {
+        if !matches!(acquisition.stage()?, Stage::Waiting) {
             return Ok(());
         }
         acquisition.mark_blocked();
@@ -207,15 +206,17 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
 fn next_stage(
     acquisition: &Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
-) -> impl Future<Output = Stage> {
+) -> impl Future<Output = Result<Stage, Error>> {
     poll_fn(move |task| {
         let mut table = acquisition.context.table();
-        let Some(pending) = table.pending(acquisition.owner.count) else { return Poll::Ready(Stage::Closed) };
+        let Some(pending) = table.pending(acquisition.owner.count) else {
+            return Poll::Ready(Err(acquisition.closed_error()));
+        };
         match pending.stage {
             Stage::Waiting => {}
             // The reply to the request in flight may make the claim unnecessary.
-            Stage::Won(Win::Granted(_)) if pending.in_flight > 0 => {}
-            _ => return Poll::Ready(pending.stage.clone()),
+            Stage::Won(Win::Granted(_)) if pending.in_flight.is_some() => {}
+            _ => return Poll::Ready(Ok(pending.stage.clone())),
         }
         pending.waker = Some(task.waker().clone());
         if let Some(progress) = &mut progress
@@ -246,7 +247,6 @@ async fn recover(acquisition: &mut Acquisition<'_>, stage: Stage, retry: &mut u3
             let message = acquisition.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
             Err(acquisition.annotate(Error::new(ErrorKind::QueueFull, message)))
         }
-        Stage::Closed => Err(acquisition.closed_error()),
         Stage::Tombstoned | Stage::Waiting | Stage::Won(_) => acquisition.restart(),
     }
 }

@@ -4,25 +4,23 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
+use super::cleanup_queue::ReleaseJob;
 use super::spec::Spec;
 use crate::backend::api::{BackendError, LastContact, Ticket};
-use crate::base::Moment;
+use crate::base::{Moment, OwnerId};
 use crate::lease::GrantedLease;
 use crate::types::Busy;
 
 /// An owner that is acquiring a lock.
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct PendingAcquire {
     pub(crate) spec: Arc<Spec>,
     /// The owner is in the queue or about to join it. Only then can a grant be meant for it.
     pub(crate) is_waiter: bool,
     pub(crate) stage: Stage,
     pub(crate) ticket: Option<Ticket>,
-    /// The number of acquire or adopt requests that have no result yet.
-    pub(crate) in_flight: u32,
-    /// The latest request was sent by the recheck task.
-    pub(crate) is_recheck: bool,
-    pub(crate) residue: ServerResidue,
+    /// The request that has no result yet. An owner has at most one.
+    pub(crate) in_flight: Option<Purpose>,
+    pub(super) residue: ServerResidue,
     /// When the current request was first sent. Kept across retries while its outcome is unknown.
     first_sent: Option<Moment>,
     /// The server reported the owner as queued, and no grant has arrived since.
@@ -42,16 +40,25 @@ pub(crate) struct PendingAcquire {
     pub(crate) error: Option<BackendError>,
 }
 
-/// What an owner's requests may have left on the server, which determines its cleanup.
+/// Why a request is sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// The caller tries to become the holder without joining the queue.
+    Try,
+    /// The caller acquires the lock or joins the queue.
+    Wait,
+    /// The recheck task repeats a waiter's request.
+    Recheck,
+}
+
+/// What an owner's finished requests may have left on the server, which determines its cleanup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ServerResidue {
+pub(super) enum ServerResidue {
     /// Nothing, so no release is needed.
     None,
-    /// The first request is in flight.
-    FirstRequest,
-    /// Every request was sent once, and has been answered or is in flight. A release cleans up.
+    /// A hold or a queue entry, which a release removes.
     Known,
-    /// A request was resent or has an unknown outcome. It may still arrive, so the release needs a tombstone.
+    /// A request has an unknown outcome. It may still arrive, so the release needs a tombstone.
     Unknown,
 }
 
@@ -69,7 +76,6 @@ pub(crate) enum Stage {
     Foreign(&'static str),
     /// The queue has reached `max_waiters`, so the owner did not join it.
     QueueFull,
-    Closed,
 }
 
 /// How the server made an owner the holder.
@@ -88,8 +94,7 @@ impl PendingAcquire {
             is_waiter: false,
             stage: Stage::Waiting,
             ticket: None,
-            in_flight: 0,
-            is_recheck: false,
+            in_flight: None,
             residue: ServerResidue::None,
             first_sent: None,
             queued: false,
@@ -103,49 +108,42 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns the state of a new owner that replaces this one. It keeps the ticket, and the latest holder and
-    /// error in case the caller times out before the next reply.
+    /// Returns the state of a new owner that replaces this one. It remains a waiter with the same ticket, and keeps
+    /// the latest holder and error in case the caller times out before the next reply.
     pub(crate) fn into_successor(self) -> Self {
-        let Self { spec, ticket, busy, wants_busy, error, .. } = self;
-        Self { ticket, busy, wants_busy, error, ..Self::new(spec) }
+        let Self { spec, is_waiter, ticket, busy, wants_busy, error, .. } = self;
+        Self { is_waiter, ticket, busy, wants_busy, error, ..Self::new(spec) }
     }
 
     /// Whether an acquire request may be sent: none is in flight, and there is no result to handle.
     pub(crate) fn is_idle(&self) -> bool {
-        self.in_flight == 0 && matches!(self.stage, Stage::Waiting)
+        self.in_flight.is_none() && matches!(self.stage, Stage::Waiting)
     }
 
     /// Records that a request is being sent, and returns the time of its first transmission.
-    pub(crate) fn begin_request(&mut self, now: Moment) -> Moment {
-        self.residue = match self.residue {
-            // This is a resend, and either copy may acquire the lock.
-            _ if self.first_sent.is_some() => ServerResidue::Unknown,
-            ServerResidue::None => ServerResidue::FirstRequest,
-            residue => residue.max(ServerResidue::Known),
-        };
-        self.in_flight += 1;
+    pub(crate) fn begin_request(&mut self, purpose: Purpose, now: Moment) -> Moment {
+        self.in_flight = Some(purpose);
         *self.first_sent.get_or_insert(now)
     }
 
     /// Records that a request was answered or failed.
     pub(crate) fn end_request(&mut self, error: Option<&BackendError>) {
-        self.in_flight -= 1;
+        self.in_flight = None;
         if error.is_some_and(|error| error.may_have_run) {
             self.residue = ServerResidue::Unknown;
             self.unanswered_since = self.unanswered_since.min(self.first_sent.unwrap_or(Moment::NEVER));
-        } else if self.in_flight == 0 {
+        } else {
             self.first_sent = None;
         }
-        if self.residue == ServerResidue::FirstRequest {
-            // An error at this point means that the owner's only request did not run.
-            self.residue = if error.is_some() { ServerResidue::None } else { ServerResidue::Known };
+        if error.is_none() {
+            self.residue = self.residue.max(ServerResidue::Known);
         }
         self.error = error.cloned();
     }
 
     /// Records that the latest request wrote nothing. Unless an earlier one may have, no release is needed.
     pub(crate) fn wrote_nothing(&mut self) {
-        if self.in_flight == 0 && self.ticket.is_none() && self.residue == ServerResidue::Known {
+        if self.ticket.is_none() && self.residue == ServerResidue::Known {
             self.residue = ServerResidue::None;
         }
     }
@@ -163,6 +161,12 @@ impl PendingAcquire {
 
     /// Whether a request may still reach the server after this owner's release.
     pub(crate) fn needs_tombstone(&self) -> bool {
-        self.in_flight > 0 || self.residue == ServerResidue::Unknown
+        self.in_flight.is_some() || self.residue == ServerResidue::Unknown
+    }
+
+    /// Returns the release that must follow if the owner leaves now, unless it has left nothing on the server.
+    pub(crate) fn cleanup(&self, owner: OwnerId) -> Option<ReleaseJob> {
+        let needs_release = self.in_flight.is_some() || self.residue != ServerResidue::None;
+        needs_release.then(|| ReleaseJob::for_owner(&self.spec.keys, owner, self.needs_tombstone()))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use super::holders::Holders;
-use super::pending::{PendingAcquire, ServerResidue, Stage};
+use super::pending::{PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spec::Spec;
@@ -115,10 +115,14 @@ impl Table {
     // Pending owners.
 
     pub(crate) fn insert_pending(&mut self, owner: u64, pending: PendingAcquire) {
+        let is_waiter = pending.is_waiter;
         self.owners.insert(owner, OwnerState::Pending(Box::new(pending)));
+        if is_waiter {
+            self.make_waiter(owner);
+        }
     }
 
-    /// Registers a pending owner as a waiter for its lock.
+    /// Registers a pending owner as a waiter for its lock. A second call changes nothing.
     pub(crate) fn make_waiter(&mut self, owner: u64) {
         let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) else { return };
         let claim_time = lease::claim_time(pending.spec.lease);
@@ -193,8 +197,8 @@ impl Table {
         let mut wakers = Vec::new();
         for state in self.owners.values_mut() {
             let OwnerState::Pending(pending) = state else { continue };
-            if pending.in_flight > 0 && pending.is_recheck {
-                (pending.in_flight, pending.residue) = (0, ServerResidue::Unknown);
+            if pending.in_flight == Some(Purpose::Recheck) {
+                (pending.in_flight, pending.residue) = (None, ServerResidue::Unknown);
                 if let Some(lock) = self.waiters.get_mut(&pending.spec.keys) {
                     lock.queue_uncertain = true;
                 }

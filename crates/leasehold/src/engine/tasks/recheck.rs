@@ -9,7 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::base::Keys;
 use crate::engine::context::Context;
-use crate::engine::events::acquire_reply::{AcquireCall, Purpose};
+use crate::engine::events::acquire_reply::AcquireCall;
+use crate::engine::state::Purpose;
 
 /// The most rechecks in flight. This is enough for 100,000 awaited locks on a server that is 200 ms away.
 const MAX_IN_FLIGHT: usize = 1_024;

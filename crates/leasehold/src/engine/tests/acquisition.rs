@@ -6,7 +6,7 @@ use crate::engine::events::acquire_reply::foreign_data_error;
 use crate::types::{Busy, Holder, Remaining};
 
 fn accept(acquisition: &mut Acquisition<'_>) -> Arc<Record> {
-    let Stage::Won(Win::Acquired { sent, token, remaining }) = acquisition.stage() else {
+    let Stage::Won(Win::Acquired { sent, token, remaining }) = acquisition.stage().unwrap() else {
         panic!("not acquired")
     };
     let Ok(Accepted::Held(record)) = acquisition.accept(sent, token, remaining) else {

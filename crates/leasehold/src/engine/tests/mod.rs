@@ -18,9 +18,9 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use self::fake::*;
-use super::events::acquire_reply::{AcquireCall, Purpose};
+use super::events::acquire_reply::AcquireCall;
 use super::ops::acquisition::{Accepted, Acquisition};
-use super::state::{Stage, Win};
+use super::state::{Purpose, Stage, Win};
 use super::*;
 use crate::backend::api::{
     AcquireAllReply, AcquireReply, BackendError, BackendErrorKind, Found, Ownership, Push, ReleaseReply,

@@ -35,8 +35,8 @@ async fn polling_uses_the_shortest_claim_time() {
     let harness = Harness::new();
     // A lease this short is its own claim time.
     let (context, specs) = (harness.context(), [2, 1, 3].map(|factor| spec("a", SHORT * factor)));
-    let mut waiters = specs.each_ref().map(|spec| Acquisition::new(context, spec).unwrap());
-    waiters.iter_mut().for_each(Acquisition::become_waiter);
+    let waiters = specs.each_ref().map(|spec| Acquisition::new(context, spec).unwrap());
+    waiters.iter().for_each(Acquisition::become_waiter);
     let policy = || RecheckPolicy::of(context, &context.table(), &specs[0].keys);
     assert_eq!(policy(), RecheckPolicy::Push);
     harness.state().delivery = Delivery::Polling;
@@ -155,10 +155,10 @@ async fn interrupted_requeue_restarts() {
 async fn others_requeue_when_a_waiter_finds_the_lock_free() {
     let (harness, spec) = (Harness::new(), spec("a", LEASE));
     let context = harness.context();
-    let mut waiters = [(); 4].map(|()| Acquisition::new(context, &spec).unwrap());
+    let waiters = [(); 4].map(|()| Acquisition::new(context, &spec).unwrap());
     let respond =
         |owner, reply| AcquireCall::begin(context, owner, Purpose::Wait).unwrap().finish(context, Ok(reply));
-    for (ticket, waiter) in (1..).zip(&mut waiters) {
+    for (ticket, waiter) in (1..).zip(&waiters) {
         waiter.become_waiter();
         respond(waiter.owner, queued(ticket, LEASE));
     }

@@ -1,5 +1,6 @@
 //! What a pending owner may have left on the server.
 
+use super::super::pending::ServerResidue;
 use super::*;
 use crate::backend::api::{BackendError, BackendErrorKind, Ticket};
 
@@ -10,7 +11,7 @@ fn failure(may_have_run: bool) -> BackendError {
 #[test]
 fn request_in_flight_needs_a_tombstone() {
     let mut pending = pending("a");
-    pending.begin_request(at(0));
+    pending.begin_request(Purpose::Try, at(0));
     assert!(pending.needs_tombstone());
     pending.end_request(None);
     assert!(!pending.needs_tombstone(), "a plain release is enough after the reply");
@@ -18,25 +19,23 @@ fn request_in_flight_needs_a_tombstone() {
 
 #[test]
 fn resent_request_needs_a_tombstone() {
-    for transmissions in [1, 2] {
-        let mut pending = pending("a");
-        for time in 0..transmissions {
-            assert_eq!(pending.begin_request(at(time)), at(0));
-        }
-        (0..transmissions).for_each(|_| pending.end_request(None));
-        assert_eq!(pending.needs_tombstone(), transmissions == 2);
+    let mut pending = pending("a");
+    for (time, error) in [(0, Some(failure(true))), (1, None)] {
+        assert_eq!(pending.begin_request(Purpose::Try, at(time)), at(0));
+        pending.end_request(error.as_ref());
     }
+    assert!(pending.needs_tombstone());
 }
 
 /// Otherwise every attempt during a long outage would queue a release.
 #[test]
 fn unsent_request_adds_no_residue() {
     let (mut pending, unsent) = (pending("a"), failure(false));
-    pending.begin_request(at(0));
+    pending.begin_request(Purpose::Try, at(0));
     pending.end_request(Some(&unsent));
     assert_eq!(pending.residue, ServerResidue::None);
     for error in [None, Some(&unsent)] {
-        pending.begin_request(at(0));
+        pending.begin_request(Purpose::Try, at(0));
         pending.end_request(error);
         assert_eq!(pending.residue, ServerResidue::Known, "the answered request may have acquired the lock");
     }
@@ -47,7 +46,7 @@ fn rejected_try_leaves_no_residue() {
     let residue = |ticket, error: Option<BackendError>| {
         let mut pending = pending("a");
         pending.ticket = ticket;
-        pending.begin_request(at(0));
+        pending.begin_request(Purpose::Try, at(0));
         pending.end_request(error.as_ref());
         pending.wrote_nothing();
         pending.residue
@@ -62,11 +61,13 @@ fn only_rechecks_in_flight_are_abandoned() {
     let mut table = Table::default();
     table.insert_pending(1, pending("a"));
     table.make_waiter(1);
-    table.pending(1).unwrap().is_recheck = true;
-    table.abandon_rechecks();
-    assert_eq!(table.pending(1).unwrap().residue, ServerResidue::None);
-    table.pending(1).unwrap().begin_request(at(0));
+    table.pending(1).unwrap().begin_request(Purpose::Wait, at(0));
     table.abandon_rechecks();
     let pending = table.pending(1).unwrap();
-    assert_eq!((pending.in_flight, pending.residue), (0, ServerResidue::Unknown));
+    assert_eq!((pending.in_flight, pending.residue), (Some(Purpose::Wait), ServerResidue::None));
+    pending.end_request(None);
+    pending.begin_request(Purpose::Recheck, at(0));
+    table.abandon_rechecks();
+    let pending = table.pending(1).unwrap();
+    assert_eq!((pending.in_flight, pending.residue), (None, ServerResidue::Unknown));
 }
