@@ -9,8 +9,8 @@ mod redis;
 #[cfg(feature = "memory")]
 pub(crate) use memory::{ADDRESS as MEMORY_ADDRESS, Connection as MemoryConnection, Memory};
 pub(crate) use quorum::Quorum;
-#[cfg(test)]
-pub(crate) use redis::transport;
 pub(crate) use redis::{
     Connector, Endpoint, EndpointError, Environment, MapAddress, NodeConfig, Provider, Route, Router,
 };
+#[cfg(test)]
+pub(crate) use redis::{find_script, transport};

@@ -15,11 +15,7 @@ mod ops;
 mod shutdown;
 mod state;
 mod tasks;
-#[cfg(test)]
-mod tests;
 
-#[cfg(test)]
-use context::Context;
 pub(crate) use context::Settings;
 pub(crate) use driver::{Driver, close};
 pub(crate) use events::loss::{ensure_held, hold_state};

@@ -21,3 +21,5 @@ pub(crate) use conn::transport;
 use node::backend::RedisNode;
 pub(crate) use node::connector::{Connector, Environment};
 pub(crate) use routing::{MapAddress, Router};
+#[cfg(test)]
+pub(crate) use scripts::lookup::find_script;

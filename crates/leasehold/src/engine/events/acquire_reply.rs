@@ -235,3 +235,6 @@ pub(crate) fn foreign_data_error(contention: &Busy) -> Option<&'static str> {
         _ => None,
     }
 }
+
+#[cfg(test)]
+mod tests;

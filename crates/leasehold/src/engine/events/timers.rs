@@ -20,7 +20,7 @@ pub(crate) const MIN_INTERVAL: Duration = Duration::from_millis(50);
 const SUBSCRIBING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Spreads the rechecks of clients that saw the same lease.
-pub(crate) const JITTER: Duration = Duration::from_millis(150);
+const JITTER: Duration = Duration::from_millis(150);
 
 /// Replaces the jitter for the first waiter in the queue. It covers the server's rounding to milliseconds, since a
 /// recheck that comes too early costs another [`MIN_INTERVAL`].
@@ -132,3 +132,6 @@ pub(crate) fn recheck_now(context: &Context, filter: impl Fn(&Keys) -> bool) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

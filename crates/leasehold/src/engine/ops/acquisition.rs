@@ -280,3 +280,6 @@ impl Drop for Acquisition<'_> {
         }
     }
 }
+
+#[cfg(all(test, feature = "memory"))]
+mod tests;

@@ -24,7 +24,7 @@ pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> R
 
 /// Whether a hold may start before it is claimed. A shared hold may not, because replies do not name a previous
 /// holder to use as an anchor. A fixed hold may not, because its end must be known when it starts.
-pub(crate) fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
+fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
     let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.lease_kind == lease::LeaseKind::Renewed;
     is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
 }

@@ -136,3 +136,6 @@ impl Drop for ReleaseGuard<'_> {
         context.cleanup.release_finished();
     }
 }
+
+#[cfg(test)]
+mod tests;

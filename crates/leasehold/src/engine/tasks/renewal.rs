@@ -67,17 +67,13 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 }
 
 /// Returns when a renewal's reply is overdue: after a tenth of the lease, which leaves time for several retries.
-pub(crate) fn reply_timeout(request: &Renew, command_timeout: Duration) -> Duration {
+fn reply_timeout(request: &Renew, command_timeout: Duration) -> Duration {
     (request.lease / 10).max(MIN_TIMEOUT).min(command_timeout)
 }
 
 /// Groups renewals that have the same timeout and script and, unless `mix_hash_tags`, the same hash tag. The batches
 /// with the shortest timeout come first, and none is empty.
-pub(crate) fn batches(
-    mut renewals: Vec<Renew>,
-    command_timeout: Duration,
-    mix_hash_tags: bool,
-) -> Vec<Vec<Renew>> {
+fn batches(mut renewals: Vec<Renew>, command_timeout: Duration, mix_hash_tags: bool) -> Vec<Vec<Renew>> {
     let group =
         |request: &Renew| (reply_timeout(request, command_timeout), request.keys.kind() == Kind::Lock);
     let compare = |a: &Renew, b: &Renew| {
@@ -151,3 +147,6 @@ async fn await_reply<'a, T>(
     context.wake_renewal.notify_one();
     reply.await.ok().map(Ok)
 }
+
+#[cfg(test)]
+mod tests;

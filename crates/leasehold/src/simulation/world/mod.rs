@@ -6,6 +6,7 @@ mod network;
 mod process;
 mod scheduler;
 mod servers;
+mod tap;
 mod trace;
 mod transport;
 
@@ -20,7 +21,8 @@ pub(super) use self::interception::{PushFault, RequestFault};
 pub(super) use self::network::{Host, Network};
 pub(super) use self::process::Process;
 use self::scheduler::Scheduler;
-use self::trace::Trace;
+pub(super) use self::tap::{Fault, Tap};
+pub(super) use self::trace::Trace;
 
 /// One simulation. Cheap to clone.
 #[derive(Clone)]

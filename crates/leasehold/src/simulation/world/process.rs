@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -11,6 +12,7 @@ use tokio::time::Instant;
 use super::World;
 use super::network::Host;
 use super::scheduler::{ProcessId, Scheduler, Status};
+use super::tap::Tap;
 use super::transport::SimulatedDialer;
 use crate::backend::Environment;
 use crate::base::clock::VirtualClock;
@@ -21,6 +23,8 @@ use crate::base::{Background, Clock, Executor, Moment};
 pub(in crate::simulation) struct Process {
     pub(in crate::simulation) name: String,
     pub(in crate::simulation) host: Host,
+    /// Sees the requests of the clients that the process starts from now on.
+    pub(in crate::simulation) tap: Option<Arc<Mutex<Tap>>>,
     world: World,
     tasks: Arc<Tasks>,
     clock: Arc<DriftingClock>,
@@ -33,7 +37,7 @@ impl Process {
         let tasks = Arc::new(Tasks { id: scheduler.add_process(name), scheduler, runtime });
         let clock = Arc::new(DriftingClock { started: Instant::now(), rate });
         let host = world.network().add_client(name);
-        Self { name: name.to_owned(), host, world: world.clone(), tasks, clock }
+        Self { name: name.to_owned(), host, tap: None, world: world.clone(), tasks, clock }
     }
 
     /// Returns the environment for a new client. There is one runtime, so with a foreground connection the background
@@ -43,7 +47,12 @@ impl Process {
             client: uuid::Builder::from_random_bytes(self.world.rng().u128(..).to_le_bytes()).into_uuid(),
             background: Background::on(self.tasks.clone(), Clock::Virtual(self.clock.clone())),
             foreground: has_foreground.then(|| self.tasks.clone() as _),
-            dialer: Arc::new(SimulatedDialer::new(self.world.network.clone(), self.host, self.tasks.clone())),
+            dialer: Arc::new(SimulatedDialer {
+                network: self.world.network.clone(),
+                host: self.host,
+                executor: self.tasks.clone(),
+                tap: self.tap.clone(),
+            }),
         }
     }
 

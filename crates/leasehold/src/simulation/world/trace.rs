@@ -14,15 +14,21 @@ use super::scheduler::Scheduler;
 const PRINTED_LINES: usize = 40;
 
 #[derive(Clone)]
-pub(super) struct Trace {
+pub(in crate::simulation) struct Trace {
     level: Level,
     scheduler: Arc<OnceLock<Weak<Scheduler>>>,
     lines: Arc<Mutex<Vec<(Level, String)>>>,
+    panic_at: Arc<OnceLock<&'static str>>,
 }
 
 impl Trace {
     pub(super) fn errors_only() -> Self {
-        Self { level: Level::ERROR, scheduler: Arc::default(), lines: Arc::default() }
+        Self {
+            level: Level::ERROR,
+            scheduler: Arc::default(),
+            lines: Arc::default(),
+            panic_at: Arc::default(),
+        }
     }
 
     pub(super) fn everything() -> Self {
@@ -45,6 +51,23 @@ impl Trace {
             .filter(|(level, _)| *level == Level::ERROR)
             .map(|(_, line)| line.clone())
             .collect()
+    }
+
+    /// Returns the trace of the running simulation.
+    pub(in crate::simulation) fn current() -> Self {
+        tracing::dispatcher::get_default(|dispatch| dispatch.downcast_ref::<Self>().unwrap().clone())
+    }
+
+    /// Removes and returns the errors, which would otherwise fail the test.
+    pub(in crate::simulation) fn take_errors(&self) -> Vec<String> {
+        let errors = self.errors();
+        self.lines.lock().retain(|(level, _)| *level != Level::ERROR);
+        errors
+    }
+
+    /// Makes this subscriber panic at every line that contains `text`, up to the debug level.
+    pub(in crate::simulation) fn panic_at(&self, text: &'static str) {
+        self.panic_at.set(text).unwrap();
     }
 
     /// Writes all lines to a file. Returns the last lines above the debug level, and the path.
@@ -72,7 +95,8 @@ impl Subscriber for Trace {
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.is_event() && *metadata.level() <= self.level
+        let level = if self.panic_at.get().is_some() { Level::DEBUG } else { self.level };
+        metadata.is_event() && *metadata.level() <= level
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -83,7 +107,9 @@ impl Subscriber for Trace {
             "message" => write!(line, " {value:?}").unwrap(),
             name => write!(line, " {name}={value:?}").unwrap(),
         });
+        let panics = self.panic_at.get().is_some_and(|text| line.contains(text));
         self.lines.lock().push((level, line + "\n"));
+        assert!(!panics, "injected panic");
     }
 
     fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {

@@ -24,22 +24,20 @@ use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::network::{Host, Inbound, Network};
+use super::tap::{Fault, Tap};
 use crate::backend::transport::{Client, Command, Dialer, Purpose, Request, Transport, TransportTask};
 use crate::base::Executor;
 
 type Responder = oneshot::Sender<Result<Value, Error>>;
 
 pub(super) struct SimulatedDialer {
-    network: Arc<Mutex<Network>>,
-    host: Host,
-    executor: Arc<dyn Executor>,
+    pub(super) network: Arc<Mutex<Network>>,
+    pub(super) host: Host,
+    pub(super) executor: Arc<dyn Executor>,
+    pub(super) tap: Option<Arc<Mutex<Tap>>>,
 }
 
 impl SimulatedDialer {
-    pub(super) fn new(network: Arc<Mutex<Network>>, host: Host, executor: Arc<dyn Executor>) -> Self {
-        Self { network, host, executor }
-    }
-
     async fn connect(&self, server: Server) -> Result<(Client, TransportTask), Error> {
         let (id, inbound) = self.network.lock().open(self.host, &format!("{}:{}", server.host, server.port));
         let mut socket = Socket { network: self.network.clone(), id, inbound };
@@ -55,7 +53,8 @@ impl SimulatedDialer {
         }
         let (outbound, queue) = mpsc::unbounded_channel();
         let (messages, invalidations) = (broadcast::Sender::new(4_096), broadcast::Sender::new(4_096));
-        let transport = Arc::new(SimulatedTransport { outbound, messages, invalidations, server });
+        let transport =
+            Arc::new(SimulatedTransport { outbound, messages, invalidations, server, tap: self.tap.clone() });
         let (end, ended) = oneshot::channel();
         let served = transport.clone().serve(socket, queue).map(|error| drop(end.send(error)));
         // The process's task has no output, so another task waits for it.
@@ -110,6 +109,7 @@ struct SimulatedTransport {
     messages: broadcast::Sender<Message>,
     invalidations: broadcast::Sender<Invalidation>,
     server: Server,
+    tap: Option<Arc<Mutex<Tap>>>,
 }
 
 impl SimulatedTransport {
@@ -204,7 +204,11 @@ impl Transport for SimulatedTransport {
         limit: Option<Duration>,
     ) -> Request<'_, Value> {
         let limit = limit.map(|limit| limit.max(Duration::from_millis(1)));
-        Box::pin(async move { within(limit, self.queue((command, arguments), limit)).await })
+        Box::pin(async move {
+            let mut command = (command, arguments);
+            let fault = self.tap.as_ref().map_or(Fault::Pass, |tap| tap.lock().intercept(&mut command));
+            within(limit, fault.apply(async { self.queue(command, limit).await })).await
+        })
     }
 
     fn send_pipeline(

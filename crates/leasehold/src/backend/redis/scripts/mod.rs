@@ -10,6 +10,8 @@
 
 mod assemble;
 #[cfg(test)]
+pub(super) mod lookup;
+#[cfg(test)]
 mod tests;
 
 use std::sync::LazyLock;

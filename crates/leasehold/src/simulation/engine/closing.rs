@@ -1,0 +1,62 @@
+//! Closing a client.
+
+use std::sync::Arc;
+
+use super::*;
+
+#[test]
+fn close_ends_all_tasks() {
+    Rig::run(async |rig| {
+        rig.client.close_within(LEASE).await;
+        assert_eq!(Arc::strong_count(&rig.lock.driver.context), 1);
+        sleep(ms(10)).await;
+        assert_eq!(rig.process.task_count(), 0);
+    });
+}
+
+#[test]
+fn close_keeps_its_time_limit_if_the_server_is_silent() {
+    Rig::run(async |rig| {
+        let mut guards = Vec::new();
+        for n in 0..640 {
+            guards.push(rig.hold(&format!("a{n}"), LEASE).await);
+        }
+        rig.world.network().machines[0].is_frozen = true;
+        timeout(SHORT + ms(10), rig.client.close_within(SHORT)).await.unwrap();
+        assert!(guards.iter().all(|guard| guard.state() == HoldState::Lost(LostReason::Closed)));
+        sleep(SECOND).await;
+        assert_eq!(rig.process.task_count(), 0);
+    });
+}
+
+#[test]
+fn close_waits_for_a_release_in_flight() {
+    Rig::run(async |rig| {
+        let (guard, started) = (rig.hold("a", LEASE).await, Instant::now());
+        rig.plan("release", [DelayRequest(SECOND)]);
+        let (outcome, ()) = join!(guard.release(), async {
+            rig.client.close_within(LEASE).await;
+            assert!(started.elapsed() > SECOND);
+        });
+        assert_eq!(outcome.unwrap(), Outcome::Released);
+    });
+}
+
+#[test]
+fn close_does_not_wait_for_a_cancelled_release_that_was_resent() {
+    Rig::run(async |rig| {
+        rig.plan("release", [Ignore]);
+        timeout(SHORT, rig.hold("a", LEASE).await.release()).await.unwrap_err();
+        timeout(SHORT, rig.client.close_within(LEASE)).await.unwrap();
+        assert_eq!(rig.sent(), ["release 1"; 2]);
+    });
+}
+
+#[test]
+fn closing_during_a_request_reports_a_possible_change() {
+    Rig::run(async |rig| {
+        rig.plan("try", [DelayReply(SHORT)]);
+        let error = join!(rig.lock.try_acquire(), rig.client.close_within(LEASE)).0.unwrap_err();
+        assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::Closed, true));
+    });
+}

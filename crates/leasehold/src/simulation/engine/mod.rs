@@ -1,0 +1,42 @@
+//! Tests of the engine in which the order of requests, replies and push messages matters.
+
+mod closing;
+mod early_start;
+mod grants;
+mod holds;
+mod panics;
+mod rechecks;
+mod releases;
+mod retries;
+mod rig;
+mod waiting;
+
+use std::convert::identity;
+use std::iter::repeat;
+use std::time::Duration;
+
+use tokio::join;
+use tokio::time::{Instant, sleep, timeout};
+
+use self::rig::{COMMAND_TIMEOUT, Rig, Waiter, ends_within, hold, release, shared};
+use super::world::Fault::{self, DelayReply, DelayRequest, Fail, Ignore, LoseReply, Pass};
+use super::world::Layout;
+use crate::{ErrorKind, Guard, HoldState, LostReason, Outcome, Phase};
+
+const LEASE: Duration = ms(30_000);
+const SECOND: Duration = ms(1_000);
+const SHORT: Duration = ms(300);
+
+/// An empty list of requests.
+const NOTHING: [&str; 0] = [];
+
+/// A temporary failure, after which the request may have run.
+const RESET: Fault = Fail("connection reset");
+/// A temporary failure, after which the request has not run.
+const LOADING: Fault = Fail("LOADING");
+/// A permanent failure.
+const DENIED: Fault = Fail("NOPERM");
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}

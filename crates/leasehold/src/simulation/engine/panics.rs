@@ -1,0 +1,92 @@
+//! Panics in the backend and in tracing subscribers.
+
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt as _;
+
+use super::*;
+use crate::base::panic::contain;
+use crate::simulation::world::Trace;
+
+/// Asserts that the client has logged exactly one injected panic for each of these tasks.
+#[track_caller]
+fn assert_contained(tasks: &[&str]) {
+    let errors = Trace::current().take_errors();
+    assert_eq!(errors.len(), tasks.len(), "{errors:?}");
+    for (line, task) in errors.iter().zip(tasks) {
+        assert!(line.contains(&format!("task={task:?} panic=\"injected panic\"")), "{line}");
+    }
+}
+
+#[test]
+fn renewal_panic_is_logged_and_loses_no_hold() {
+    Rig::run(async |rig| {
+        rig.plan("renew", [Fault::Panic, Fault::Panic]);
+        let guards = [rig.hold("a", SECOND * 6).await, rig.hold("b", SECOND * 6).await];
+        sleep(SECOND * 12).await;
+        assert_contained(&["renewal"; 2]);
+        for guard in guards {
+            assert_eq!(guard.state(), HoldState::Safe);
+            release(guard).await;
+        }
+    });
+}
+
+#[test]
+fn cleanup_panic_stops_no_other_release() {
+    Rig::run(async |rig| {
+        let (names, mut guards): (Vec<_>, _) = ((0..200).map(|n| format!("a{n}")).collect(), Vec::new());
+        for name in &names {
+            guards.push(rig.hold(name, LEASE).await);
+        }
+        rig.plan("release", [Pass, Fault::Panic]);
+        drop(guards);
+        timeout(SHORT, rig.client.close_within(LEASE)).await.expect("all releases should finish");
+        assert_contained(&["cleanup"]);
+        assert_eq!(names.iter().filter(|name| rig.exists(name)).count(), 1);
+    });
+}
+
+#[test]
+fn recheck_is_repeated_after_a_panic() {
+    Rig::run(async |rig| {
+        rig.dead_holder(SECOND).await;
+        let waiter = rig.queue(&rig.lock).await;
+        rig.plan("wait", [Fault::Panic]);
+        assert!(ends_within(SECOND * 3, waiter).await.unwrap().is_held());
+        assert_contained(&["recheck"]);
+    });
+}
+
+#[test]
+fn push_panic_does_not_affect_later_pushes() {
+    Rig::run(async |rig| {
+        let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+        Trace::current().panic_at("fencing counter is invalid");
+        rig.push("c", "a", 1, LEASE);
+        release(holder).await;
+        assert!(ends_within(ms(10), waiter).await.unwrap().is_held());
+        assert_contained(&["push"]);
+    });
+}
+
+/// The subscriber panics when the second lock is acquired, at which point the first has no guard yet.
+#[test]
+fn multi_lock_keeps_nothing_after_a_subscriber_panic() {
+    Rig::run(async |rig| {
+        Trace::current().panic_at(r#"acquired lock="b""#);
+        let all = rig.client.all(["a", "b"]).unwrap();
+        assert!(AssertUnwindSafe(all.try_acquire()).catch_unwind().await.is_err());
+        sleep(SHORT).await;
+        assert!(!rig.exists("a") && !rig.exists("b"));
+    });
+}
+
+#[test]
+fn subscriber_panic_while_logging_a_panic_is_contained() {
+    Rig::run(async |_| {
+        Trace::current().panic_at("a background task panicked");
+        assert!(contain::<()>("test", || panic!("injected panic")).is_none());
+        assert_contained(&["test"]);
+    });
+}
