@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{builder_through, client, client_builder, redis_only};
+use leasehold_tests::{builder_through, client, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -19,6 +19,8 @@ async fn barrier_releases_when_all_parties_arrive() {
             a.wait_timeout(Duration::from_millis(300)).await.unwrap().is_err(),
             "a party that timed out is not counted"
         );
+        // It leaves the queue in the background, and counts until then.
+        Inspector::on(&server).await.wait_for_queue_len("start", 0).await;
         let mut parties = JoinSet::new();
         for barrier in [a.clone(), b.clone()] {
             parties.spawn(async move { barrier.wait().await.unwrap() });
@@ -33,6 +35,7 @@ async fn barrier_releases_when_all_parties_arrive() {
 /// There are more parties than one script releases.
 #[tokio::test]
 async fn barrier_releases_150_parties_together() {
+    own_process!();
     let server = Server::start().await;
     let clients = [client(&server).await, client(&server).await, client(&server).await];
     let mut parties = JoinSet::new();

@@ -1,4 +1,4 @@
-//! `Client::health` with a server that works. The `topology` and `cluster` targets cover outages.
+//! `Client::health` with a server that works. The `topology` and `cluster` tests cover outages.
 
 use leasehold::ErrorKind;
 use leasehold_testkit::Server;

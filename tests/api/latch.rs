@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{builder_through, client, client_builder, client_with_push, redis_only};
+use leasehold_tests::{builder_through, client, client_builder, client_with_push, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -124,7 +124,7 @@ async fn latch_opens_when_it_expires() {
     let server = Server::start().await;
     let client = client(&server).await;
     let latch = client.latch("a").unwrap().opens_after(Duration::from_millis(1_500)).unwrap();
-    let start = std::time::Instant::now();
+    let start = tokio::time::Instant::now();
     assert!(latch.try_close(1).await.unwrap().is_ok());
     latch.wait().await.unwrap();
     let waited = start.elapsed();
@@ -136,6 +136,7 @@ async fn latch_opens_when_it_expires() {
 /// runs.
 #[tokio::test]
 async fn closing_a_latch_again_still_releases_earlier_waiters() {
+    own_process!();
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
     let clients = [client(&server).await, client(&server).await];

@@ -7,7 +7,9 @@ use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually, stat
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, builder_through, builder_via, client, client_without_push, redis_only};
+use leasehold_tests::{
+    acquire_free, builder_through, builder_via, client, client_without_push, own_process, redis_only,
+};
 use tokio::task::JoinSet;
 
 use crate::support::TIMEOUT;
@@ -41,6 +43,7 @@ async fn multi_acquires_all_or_none_in_one_command() {
 
 #[tokio::test]
 async fn opposite_name_orders_do_not_deadlock() {
+    own_process!();
     let server = Server::start().await;
     let mut workers = JoinSet::new();
     for names in [["x", "y"], ["y", "x"]] {

@@ -7,7 +7,8 @@ use leasehold::{Client, ErrorKind, Guard, Outcome, Seen, Watch};
 use leasehold_testkit::{Relay, Server, TestTopology, eventually, stats};
 use leasehold_tests::topology::{SHARDED, skip_on};
 use leasehold_tests::{
-    acquire_free, builder_via, client, client_builder, client_without_push, ms, redis_only, until_push_works,
+    acquire_free, builder_via, client, client_builder, client_without_push, ms, own_process, redis_only,
+    until_push_works,
 };
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -288,6 +289,7 @@ async fn dropping_a_watch_does_not_silence_other_watches() {
 async fn idle_watchers_send_no_more_than_idle_waiters() {
     const LOCKS: usize = 500;
     const LEASE: Duration = Duration::from_secs(3);
+    own_process!();
     if skip_on(SHARDED, "locks with different hash tags cannot share a read") {
         return;
     }

@@ -6,28 +6,16 @@ use std::time::Duration;
 use leasehold::blocking::Client;
 use leasehold::{ErrorKind, HoldState, LostReason, Outcome, Slot};
 use leasehold_testkit::Server;
+use leasehold_tests::own_process;
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, alarm, fork};
 
-const SERVER: &str = "LEASEHOLD_TEST_FORK_URL";
-
 #[test]
 fn a_forked_child_is_told_to_create_a_new_client() {
-    if let Ok(url) = std::env::var(SERVER) {
-        return fork_with_client(&url);
-    }
-    // The test repeats itself in a new process, because other tests' threads could hold a mutex during the fork.
+    // The threads of other tests could hold a mutex during the fork.
+    own_process!();
     let server = super::run(Server::dedicated());
-    let mut command = std::process::Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "fork::a_forked_child_is_told_to_create_a_new_client", "--nocapture"]);
-    let output = command.env(SERVER, server.admin_url()).output().unwrap();
-    assert!(
-        output.status.success() && String::from_utf8_lossy(&output.stdout).contains("1 passed"),
-        "{output:?}"
-    );
-}
-
-fn fork_with_client(url: &str) {
+    let url = &server.admin_url();
     let client = Client::builder(url).lease(Duration::from_secs(600)).without_push().connect().unwrap();
     let lock = client.lock("a").unwrap();
     let (guard, dropped) = (lock.acquire().unwrap(), client.lock("b").unwrap().acquire().unwrap());

@@ -8,10 +8,10 @@ use leasehold_tests::kinds::KINDS;
 use leasehold_tests::{acquire_free, ms};
 use tokio::time::sleep;
 
-use crate::support::{
+use crate::cluster::support::{
     LONG, TIMEOUT, builder, connect, exists, finish, spawn_waiter, wait_for_primary, wait_for_queue,
 };
-use crate::workload::Workload;
+use crate::cluster::workload::Workload;
 
 async fn acknowledged(url: &str, prefix: &str, ack: Ack) -> Client {
     builder(url, prefix).acknowledge(ack).connect().await.unwrap()

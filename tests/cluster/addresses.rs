@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use leasehold::ErrorKind;
 use leasehold_testkit::{Cluster, Relay, Sentinel, Server, eventually};
 
-use crate::routing::assert_every_shard_works;
-use crate::support::{TIMEOUT, builder, connect};
+use crate::cluster::routing::assert_every_shard_works;
+use crate::cluster::support::{TIMEOUT, builder, connect};
 
 async fn configure(cluster: &Cluster, setting: &str, value: &str) {
     for node in cluster.nodes() {

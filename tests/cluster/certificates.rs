@@ -3,8 +3,8 @@
 use leasehold_testkit::{Cluster, Server};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
-use crate::routing::assert_every_shard_works;
-use crate::support::builder;
+use crate::cluster::routing::assert_every_shard_works;
+use crate::cluster::support::builder;
 
 /// All nodes are announced as `127.0.0.1`, and the seed is `localhost`.
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold_testkit::{Cluster, Sentinel};
 use leasehold_tests::log::Log;
 
-use crate::support::{LONG, connect};
+use crate::cluster::support::{LONG, connect};
 
 const WARNING: &str = "a failover takes too long for this lease";
 

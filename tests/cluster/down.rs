@@ -8,7 +8,7 @@ use leasehold_testkit::{Cluster, Direction, Relay, Server, eventually, slot_of};
 use leasehold_tests::{acquire_free, ms};
 use tokio::time::{sleep, timeout};
 
-use crate::support::{LONG, TIMEOUT, builder, connect, exists};
+use crate::cluster::support::{LONG, TIMEOUT, builder, connect, exists};
 
 /// Returns a builder for a cluster with one primary, which is behind `relay`.
 fn through(relay: &Relay, cluster: &Cluster) -> ClientBuilder {

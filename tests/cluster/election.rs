@@ -7,7 +7,7 @@ use leasehold_tests::elections::Elections;
 use leasehold_tests::ms;
 use leasehold_tests::store::Store;
 
-use crate::support::{TIMEOUT, builder, connect, finish};
+use crate::cluster::support::{TIMEOUT, builder, connect, finish};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn elections_keep_one_leader_and_rising_terms_across_a_cluster_failover() {

@@ -4,7 +4,7 @@ use leasehold::{LostReason, Outcome};
 use leasehold_testkit::{Cluster, Failover, Server, eventually, slot_of, stats};
 use leasehold_tests::{acquire_free, ms};
 
-use crate::support::{
+use crate::cluster::support::{
     LONG, TIMEOUT, builder, connect, exists, finish, spawn_waiter, wait_for_primary, wait_for_queue,
 };
 

@@ -8,10 +8,10 @@ use leasehold_tests::kinds::Kind;
 use leasehold_tests::{acquire_free, is_full_run, ms};
 use tokio::time::sleep;
 
-use crate::support::{
+use crate::cluster::support::{
     LONG, TIMEOUT, builder, connect, exists, finish, queue_length, spawn_waiter, wait_for_queue,
 };
-use crate::workload::{NAMES, Workload};
+use crate::cluster::workload::{NAMES, Workload};
 
 /// Returns the primary of a two-node cluster that does not own `key`.
 async fn other_node<'a>(cluster: &'a Cluster, key: &str) -> &'a Server {

@@ -7,7 +7,7 @@ use leasehold_tests::acquire_free;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 
-use crate::support::{LONG, TIMEOUT, builder, connect, finish, spawn_waiter};
+use crate::cluster::support::{LONG, TIMEOUT, builder, connect, finish, spawn_waiter};
 
 fn names() -> Vec<String> {
     let short = [

@@ -6,7 +6,7 @@ use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Relay, Sentinel, Server, eventually};
 use leasehold_tests::log::Log;
 
-use crate::support::{LONG, TIMEOUT, builder, wait_for_primary};
+use crate::cluster::support::{LONG, TIMEOUT, builder, wait_for_primary};
 
 /// Returns a client with a hold that the replica has. No renewal is due during the test.
 async fn holder(group: &Sentinel) -> (Client, Guard) {

@@ -6,7 +6,7 @@ use leasehold::{Ack, Client, ErrorKind, Outcome, QuorumClient};
 use leasehold_testkit::{Replicated, Server, eventually, stats};
 use leasehold_tests::ms;
 
-use crate::support::{LONG, TIMEOUT, builder, connect, exists, finish};
+use crate::cluster::support::{LONG, TIMEOUT, builder, connect, exists, finish};
 
 async fn acknowledged(servers: &Replicated) -> Client {
     let client = builder(&servers.url(), servers.prefix()).lease(LONG);
@@ -74,7 +74,7 @@ async fn a_contender_is_not_told_busy_while_a_required_replica_is_missing() {
     let patient = patient.acknowledge(Ack::replicas(1).timeout(TIMEOUT)).connect().await.unwrap();
     replica.pause().await;
     // Its hold is on the primary, but it has no guard.
-    let first = crate::support::spawn_waiter(patient.lock("{a}").unwrap());
+    let first = crate::cluster::support::spawn_waiter(patient.lock("{a}").unwrap());
     let lock = contender.lock("{a}").unwrap();
     eventually("the primary has the hold", TIMEOUT, async || exists(servers.primary(), lock.name()).await)
         .await;

@@ -7,7 +7,9 @@ use leasehold_testkit::{Cluster, Server, eventually, stats};
 use leasehold_tests::{acquire_free, ms};
 use tokio::task::JoinSet;
 
-use crate::support::{LONG, TIMEOUT, builder, connect, exists, finish, spawn_waiter, wait_for_queue};
+use crate::cluster::support::{
+    LONG, TIMEOUT, builder, connect, exists, finish, spawn_waiter, wait_for_queue,
+};
 
 /// Hands a lock over on every shard.
 pub(crate) async fn assert_every_shard_works(cluster: &Cluster, client: &Client) {

@@ -4,7 +4,7 @@ use leasehold::{Client, ErrorKind, LostReason, Outcome, Topology};
 use leasehold_testkit::{Sentinel, Server};
 use leasehold_tests::acquire_free;
 
-use crate::support::{
+use crate::cluster::support::{
     LONG, builder, connect, exists, finish, spawn_waiter, wait_for_primary, wait_for_queue,
 };
 

@@ -6,7 +6,7 @@ use leasehold_tests::ms;
 use leasehold_tests::rng::Rng;
 use leasehold_tests::slots::{Confirmation, LOCK, SlotWorkload};
 
-use crate::support::{LONG, TIMEOUT, builder, connect, exists, finish};
+use crate::cluster::support::{LONG, TIMEOUT, builder, connect, exists, finish};
 
 #[tokio::test]
 async fn no_slot_runs_after_its_success_across_a_migration_and_a_failover() {

@@ -14,7 +14,7 @@ use leasehold_tests::store::Store;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::support::{TIMEOUT, finish};
+use crate::cluster::support::{TIMEOUT, finish};
 
 /// Each client runs one task per row.
 const TASKS: [(&str, Kind); 5] = [

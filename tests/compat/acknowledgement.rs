@@ -4,10 +4,10 @@ use leasehold::{Ack, Outcome};
 use leasehold_testkit::Replicated;
 use leasehold_tests::inspector::Inspector;
 
-use crate::old::{AcquireResult, OldClient, Resource};
-use crate::snapshot::Snapshot;
-use crate::timeout::TIMEOUT;
-use crate::{join, spawn_waiter};
+use crate::compat::old::{AcquireResult, OldClient, Resource};
+use crate::compat::snapshot::Snapshot;
+use crate::compat::timeout::TIMEOUT;
+use crate::compat::{join, spawn_waiter};
 
 #[tokio::test]
 async fn versions_take_turns_in_order_and_by_push() {

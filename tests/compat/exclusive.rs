@@ -6,8 +6,8 @@ use leasehold::{Attempt, Holder, Outcome};
 use leasehold_tests::acquire_free;
 use tokio::task::JoinSet;
 
-use crate::old::{AcquireResult, LEASE, Resource};
-use crate::{HOUR, Pair, join, raise, spawn_waiter};
+use crate::compat::old::{AcquireResult, LEASE, Resource};
+use crate::compat::{HOUR, Pair, join, raise, spawn_waiter};
 
 #[tokio::test]
 async fn old_holder_excludes_new_client() {

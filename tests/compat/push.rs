@@ -7,8 +7,8 @@ use leasehold_testkit::Server;
 use leasehold_tests::acquire_free;
 use leasehold_tests::inspector::Inspector;
 
-use crate::old::{AcquireResult, CLAIM, Message, OldClient, Resource};
-use crate::{Pair, finish, join, spawn_waiter};
+use crate::compat::old::{AcquireResult, CLAIM, Message, OldClient, Resource};
+use crate::compat::{Pair, finish, join, spawn_waiter};
 
 /// Checks that a release by the old client wakes `waiter` with a message.
 ///

@@ -6,9 +6,9 @@ use leasehold::{Outcome, QuorumClient};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::acquire_free;
 
-use crate::old::{AcquireResult, OldClient, Owner, Resource};
-use crate::snapshot::Snapshot;
-use crate::{HOUR, TIMEOUT, join, spawn_waiter};
+use crate::compat::old::{AcquireResult, OldClient, Owner, Resource};
+use crate::compat::snapshot::Snapshot;
+use crate::compat::{HOUR, TIMEOUT, join, spawn_waiter};
 
 /// Starts three servers and sorts them by address, as 0.1.0 does. Waiters queue on the first one.
 pub(crate) async fn servers() -> Vec<Server> {

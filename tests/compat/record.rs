@@ -13,8 +13,8 @@ use leasehold_tests::acquire_free;
 use tokio::task::JoinSet;
 
 use self::assemble::Library;
-use crate::snapshot::{Snapshot, root, sha1};
-use crate::{HOUR, TIMEOUT, connect, join, quorum, raise, slots};
+use crate::compat::snapshot::{Snapshot, root, sha1};
+use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, slots};
 
 /// Each entry point and its name in a snapshot. A script keeps the name of its first release, so that the client in
 /// `old` can run every snapshot.

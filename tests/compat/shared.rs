@@ -3,8 +3,8 @@
 use leasehold::{ErrorKind, Evicted, Outcome};
 use leasehold_tests::acquire_free;
 
-use crate::old::{AcquireResult, Resource, WRITER};
-use crate::{HOUR, Pair, finish, join, raise, spawn_waiter};
+use crate::compat::old::{AcquireResult, Resource, WRITER};
+use crate::compat::{HOUR, Pair, finish, join, raise, spawn_waiter};
 
 #[tokio::test]
 async fn readers_share_and_writers_exclude() {

@@ -13,7 +13,7 @@ use leasehold_tests::{acquire_free, client};
 use sqlx::error::DatabaseError;
 use sqlx::query;
 
-use crate::support::databases;
+use crate::fencing::support::databases;
 
 #[tokio::test]
 async fn attach_fails_after_the_hold_ends() {

@@ -14,14 +14,14 @@ use leasehold_tests::{client_builder, inspector::Inspector};
 use object_store::memory::InMemory;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::support::databases;
-use crate::support::http_store::HttpStore;
-use crate::support::object_store::FencedObjectStore;
-use crate::support::redis::client as fred_client;
-use crate::support::redis_store::RedisStore;
-use crate::support::sql_store::{MySqlStore, PgStore, SqliteStore};
-use crate::support::test_store::TestStore;
-use crate::support::tokens::unique_name;
+use crate::fencing::support::databases;
+use crate::fencing::support::http_store::HttpStore;
+use crate::fencing::support::object_store::FencedObjectStore;
+use crate::fencing::support::redis::client as fred_client;
+use crate::fencing::support::redis_store::RedisStore;
+use crate::fencing::support::sql_store::{MySqlStore, PgStore, SqliteStore};
+use crate::fencing::support::test_store::TestStore;
+use crate::fencing::support::tokens::unique_name;
 
 /// How holders access the store. All modes but `Fenced` are bugs that the test must detect.
 #[derive(Debug, Clone, Copy, PartialEq)]

@@ -9,7 +9,7 @@ use leasehold_testkit::{Fault, Proxy, PushFault, Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{builder_through, client, ms};
 
-use crate::{SOON, with_timeout};
+use crate::long_jobs::{SOON, with_timeout};
 
 const SHORT: Duration = Duration::from_secs(20);
 const LONG: Duration = Duration::from_secs(3_600);

@@ -10,7 +10,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 use leasehold_tests::{acquire_free, builder_via, client, client_builder, current_thread_runtime, ms};
 
-use crate::{SOON, acquire_by_hand_over, with_timeout};
+use crate::long_jobs::{SOON, acquire_by_hand_over, with_timeout};
 
 const LEASE: Duration = ms(1_500);
 

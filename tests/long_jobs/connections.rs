@@ -10,7 +10,7 @@ use leasehold_tests::{
 };
 use tokio::time::sleep;
 
-use crate::{SOON, acquire_by_hand_over, with_timeout};
+use crate::long_jobs::{SOON, acquire_by_hand_over, with_timeout};
 
 const LEASE: Duration = ms(1_500);
 

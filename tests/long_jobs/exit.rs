@@ -11,7 +11,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, builder_via, client, current_thread_runtime, ms};
 use tokio::runtime::Runtime;
 
-use crate::SOON;
+use crate::long_jobs::SOON;
 
 const PROGRAM: &str = "LEASEHOLD_TEST_PROGRAM";
 
@@ -83,7 +83,7 @@ async fn assert_exit_releases(scenario: &str) {
         // The release script is not cached, so the program has to wait for a reply before it can release.
         relay.delay(Direction::ToClient, ms(30));
         let status = Command::new(env::current_exe().unwrap())
-            .args(["exit::program", "--exact", "--nocapture"])
+            .args(["long_jobs::exit::program", "--exact", "--nocapture"])
             .env(PROGRAM, format!("{flavor} {scenario} {} {}", relay.url(), server.prefix()))
             .stdout(Stdio::null())
             .status();

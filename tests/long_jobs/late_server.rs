@@ -7,7 +7,7 @@ use leasehold_testkit::Server;
 use leasehold_tests::{acquire_free, client_builder, current_thread_runtime, ms};
 use tokio::time::sleep;
 
-use crate::{SOON, with_timeout};
+use crate::long_jobs::{SOON, with_timeout};
 
 async fn restart_later(server: &Server) {
     sleep(ms(1_000)).await;

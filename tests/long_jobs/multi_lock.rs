@@ -7,7 +7,7 @@ use leasehold_testkit::{Cluster, Server, ShardingProxy, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, client, ms, wait_for_waiters};
 
-use crate::{SOON, with_timeout};
+use crate::long_jobs::{SOON, with_timeout};
 
 const LIMIT: Duration = ms(2_000);
 

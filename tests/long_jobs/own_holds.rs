@@ -7,7 +7,7 @@ use leasehold_tests::kinds::{KINDS, Kind};
 use leasehold_tests::log::Log;
 use leasehold_tests::{acquire_free, client, ms, time_out_in_queue};
 
-use crate::with_timeout;
+use crate::long_jobs::with_timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_try_after_a_drop_acquires() {

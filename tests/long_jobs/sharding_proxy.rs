@@ -8,7 +8,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, client, ms};
 use tokio::task::JoinSet;
 
-use crate::SOON;
+use crate::long_jobs::SOON;
 
 const LEASE: Duration = ms(1_500);
 

@@ -8,7 +8,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, builder_via, client, client_without_push, ms, wait_for_waiters};
 use tokio::time::sleep;
 
-use crate::{SOON, acquire_by_hand_over, with_timeout};
+use crate::long_jobs::{SOON, acquire_by_hand_over, with_timeout};
 
 const SLOW: Duration = ms(1_200);
 

@@ -8,7 +8,7 @@ use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
 
-use crate::{SOON, with_timeout};
+use crate::long_jobs::{SOON, with_timeout};
 
 #[tokio::test]
 async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {

@@ -6,7 +6,7 @@ use leasehold::{ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{acquire_free, client, ms};
 
-use crate::SOON;
+use crate::smoke::SOON;
 
 #[tokio::test]
 async fn a_renewed_hold_outlives_its_lease() {

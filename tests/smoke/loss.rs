@@ -6,7 +6,7 @@ use leasehold::{ErrorKind, Evicted, LostReason, Outcome, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::{acquire_free, builder_via, client, client_with_push};
 
-use crate::SOON;
+use crate::smoke::SOON;
 
 #[tokio::test]
 async fn partitioned_holder_learns_of_the_loss_before_another_client_acquires() {

@@ -4,7 +4,7 @@ use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{acquire_free, client, time_out_in_queue, wait_for_waiters};
 
-use crate::SOON;
+use crate::smoke::SOON;
 
 #[tokio::test]
 async fn waiters_of_three_clients_are_served_in_order() {

@@ -1,9 +1,10 @@
 //! Reads lock state directly from the server: holders, waiters and leftover keys.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::memory::Store;
 use leasehold_testkit::{Admin, Server, Stats, eventually, keys, scale_timeout, slot_of, stats};
+use tokio::time::Instant;
 
 use crate::memory::store_of;
 use crate::topology::is_cluster;
@@ -59,7 +60,7 @@ impl Inspector {
                 start.elapsed() < scale_timeout(Duration::from_secs(20)),
                 "{lock} has {actual} waiters, expected {expected}"
             );
-            tokio::task::yield_now().await;
+            tokio::time::sleep(Duration::from_millis(1)).await;
             actual = self.queued(lock).await;
         }
     }

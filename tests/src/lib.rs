@@ -8,6 +8,7 @@ pub mod inspector;
 pub mod kinds;
 pub mod log;
 pub mod memory;
+pub mod own_process;
 pub mod recording;
 pub mod rng;
 pub mod slots;

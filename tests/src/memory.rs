@@ -1,8 +1,19 @@
 //! Lets the API suite run on the in-memory backend, with `LEASEHOLD_TEST_TOPOLOGY=memory`.
+//!
+//! The first use of a store pauses the test's clock. tokio cannot pause a multi-threaded runtime, so a test of races
+//! between threads runs in real time.
+
+use std::cell::Cell;
 
 use leasehold::Remaining;
 use leasehold::memory::Store;
 use leasehold_testkit::{Reply, Server, Simulator};
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+thread_local! {
+    /// Whether the next store of this test pauses the clock.
+    static PAUSES: Cell<bool> = const { Cell::new(true) };
+}
 
 /// Returns from a test that is about Redis itself if it runs on the in-memory backend, and prints the reason.
 ///
@@ -26,6 +37,11 @@ macro_rules! slow_on_memory {
     };
 }
 
+/// Keeps this test in real time on the in-memory backend. Call it first, with a comment that says why.
+pub fn keep_real_time() {
+    PAUSES.set(false);
+}
+
 /// Returns the store that replaces `server` on the memory topology.
 #[must_use]
 pub fn store_of(server: &Server) -> Option<&Store> {
@@ -40,8 +56,17 @@ fn name_of_queue(key: &str) -> Option<&str> {
 }
 
 /// Translates the admin commands that count requests, read a record or a queue, or delete a record.
-#[derive(Default)]
 struct SimulatedServer(Store);
+
+impl Default for SimulatedServer {
+    fn default() -> Self {
+        let flavor = Handle::try_current().map(|runtime| runtime.runtime_flavor());
+        if matches!(flavor, Ok(RuntimeFlavor::CurrentThread)) && PAUSES.replace(false) {
+            tokio::time::pause();
+        }
+        Self(Store::new())
+    }
+}
 
 impl Simulator for SimulatedServer {
     fn call(&self, args: &[&str]) -> Option<Reply> {

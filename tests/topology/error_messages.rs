@@ -10,7 +10,7 @@ use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-use crate::quorum::support::{SOON, builder as quorum_builder, sorted_servers};
+use crate::topology::quorum::support::{SOON, builder as quorum_builder, sorted_servers};
 
 #[track_caller]
 fn assert_message(error: &Error, expected: &str) {

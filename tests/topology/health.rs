@@ -3,7 +3,7 @@
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::{acquire_free, builder_via, ms};
 
-use crate::quorum::support::{SOON, builder, sorted_servers};
+use crate::topology::quorum::support::{SOON, builder, sorted_servers};
 
 #[tokio::test]
 async fn health_reports_an_outage_the_holds_at_risk_and_the_recovery() {

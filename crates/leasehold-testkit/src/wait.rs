@@ -1,6 +1,8 @@
 //! Timeouts and polling.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// Multiplies `timeout` by `LEASEHOLD_TEST_PATIENCE`, which defaults to 1. Set the variable on slow machines.
 #[must_use]
@@ -9,7 +11,8 @@ pub fn scale_timeout(timeout: Duration) -> Duration {
     timeout.mul_f64(factor.filter(|factor| factor.is_finite() && *factor > 0.0).unwrap_or(1.0))
 }
 
-/// Polls `check` every 5 ms until it returns `true`. The last poll starts after the timeout has elapsed.
+/// Polls `check` until it returns `true`: every 5 ms at first, and every 25 ms in a long wait. The last poll starts
+/// after the timeout has elapsed.
 ///
 /// # Panics
 /// If `check` still returns `false` after `timeout`, scaled by `LEASEHOLD_TEST_PATIENCE`. The message contains
@@ -23,6 +26,7 @@ pub async fn eventually(condition: &str, timeout: Duration, mut check: impl Asyn
             return;
         }
         assert!(!timed_out, "condition not met within {timeout:?}: {condition}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        let interval = (start.elapsed() / 20).clamp(Duration::from_millis(5), Duration::from_millis(25));
+        tokio::time::sleep(interval).await;
     }
 }

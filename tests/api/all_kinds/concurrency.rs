@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use leasehold_testkit::Server;
-use leasehold_tests::client;
 use leasehold_tests::kinds::{Kind, PERMITS};
 use leasehold_tests::rng::Rng;
+use leasehold_tests::{client, own_process};
 use tokio::task::JoinSet;
 
 /// The share of the name that is in use, and a counter that only exclusive holders update.
@@ -62,16 +62,19 @@ async fn assert_no_lost_update(kinds: &'static [Kind]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_readers_and_writers_lose_no_update() {
+    own_process!();
     assert_no_lost_update(&[Kind::Reader, Kind::Reader, Kind::Writer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_permits_never_exceed_the_size() {
+    own_process!();
     assert_eq!(PERMITS, 3);
     assert_no_lost_update(&[Kind::Permit, Kind::Permit, Kind::Permits]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_single_and_multi_locks_lose_no_update() {
+    own_process!();
     assert_no_lost_update(&[Kind::Lock, Kind::All]).await;
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use leasehold_testkit::Server;
-use leasehold_tests::client;
+use leasehold_tests::client_with_push;
 use leasehold_tests::kinds::{Handle, Kind};
 use tokio::task::JoinSet;
 
@@ -35,7 +35,7 @@ impl History {
 /// Asserts that an occasional acquire of kind `one` is not overtaken by 20 tasks that loop as kind `many`.
 async fn assert_not_overtaken(many: Kind, one: Kind) {
     let server = Server::start().await;
-    let client = client(&server).await;
+    let client = client_with_push(&server).await;
     let (history, mut looping) = (History::default(), JoinSet::new());
     for _ in 0..20 {
         let (history, handle) = (history.clone(), many.handle(&client, "a"));
@@ -52,7 +52,7 @@ async fn assert_not_overtaken(many: Kind, one: Kind) {
             .await
             .expect("the request is granted");
         if round > 2 {
-            // From here on the push connection is open and a wait is a single request.
+            // From here on a wait is a single request.
             samples.push(entered);
         }
         tokio::time::sleep(Duration::from_millis(20)).await;

@@ -1,6 +1,6 @@
 //! Waiting, timeouts and queue limits.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{Client, ErrorKind, Guard, Outcome};
 use leasehold_testkit::{Server, Stats, stats};
@@ -8,6 +8,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::topology::{is_cluster, until_quiet};
 use leasehold_tests::{client_builder, redis_only, until_push_works};
+use tokio::time::Instant;
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
 use crate::support::{TIMEOUT, idle_client};

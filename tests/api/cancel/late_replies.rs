@@ -6,13 +6,14 @@ use leasehold::{Attempt, Outcome};
 use leasehold_testkit::{Direction, Server, eventually};
 use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, redis_only};
+use leasehold_tests::{acquire_free, client, own_process, redis_only};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 
 /// Each call receives its own reply, although the calls before it were cancelled.
 #[tokio::test]
 async fn cancelled_calls_do_not_shift_replies() {
+    own_process!();
     let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let mut guards = Vec::new();

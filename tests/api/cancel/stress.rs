@@ -7,7 +7,7 @@ use leasehold::{Client, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{acquire_free, client, redis_only};
+use leasehold_tests::{acquire_free, client, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
@@ -106,6 +106,7 @@ async fn storm(killed: Killed) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_cancellation_leaves_nothing() {
     redis_only!("pauses or kills connections");
+    own_process!();
     storm(Killed::Pushes).await;
 }
 
@@ -113,12 +114,14 @@ async fn random_cancellation_leaves_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_cancellation_with_broken_connections_leaves_nothing() {
     redis_only!("pauses or kills connections");
+    own_process!();
     storm(Killed::Everything).await;
 }
 
 /// The waiters in front of and behind the cancelled ones are served in order, and the queue ends up empty.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn thousand_waiters_cancel_at_once() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client(&server).await, client(&server).await);

@@ -1,11 +1,14 @@
 //! Acquiring and releasing. Most of these tests correspond to tests of Redisson's `RLock`.
 
-use std::time::Instant;
+use std::time::Duration;
 
 use leasehold::{Attempt, ErrorKind, Outcome};
 use leasehold_testkit::{Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client, client_without_push, ms, redis_only};
+use leasehold_tests::{
+    acquire_free, builder_via, client, client_builder, client_without_push, ms, redis_only,
+};
+use tokio::time::Instant;
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold, until_free};
 use crate::support::{exists, key, load_scripts_on_every_node, pttl, until_queued};
@@ -170,7 +173,9 @@ async fn waits_for_different_locks_share_one_channel() {
 async fn try_acquire_costs_one_command() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    // The holder must not renew, or open a push connection, while commands are counted.
+    let one = client_builder(&server).lease(Duration::from_secs(600)).without_push().connect().await.unwrap();
+    let two = client(&server).await;
     // Load the scripts, which costs an extra call each.
     load_scripts_on_every_node(&one).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;

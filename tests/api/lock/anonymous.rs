@@ -2,7 +2,7 @@
 
 use leasehold::{Evicted, Guard, Lock};
 use leasehold_testkit::{Admin, Server};
-use leasehold_tests::{acquire_free, client_builder, redis_only};
+use leasehold_tests::{acquire_free, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::current_hold;
@@ -50,6 +50,7 @@ async fn anonymous_adoption_clears_the_previous_details() {
 #[tokio::test]
 async fn anonymous_and_labelled_acquires_share_a_batch() {
     redis_only!("reads or writes raw keys");
+    own_process!();
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client_builder(&server).label("web-3").connect().await.unwrap();

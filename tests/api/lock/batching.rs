@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use leasehold::Outcome;
 use leasehold_testkit::{Server, stats};
 use leasehold_tests::topology::is_sharded;
-use leasehold_tests::{client, redis_only};
+use leasehold_tests::{client, own_process, redis_only};
 use tokio::task::JoinSet;
 
 const TASKS: usize = 256;
@@ -15,6 +15,7 @@ const ROUNDS: usize = 8;
 #[tokio::test]
 async fn concurrent_operations_are_batched_and_stay_exclusive() {
     redis_only!("needs batching");
+    own_process!();
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;

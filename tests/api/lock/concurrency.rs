@@ -7,7 +7,7 @@ use std::time::Duration;
 use leasehold::{Attempt, Lock, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, is_full_run, ms, redis_only, slow_on_memory};
+use leasehold_tests::{acquire_free, client, is_full_run, ms, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::TIMEOUT;
@@ -57,7 +57,7 @@ async fn tasks_of_one_client_lose_no_update() {
 
 #[tokio::test]
 async fn sixteen_looping_clients_lose_no_update() {
-    slow_on_memory!();
+    own_process!();
     let server = Server::start().await;
     let count = Count::default();
     let mut tasks = JoinSet::new();
@@ -71,6 +71,7 @@ async fn sixteen_looping_clients_lose_no_update() {
 
 #[tokio::test]
 async fn hundred_clients_lose_no_update() {
+    own_process!();
     let server = Server::start().await;
     let count = Count::default();
     let mut tasks = JoinSet::new();
@@ -85,6 +86,7 @@ async fn hundred_clients_lose_no_update() {
 /// 16 tasks run 2,000 rounds each, or 10,000 with `CI_FULL=1`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_tries_lose_no_update() {
+    own_process!();
     let server = Server::dedicated().await;
     let client = patient_client(&server).await;
     let count = Count::default();
@@ -118,6 +120,7 @@ async fn concurrent_tries_lose_no_update() {
 #[tokio::test]
 async fn heavy_contention_uses_one_channel_per_client() {
     redis_only!("inspects connections");
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = patient_client(&server).await;

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, stream};
 use leasehold::{Guard, Lock, Outcome};
 use leasehold_fencing::{Reissue, Token};
 use leasehold_testkit::{Admin, Server, keys};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, client, client_builder, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, own_process, redis_only};
 
 use crate::lock::support::{counter_key, quorum_client};
 use crate::support::{exists, pttl, until_queued};
@@ -49,14 +50,17 @@ async fn used_memory(admin: &mut Admin) -> i64 {
 async fn counters_of_a_thousand_new_names_a_second_stay_under_25_mb() {
     const NAMES: i64 = 5_000;
     redis_only!("reads the server's statistics");
+    own_process!();
     let server = Server::dedicated().await;
     let (mut admin, client) = (server.admin().await, client(&server).await);
     acquire_and_release(&client.lock("loads-the-scripts").unwrap()).await;
     let before = used_memory(&mut admin).await;
-    for n in 0..NAMES {
+    // Concurrently, so that no counter expires before the measurement on a busy machine.
+    let use_name = async |n| {
         let lock = client.lock(&format!("orders:0b1c7e6e-0000-4000-8000-{n:012}")).unwrap();
         assert_eq!(lock.acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
-    }
+    };
+    stream::iter(0..NAMES).for_each_concurrent(25, use_name).await;
     let bytes_per_name = (used_memory(&mut admin).await - before) / NAMES;
     let mut longest_ms = 0;
     for key in keys(&mut admin).await {

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use leasehold::{Attempt, ErrorKind, Holder, Lock, Outcome, Remaining, Seen};
+use leasehold::{ErrorKind, Holder, Lock, Outcome, Remaining, Seen};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only, time_out_in_queue};
 
 use crate::lock::support::{TIMEOUT, assert_busy, current_hold};
 use crate::support::{key, pttl, until_queued};
@@ -111,9 +111,7 @@ async fn busy_reports_holder_lease_and_queue_position() {
     let waiting = two.lock("a").unwrap();
     let first = tokio::spawn(async move { waiting.acquire().await });
     until_queued(&three.lock("a").unwrap(), 1).await;
-    let Attempt::Busy(busy) = three.lock("a").unwrap().acquire_within(ms(400)).await.unwrap() else {
-        panic!("two holders")
-    };
+    let busy = time_out_in_queue(&three.lock("a").unwrap()).await;
     assert_eq!(busy.place(), Some(2), "behind the first waiter");
     assert_eq!(busy.holder().unwrap().client().unwrap().owner(), guard.owner_id());
     assert!(busy.to_string().contains("position 2"), "{busy}");

@@ -1,10 +1,12 @@
 //! Fixed and renewed leases, extensions and `max_hold`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
+use leasehold_tests::memory::keep_real_time;
 use leasehold_tests::{acquire_free, client, ms, redis_only};
+use tokio::time::Instant;
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::{exists, key, loss_reason, pttl};
@@ -227,6 +229,8 @@ async fn max_hold_is_not_moved_by_extension_or_reentry() {
 
 #[tokio::test]
 async fn max_hold_is_detected_while_the_runtime_is_blocked() {
+    // A paused clock does not advance while the thread is blocked.
+    keep_real_time();
     let server = Server::start().await;
     let client = client(&server).await;
     let guard = acquire_free(&client.lock("a").unwrap().max_hold(ms(200)).unwrap()).await;

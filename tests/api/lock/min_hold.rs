@@ -1,13 +1,14 @@
 //! A lock that is released before its minimum hold time rests: it stays unavailable until that time has
 //! passed.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{Attempt, Client, Evicted, Holder, LostReason, Outcome, Remaining, Seen};
 use leasehold_testkit::{Direction, Relay, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
 use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, push_connection, redis_only};
+use tokio::time::Instant;
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::until_queued;

@@ -8,7 +8,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold::{Attempt, Client, ErrorKind, Guard, Held, LostReason, Outcome, Owner};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, client_builder, current_thread_runtime, ms, slow_on_memory};
+use leasehold_tests::{
+    acquire_free, client, client_builder, current_thread_runtime, ms, own_process, slow_on_memory,
+};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, until_free};
@@ -92,6 +94,7 @@ async fn guard_can_be_released_from_any_task_or_thread() {
 async fn ten_thousand_tasks_do_not_block_the_runtime() {
     const NAMES: usize = 500;
     slow_on_memory!();
+    own_process!();
     let server = Server::dedicated().await;
     // The last of 10,000 concurrent commands waits a long time for its reply.
     let client = client_builder(&server).command_timeout(Duration::from_secs(30)).connect().await.unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, ms, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{assert_busy, counter_key, current_hold, record};
@@ -14,6 +14,7 @@ use crate::support::key;
 
 #[tokio::test]
 async fn tokens_increase_however_a_hold_ends() {
+    own_process!();
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let clients = [client(&server).await, client(&server).await];

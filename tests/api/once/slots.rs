@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot};
 use leasehold_testkit::{Server, eventually};
+use leasehold_tests::memory::keep_real_time;
 use leasehold_tests::{acquire_free, client, client_builder, ms};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -114,6 +115,8 @@ async fn an_error_a_panic_or_a_cancellation_leaves_the_slot_open() {
 #[tokio::test]
 #[expect(deprecated, reason = "`recheck` is a released method")]
 async fn a_lost_lock_leaves_the_slot_open_and_keeps_the_output() {
+    // A paused clock does not advance while the thread is blocked.
+    keep_real_time();
     let server = Server::start().await;
     let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday"));
     let limited = lock.clone().max_hold(ms(200)).unwrap();

@@ -80,6 +80,7 @@ async fn a_foreign_value_is_reported_before_the_work_runs_and_is_kept() {
             assert!(write[2] != large || calls.of("get") == 0, "the large value was copied");
             assert!(exists(&mut admin, &key).await);
             admin.call(&["DEL", &key]).await;
+            let _ = guard.release().await.unwrap();
         }
     }
 }

@@ -6,7 +6,9 @@ use leasehold::{Attempt, Guard, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys, stats};
 use leasehold_tests::rng::Rng;
 use leasehold_tests::topology::until_quiet;
-use leasehold_tests::{acquire_free, builder_via, client, client_without_push, redis_only, slow_on_memory};
+use leasehold_tests::{
+    acquire_free, builder_via, client, client_without_push, own_process, redis_only, slow_on_memory,
+};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts, check_during, ttl};
@@ -29,6 +31,7 @@ async fn cancel_after_yields<T>(count: u64, future: impl Future<Output = T>) -> 
 #[tokio::test]
 async fn ten_thousand_cancelled_acquires_leave_nothing_to_renew() {
     redis_only!("needs a round-trip time");
+    own_process!();
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
@@ -160,6 +163,7 @@ async fn acquire_cancelled_while_disconnected_is_never_renewed() {
 #[tokio::test]
 async fn dropping_ten_thousand_guards_spawns_no_task() {
     slow_on_memory!();
+    own_process!();
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client_without_push(&server).await;

@@ -1,20 +1,23 @@
 //! Closing a client that has holds and waiters.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use leasehold::{Client, ErrorKind, Guard, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys};
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, redis_only};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::renewal::support::{TIMEOUT, assert_no_scripts};
 use crate::support::{loss_reason, task_count};
 
 async fn acquire_many(client: &Client, count: usize) -> Vec<Guard> {
+    let locks: Vec<_> = (0..count).map(|n| client.lock(&format!("a{n}")).unwrap()).collect();
     let mut guards = Vec::new();
-    for n in 0..count {
-        guards.push(acquire_free(&client.lock(&format!("a{n}")).unwrap()).await);
+    for chunk in locks.chunks(50) {
+        guards.extend(join_all(chunk.iter().map(acquire_free)).await);
     }
     guards
 }
@@ -64,6 +67,7 @@ async fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
 
 #[tokio::test]
 async fn close_hands_locks_over_to_other_clients() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (one, two) = (client(&server).await, client(&server).await);
@@ -106,6 +110,7 @@ async fn dropping_the_last_handle_releases_and_stops_the_tasks() {
 #[tokio::test]
 async fn close_on_a_silent_server_keeps_its_timeout() {
     redis_only!("injects network faults");
+    own_process!();
     let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     let before = task_count();

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Admin, Server, eventually};
+use leasehold_tests::memory::keep_real_time;
 use leasehold_tests::{acquire_free, client, current_thread_runtime};
 use tokio::runtime::{Builder, Runtime};
 
@@ -27,6 +28,8 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
+        // The tests use several runtimes, and a paused clock belongs to one.
+        keep_real_time();
         let runtime = current_thread_runtime();
         let server = runtime.block_on(Server::dedicated());
         let admin = runtime.block_on(server.admin());

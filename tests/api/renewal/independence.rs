@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Guard, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::topology::is_cluster;
-use leasehold_tests::{acquire_free, client, slow_on_memory};
+use leasehold_tests::{acquire_free, client, own_process, slow_on_memory};
 use tokio::task::JoinSet;
 
 use crate::renewal::support::{LEASE, TIMEOUT, check_during, ttl};
@@ -63,6 +63,7 @@ async fn releasing_a_reentered_hold_does_not_stop_renewal_of_the_next() {
 #[tokio::test]
 async fn churn_on_other_locks_loses_no_hold() {
     slow_on_memory!();
+    own_process!();
     // A longer lease, because the churn itself loads the machine.
     let lease = LEASE * 2;
     let server = Server::dedicated().await;

@@ -1,7 +1,7 @@
 //! Losses that the server reports through key tracking. With tracking on, the leases are so long that no
 //! renewal could have detected the loss.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{Client, Guard, LostReason, Outcome};
 use leasehold_fencing::{Mark, Reissue};
@@ -9,8 +9,9 @@ use leasehold_testkit::{Admin, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
 use leasehold_tests::topology::beside_a;
-use leasehold_tests::{acquire_free, client, client_builder, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts};
 use crate::support::{load_scripts, loss_reason};
@@ -168,6 +169,7 @@ async fn loss_is_reported_after_many_reconnects() {
 async fn flush_causes_batched_rechecks() {
     const HOLDS: usize = 1_000;
     redis_only!("reads the server's statistics");
+    own_process!();
     let server = Server::dedicated().await;
     if server.lacks("usable key tracking", (7, 0)) {
         return;

@@ -1,11 +1,13 @@
 //! Holds that end before their release are reported once, with the reason.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{ErrorKind, Evicted, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::log::Log;
+use leasehold_tests::memory::keep_real_time;
 use leasehold_tests::{acquire_free, client};
+use tokio::time::Instant;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts, check_during, ttl};
 use crate::support::{exists, loss_reason};
@@ -40,6 +42,8 @@ async fn expiry_is_reported_by_every_accessor() {
 
 #[tokio::test]
 async fn fixed_hold_expires_while_the_runtime_is_blocked() {
+    // A paused clock does not advance while the thread is blocked.
+    keep_real_time();
     let server = Server::dedicated().await;
     let guard = acquire_free(&client(&server).await.lock("a").unwrap().fixed(SECOND).unwrap()).await;
     std::thread::sleep(SECOND);

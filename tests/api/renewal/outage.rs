@@ -1,12 +1,13 @@
 //! The server is unreachable for part of a lease or for all of it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::log::Log;
 use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, redis_only};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
 use crate::renewal::support::{LEASE, TIMEOUT, check_during};
 use crate::support::{exists, loss_reason};

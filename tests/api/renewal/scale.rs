@@ -1,12 +1,15 @@
 //! Renewal with many holds.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{Guard, Outcome};
 use leasehold_testkit::{Admin, Fault, Proxy, Server, TestTopology, stats};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{acquire_free, builder_through, client_builder, client_with_push, redis_only};
+use leasehold_tests::{
+    acquire_free, builder_through, client_builder, client_with_push, own_process, redis_only,
+};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::renewal::support::{TIMEOUT, check_during};
 
@@ -22,6 +25,7 @@ async fn is_owner_on_server(admin: &mut Admin, guard: &Guard) -> bool {
 async fn unreliable_link_never_hides_a_loss() {
     const LEASE: Duration = Duration::from_secs(3);
     redis_only!("injects network faults");
+    own_process!();
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let proxy = Proxy::to(&server);
@@ -55,6 +59,7 @@ async fn unreliable_link_never_hides_a_loss() {
 async fn ten_thousand_holds_are_renewed_in_time() {
     const LEASE: Duration = Duration::from_secs(12);
     redis_only!("reads or writes raw keys");
+    own_process!();
     // With shards, each hold needs its own call, and an unoptimized build cannot send 10,000 in time.
     let is_sharded = matches!(TestTopology::selected(), TestTopology::Cluster | TestTopology::Proxy);
     let locks = if is_sharded { 2_000 } else { 10_000 };
@@ -82,6 +87,7 @@ async fn ten_thousand_holds_are_renewed_in_time() {
 #[tokio::test]
 async fn released_holds_are_not_renewed() {
     const LEASE: Duration = Duration::from_secs(3);
+    own_process!();
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client_with_push(&server).await;

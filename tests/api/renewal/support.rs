@@ -1,8 +1,9 @@
 //! Helpers for the renewal tests.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold_testkit::{Admin, stats};
+use tokio::time::Instant;
 
 use crate::support::pttl;
 
@@ -25,7 +26,8 @@ pub(crate) async fn check_during(span: Duration, mut check: impl AsyncFnMut()) {
 /// Asserts that no script runs during `span`, which rules out renewals, retries and polls.
 pub(crate) async fn assert_no_scripts(admin: &mut Admin, span: Duration) {
     let before = stats(admin).await.scripts();
-    check_during(span, async || assert_eq!(stats(admin).await.scripts(), before, "a script ran")).await;
+    tokio::time::sleep(span).await;
+    assert_eq!(stats(admin).await.scripts(), before, "a script ran");
 }
 
 /// Returns the TTL of `key`, or zero if it has no expiry or does not exist.

@@ -1,12 +1,13 @@
 //! Each read or write hold has its own lease.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::kinds::Kind;
-use leasehold_tests::{client, ms};
+use leasehold_tests::{client, ms, own_process};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::rw_lock::support::read;
 use crate::support::{TIMEOUT, acquired, crashed_holder, until_queued};
@@ -81,6 +82,7 @@ async fn read_holds_are_renewed() {
 
 #[tokio::test]
 async fn released_read_holds_are_not_renewed() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{Evicted, Outcome};
 use leasehold_testkit::{Server, Stats, eventually, stats};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{client, client_builder, redis_only};
+use leasehold_tests::{client, client_builder, redis_only, until_push_works};
 use tokio::task::JoinSet;
 
 use crate::support::{TIMEOUT, acquired, idle_client, until_queued};
@@ -103,6 +103,9 @@ async fn hand_over_to_100_readers_has_a_bounded_cost() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let (a, b, c) = (idle_client(&server).await, idle_client(&server).await, idle_client(&server).await);
+    for client in [&a, &b, &c] {
+        until_push_works(client).await;
+    }
     let mut calls = Stats::default();
     for _ in 0..2 {
         let before = stats(&mut admin).await;

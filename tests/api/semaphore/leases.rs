@@ -20,7 +20,7 @@ async fn permit_lease_can_be_extended() {
     match guard.extend_to(ms(8_000)).await {
         Ok(left) => {
             assert!(left > ms(3_000) && left <= ms(8_000), "{left:?}");
-            let start = std::time::Instant::now();
+            let start = tokio::time::Instant::now();
             let next = acquired(pool.acquire_within(TIMEOUT).await.unwrap());
             assert!(
                 start.elapsed() > ms(4_000),

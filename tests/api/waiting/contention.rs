@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_builder, redis_only};
+use leasehold_tests::{acquire_free, client, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::within;
@@ -13,6 +13,7 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn five_hundred_waiters_are_all_served() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let mut clients = Vec::new();

@@ -1,12 +1,13 @@
 //! Killed holders and killed or stopped waiters delay live waiters by a bounded time.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{Attempt, Client, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
+use tokio::time::Instant;
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};

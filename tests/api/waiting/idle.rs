@@ -1,13 +1,14 @@
 //! Idle waiters send only periodic rechecks.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_cluster;
-use leasehold_tests::{acquire_free, client_with_push, client_without_push, redis_only};
+use leasehold_tests::{acquire_free, client_with_push, client_without_push, own_process, redis_only};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::waiting::support::TIMEOUT;
 
@@ -16,6 +17,7 @@ use crate::waiting::support::TIMEOUT;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_waiters_send_only_rechecks() {
     redis_only!("counts Redis commands");
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // The lease is long enough for a busy machine to renew on time. This matters because rechecks are

@@ -1,12 +1,13 @@
 //! Waiting by polling, for clients that have no push connection.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{ClientBuilder, Outcome};
 use leasehold_testkit::{ACL_RULE, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::log::Log;
 use leasehold_tests::{acquire_free, client, client_builder, client_without_push, redis_only};
+use tokio::time::Instant;
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};

@@ -1,16 +1,17 @@
 //! A client has one push connection, and its waiters recover when that connection fails.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_cluster;
 use leasehold_tests::{
-    acquire_free, builder_via, client, client_builder, client_without_push, command_connections,
+    acquire_free, builder_via, client, client_builder, client_without_push, command_connections, own_process,
     push_connection, redis_only, until_push_works,
 };
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -133,6 +134,7 @@ async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
 async fn repeated_push_reconnects_starve_no_lock() {
     const LOCKS: usize = 1_000;
     redis_only!("injects network faults");
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let relay = Relay::to(&server);
@@ -214,6 +216,7 @@ async fn assert_one_subscriber_per_node(inspector: &mut Inspector) {
 async fn ten_thousand_waits_share_one_push_connection() {
     const LOCKS: usize = 10_000;
     redis_only!("inspects connections");
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     // This many concurrent commands are slow on a busy machine.

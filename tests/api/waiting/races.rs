@@ -1,13 +1,14 @@
 //! Releases that race with other commands on the server, thousands of times.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::redis_only;
 use leasehold_tests::topology::is_cluster;
+use leasehold_tests::{own_process, redis_only};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use crate::support::{patient_client, within};
 use crate::waiting::support::TIMEOUT;
@@ -29,6 +30,7 @@ async fn stagger(yields: usize) {
 async fn releases_racing_with_enqueues_miss_no_wake_up() {
     const ROUNDS: usize = 10_000 / LANES;
     redis_only!("counts Redis commands");
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (patient_client(&server).await, patient_client(&server).await);
@@ -74,6 +76,7 @@ async fn releases_racing_with_renewals_report_no_false_loss() {
     const LOCKS: usize = 1_000;
     const ROUNDS: usize = 10;
     redis_only!("counts Redis commands");
+    own_process!();
     // Longer than any stall of a busy machine.
     let lease = Duration::from_secs(6);
     let server = Server::dedicated().await;
@@ -120,6 +123,7 @@ async fn releases_racing_with_renewals_report_no_false_loss() {
 /// `confirm`, which also renews, runs at the same time as the release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn releases_racing_with_confirms_report_no_false_loss() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let client = patient_client(&server).await;

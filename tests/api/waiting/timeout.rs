@@ -1,11 +1,12 @@
 //! A timeout applies in every phase of a wait, and an unavailable server is reported with the cause.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use leasehold::{Attempt, Client, Error, ErrorKind, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{acquire_free, builder_via, client, command_connections, redis_only};
+use tokio::time::Instant;
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};

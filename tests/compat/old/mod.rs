@@ -14,8 +14,8 @@ use leasehold_testkit::{Admin, Reply, Server};
 
 pub(crate) use self::reply::{AcquireResult, Message};
 pub(crate) use self::slots::{FixedSlot, SlotReply};
-use crate::snapshot::Snapshot;
-use crate::timeout::finish;
+use crate::compat::snapshot::Snapshot;
+use crate::compat::timeout::finish;
 
 const CLIENT: &str = "00000000-0000-4000-8000-00000000000a";
 /// The process ID, host and label of every hold.

@@ -7,7 +7,7 @@ use leasehold::{Client, ClientBuilder};
 use leasehold_testkit::redisson::{Jar, JavaClient, JavaKind, JavaLock, Jvm};
 use leasehold_testkit::{ACL_RULE, Builder, Cluster, Server, eventually};
 
-use crate::timeout::TIMEOUT;
+use crate::compat::timeout::TIMEOUT;
 
 /// The rule that `docs/redisson.md` adds for every mixed fleet.
 const WAKE_RULE: &str = "&redisson_lock__channel:*";

@@ -12,7 +12,7 @@ use leasehold_tests::{acquire_free, ms};
 use tokio::time::sleep;
 
 use super::fleet::{Fleet, Setup};
-use crate::timeout::finish;
+use crate::compat::timeout::finish;
 
 /// The script with which [`Store`] checks tokens, after the fragment that it includes. Java runs it too.
 const FENCED: &str = concat!(

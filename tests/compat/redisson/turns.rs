@@ -10,7 +10,7 @@ use leasehold_tests::ms;
 use tokio::time::sleep;
 
 use super::fleet::{Fleet, Setup};
-use crate::timeout::TIMEOUT;
+use crate::compat::timeout::TIMEOUT;
 
 const HOLD: Duration = ms(20);
 

@@ -10,7 +10,7 @@ use leasehold_tests::{acquire_free, ms};
 use tokio::time::{sleep, timeout};
 
 use super::fleet::{Fleet, Setup};
-use crate::timeout::TIMEOUT;
+use crate::compat::timeout::TIMEOUT;
 
 /// Far less than the lease, after which a waiter retries without being woken.
 const WAKE_LIMIT: Duration = Duration::from_secs(20);

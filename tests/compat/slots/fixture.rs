@@ -11,8 +11,8 @@ use leasehold_testkit::{Server, keys};
 use serde_json::{Value, json};
 
 use super::{close, micros, millis};
-use crate::snapshot::{Snapshot, root, sha1};
-use crate::timeout::TIMEOUT;
+use crate::compat::snapshot::{Snapshot, root, sha1};
+use crate::compat::timeout::TIMEOUT;
 
 /// Each release that has slots, and the SHA-1 of its file. Entries are only ever added.
 const RELEASES: [(&str, &str); 1] = [("0.2.0", "63d5dbb58dc839b9565fae338cd8f2a6d300cbc9")];

@@ -5,8 +5,8 @@ use std::time::Duration;
 use leasehold::{Lock, Once, Outcome, Slot, SlotState, Success};
 
 use super::{close, fixture, micros, millis, skip};
-use crate::old::{AcquireResult, FixedSlot, OldClient, Resource, SlotReply};
-use crate::{Pair, join, spawn_waiter};
+use crate::compat::old::{AcquireResult, FixedSlot, OldClient, Resource, SlotReply};
+use crate::compat::{Pair, join, spawn_waiter};
 
 /// The longest period, so that a test is unlikely to cross its end.
 const PERIOD: Duration = Duration::from_secs(366 * 24 * 3600);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::fixture::{self, describe, open};
 use super::{close, micros, skip};
-use crate::old::{FixedSlot, OldClient};
+use crate::compat::old::{FixedSlot, OldClient};
 
 /// A key that a release wrote.
 struct Stored {

@@ -130,7 +130,7 @@ def main() -> None:
     ]
     program = "\n".join(lines).encode() + b"\n"
     output.write_bytes(program)
-    print(f"add to tests/frozen_api/main.rs, with the digest {hashlib.sha1(program).hexdigest()}")
+    print(f"add to tests/frozen_api/mod.rs, with the digest {hashlib.sha1(program).hexdigest()}")
 
 
 if __name__ == "__main__":

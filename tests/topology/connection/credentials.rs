@@ -14,7 +14,7 @@ use leasehold_tests::{acquire_free, client_builder, ms};
 use tokio::time::timeout;
 
 use super::support::{SOON, acquire_eventually, disconnect_user, set_user};
-use crate::quorum::support::{builder as quorum_builder, sorted_servers};
+use crate::topology::quorum::support::{builder as quorum_builder, sorted_servers};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

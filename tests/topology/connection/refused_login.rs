@@ -9,7 +9,7 @@ use leasehold_tests::{acquire_free, client, client_builder, ms};
 use tokio::time::timeout;
 
 use super::support::{SOON, acquire_eventually, disconnect_user, set_user};
-use crate::quorum::support::{builder as quorum_builder, sorted_servers};
+use crate::topology::quorum::support::{builder as quorum_builder, sorted_servers};
 
 /// Longer than any test waits, so that neither an expiry nor a periodic recheck can end a wait.
 const LONG_LEASE: Duration = Duration::from_secs(300);

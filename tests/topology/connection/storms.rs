@@ -9,7 +9,7 @@ use futures_util::future::{join_all, try_join_all};
 use futures_util::{StreamExt as _, stream};
 use leasehold::{Client, Lock};
 use leasehold_testkit::{Builder, Direction, Fault, Proxy, Relay, Server, eventually, scale_timeout};
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, until_push_works};
+use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, own_process, until_push_works};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::time::{sleep, timeout};
 
@@ -45,6 +45,7 @@ fn expensive_logins(server: &Server) -> (Proxy, Arc<AtomicUsize>) {
 
 #[tokio::test]
 async fn clients_that_start_together_are_all_served() {
+    own_process!();
     allow_many_sockets();
     let server = Server::builder().arg("enable-debug-command", "yes").start().await;
     let holder = acquire_free(&client(&server).await.lock("held").unwrap()).await;

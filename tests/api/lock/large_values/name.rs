@@ -4,7 +4,7 @@ use leasehold::{Evicted, Outcome, Seen};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, stats};
 use leasehold_tests::topology::{NOT_STANDALONE, skip_on};
-use leasehold_tests::{acquire_free, redis_only};
+use leasehold_tests::{acquire_free, client_without_push, redis_only};
 
 use crate::lock::large_values::support::{
     LARGE, Monitor, VALUES, Value, setup, setup_with_old_acl, try_every_kind,
@@ -102,7 +102,9 @@ async fn acquire_does_not_read_a_large_value_at_the_name() {
 #[tokio::test]
 async fn a_holder_does_not_read_a_large_value_that_replaced_its_record() {
     redis_only!("reads or writes raw keys");
-    let (server, mut admin, client) = setup().await;
+    let server = Server::dedicated().await;
+    // With push, the holder could learn of its loss before the monitor starts, and would then send nothing.
+    let (mut admin, client) = (server.admin().await, client_without_push(&server).await);
     for (n, value) in VALUES.into_iter().enumerate() {
         for operation in ["renew", "release", "raise", "adopt", "renew a permit", "release a permit"] {
             let name = format!("{n}-{operation}");

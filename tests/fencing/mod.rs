@@ -1,5 +1,4 @@
 //! Tests locks together with fenced stores.
-#![allow(clippy::unwrap_used, reason = "a test panics if its setup fails")]
 
 mod counter;
 mod deadline;

@@ -1,5 +1,4 @@
 //! Tests the testkit's replicas, Sentinel groups and clusters.
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
 //! Tests against real clusters, Sentinels and replicas.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
 mod acknowledgement;
 mod addresses;

@@ -1,12 +1,11 @@
-//! The background thread. This binary has one test, because it counts the threads of its process.
-#![cfg(test)]
+//! The background thread. The test has its own process, because it counts threads.
 #![cfg(target_os = "linux")]
 
 use std::time::Duration;
 
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client};
+use leasehold_tests::{acquire_free, builder_via, client, own_process};
 
 const SOON: Duration = Duration::from_secs(20);
 
@@ -21,6 +20,7 @@ async fn until_threads(count: usize) {
 
 #[tokio::test]
 async fn one_thread_serves_all_clients_and_ends_after_the_last_release() {
+    own_process!();
     let server = Server::dedicated().await;
     let relay = Relay::to(&server);
     until_threads(0).await;

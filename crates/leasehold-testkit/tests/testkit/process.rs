@@ -8,10 +8,10 @@ use leasehold_testkit::{Server, eventually, keys};
 
 const CHILD_VAR: &str = "LEASEHOLD_TESTKIT_CHILD";
 
-/// Returns a command that runs only `test` from this binary, as a child.
-fn child(test: &str) -> std::io::Result<Command> {
+/// Returns a command that runs only the current test, as a child.
+fn child() -> std::io::Result<Command> {
     let mut child = Command::new(std::env::current_exe()?);
-    child.args(["--exact", test, "--nocapture"]).env(CHILD_VAR, test);
+    child.args(["--exact", std::thread::current().name().unwrap(), "--nocapture"]).env(CHILD_VAR, "1");
     Ok(child)
 }
 
@@ -28,7 +28,7 @@ async fn killed_test_leaves_no_server_or_directory() -> std::io::Result<()> {
         tokio::time::sleep(Duration::from_secs(60)).await;
         return Ok(());
     }
-    let mut child = child("killed_test_leaves_no_server_or_directory")?.stdout(Stdio::piped()).spawn()?;
+    let mut child = child()?.stdout(Stdio::piped()).spawn()?;
     let lines = BufReader::new(child.stdout.take().ok_or(std::io::ErrorKind::BrokenPipe)?).lines();
     let line = lines.map_while(Result::ok).find(|line| line.starts_with("server ")).unwrap_or_default();
     let mut fields = line.split(' ').skip(1).map(str::to_owned);
@@ -63,7 +63,7 @@ async fn shared_server_isolates_tests_and_cleans_up() -> std::io::Result<()> {
     }
     let server = Server::dedicated().await;
     server.admin().await.call(&["SET", "other", "1"]).await;
-    let output = child("shared_server_isolates_tests_and_cleans_up")?
+    let output = child()?
         .env("LEASEHOLD_TEST_ADDRESS", server.admin_url())
         .env_remove("LEASEHOLD_TEST_SERVER")
         .output()?;
@@ -82,7 +82,7 @@ async fn require_all_fails_a_clock_test_that_would_be_skipped() -> std::io::Resu
         assert!(Server::builder().with_clock().await.is_none());
         return Ok(());
     }
-    let mut child = child("require_all_fails_a_clock_test_that_would_be_skipped")?;
+    let mut child = child()?;
     // Hides the C compiler.
     child.env("PATH", "/nonexistent");
 

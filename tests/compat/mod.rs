@@ -2,7 +2,6 @@
 //!
 //! Each release has a frozen copy of its scripts in a directory here. [`old::OldClient`] runs those scripts with
 //! the arguments that the release sent. The current client is used through its public API only.
-#![allow(clippy::unwrap_used, reason = "a test panics if its setup fails")]
 
 mod acknowledgement;
 mod exclusive;

@@ -1,5 +1,4 @@
 //! How a client reaches its servers: connections, authentication and quorums.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
 mod acl;
 mod connection;

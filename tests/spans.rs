@@ -1,6 +1,5 @@
-//! The tracing spans of acquisitions and of work. This is a separate binary because the maximum level is global to a
-//! process.
-#![cfg(test)]
+//! The tracing spans of acquisitions and of work. Each test has its own process, because the maximum level is
+//! global.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -8,6 +7,7 @@ use std::time::Duration;
 
 use leasehold::memory::Store;
 use leasehold::{Held, Schedule, Slot, blocking};
+use leasehold_tests::own_process;
 use tracing::subscriber::DefaultGuard;
 use tracing::{Level, info};
 use tracing_subscriber::fmt::format::FmtSpan;
@@ -60,6 +60,7 @@ async fn work(held: Held) -> io::Result<()> {
 
 #[tokio::test]
 async fn each_acquisition_has_a_debug_span() {
+    own_process!();
     let (log, _capture) = Log::capture(Level::DEBUG, FmtSpan::NEW);
     let client = Store::new().client();
     let _tried = client.lock("a").unwrap().try_acquire().await.unwrap();
@@ -71,6 +72,7 @@ async fn each_acquisition_has_a_debug_span() {
 
 #[tokio::test(start_paused = true)]
 async fn the_logs_of_work_carry_the_lock_and_the_token() -> anyhow::Result<()> {
+    own_process!(Ok(()));
     let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NONE);
     let client = Store::new().client();
     client.lock("run")?.run(work).await?.into_result()?;
@@ -98,6 +100,7 @@ async fn the_logs_of_work_carry_the_lock_and_the_token() -> anyhow::Result<()> {
 
 #[test]
 fn the_logs_of_blocking_work_carry_the_lock_and_the_token() -> anyhow::Result<()> {
+    own_process!(Ok(()));
     let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NONE);
     let client = Store::new().blocking_builder().connect()?;
     let work = |held: blocking::Held| {

@@ -1,5 +1,4 @@
 //! A short test of the main guarantees. CI runs it against every supported server and way to start one.
-#![cfg(test)]
 
 mod holding;
 mod inspection;

@@ -1,5 +1,4 @@
 //! The blocking API. The tests use a runtime only to control their servers.
-#![cfg(test)]
 
 mod fork;
 
@@ -207,7 +206,7 @@ fn a_guard_is_released_when_main_returns() {
     let relay = Relay::to(&server);
     relay.delay(Direction::ToClient, Duration::from_millis(30));
     let status = Command::new(env::current_exe().unwrap())
-        .args(["a_guard_is_released_when_main_returns", "--exact", "--nocapture"])
+        .args(["blocking::a_guard_is_released_when_main_returns", "--exact", "--nocapture"])
         .env(SERVER, format!("{} {}", relay.url(), server.prefix()))
         .stdout(Stdio::null())
         .status();

@@ -1,5 +1,4 @@
 //! A job keeps its lock whatever its runtime does, and however slow the server is.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests fail by panicking")]
 
 mod barrier_outage;
 mod blocked_runtime;

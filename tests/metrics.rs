@@ -1,7 +1,6 @@
 //! Checks that each metric changes when its event occurs, and that docs/operations.md lists all metrics.
 //!
-//! This binary has one test, because only a global recorder receives the metrics of the background thread.
-#![cfg(test)]
+//! The test has its own process, because only a global recorder receives the metrics of the background thread.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +9,7 @@ use leasehold::{LostReason, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, until_push_works};
+use leasehold_tests::{acquire_free, client, own_process, until_push_works};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
 
 /// Long enough to survive a stall on a busy machine. The test waits for a third of it.
@@ -57,12 +56,13 @@ impl Totals {
 
 #[tokio::test]
 async fn each_metric_changes_and_is_documented() {
+    own_process!();
     let recorder = DebuggingRecorder::new();
     let mut totals = Totals { snapshotter: recorder.snapshotter(), sums: BTreeMap::new() };
     recorder.install().unwrap();
     trigger_every_metric(&mut totals).await;
 
-    let page = include_str!("../../docs/operations.md");
+    let page = include_str!("../docs/operations.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `leasehold_")?.split('`').next());
     let listed: BTreeSet<String> = rows.map(|name| format!("leasehold_{name}")).collect();
     assert_eq!(totals.names(), listed.iter().map(String::as_str).collect());

@@ -1,5 +1,4 @@
 //! Checks that no crate has an import cycle, and that the core's layers import only downward.
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod imports;
 
@@ -74,7 +73,7 @@ fn core_layers_import_only_downward() {
                 depth(module) <= depth(target)
             };
             if !allowed {
-                violations.push(format!("{module} imports crate::{target}"));
+                violations.push(format!("{module} imports crate::layers::{target}"));
             }
         }
     }
@@ -97,7 +96,7 @@ fn no_crate_has_an_import_cycle() {
             targets.retain(|target| !is_within(target, "client"));
         }
         let in_cycle = graph.keys().filter(|module| reaches(&graph, module, module, &mut BTreeSet::new()));
-        cycles.extend(in_cycle.map(|module| format!("{root}: crate::{module}")));
+        cycles.extend(in_cycle.map(|module| format!("{root}: crate::layers::{module}")));
     }
     assert!(cycles.is_empty(), "these modules are part of a cycle: {cycles:#?}");
 }

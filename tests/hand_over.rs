@@ -1,15 +1,11 @@
 //! No hand-over is missed, and each costs two commands and at most one message.
-//!
-//! These tests need their own process. Connecting a hundred clients in a debug build keeps the shared background
-//! thread busy for long enough that another test would lose a 1 s lease.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Lock, Outcome};
 use leasehold_testkit::{Server, Stats, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::{acquire_free, client, own_process};
 
 /// Shorter than the 30 s after which a waiter that missed its wake-up rechecks.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -29,6 +25,7 @@ async fn within<T>(what: &str, limit: Duration, future: impl Future<Output = T>)
 /// Each client acquires again while the other holds, so releases arrive before, during and after the enqueue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_hand_overs_miss_no_wake_up() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let mut tasks = tokio::task::JoinSet::new();
@@ -157,6 +154,7 @@ async fn long_hold_after_a_hand_over_costs_a_third_command() {
 /// The waiters come from 20 clients in rotation, so every hand-over but the first needs a message.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hand_over_costs_two_commands_and_one_message_with_a_thousand_waiters() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let clients = subscribed_clients(&server, 20).await;
@@ -170,6 +168,7 @@ async fn hand_over_costs_two_commands_and_one_message_with_a_thousand_waiters() 
 /// A release wakes one waiter, however many clients wait.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hundred_clients_cause_no_thundering_herd() {
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let clients = subscribed_clients(&server, 100).await;

@@ -1,0 +1,18 @@
+//! The tests that are not repeated on each topology.
+//!
+//! They share a binary so that their waits overlap.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
+
+mod blocking;
+mod cluster;
+mod compat;
+mod fencing;
+mod frozen_api;
+mod hand_over;
+mod layers;
+mod long_jobs;
+mod metrics;
+mod smoke;
+mod spans;
+mod threads;
+mod topology;
