@@ -36,11 +36,14 @@ async fn try_acquire_and_release_survive_silently_dropped_connections() {
 async fn renewal_survives_silently_dropped_connections() {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let guard =
-        acquire_free(&builder_via(&relay, &server).lease(LEASE).connect().await.unwrap().lock("a").unwrap())
-            .await;
+    // A renewal times out after a tenth of the lease, which must be enough to reconnect on a busy machine. The command
+    // timeout is longer than the lease, so it cannot save the hold.
+    let lease = LEASE * 3;
+    let client =
+        builder_via(&relay, &server).lease(lease).command_timeout(ms(6_000)).connect().await.unwrap();
+    let guard = acquire_free(&client.lock("a").unwrap()).await;
     black_hole_connections(&relay);
-    sleep(LEASE * 2).await;
+    sleep(lease * 2).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 

@@ -95,7 +95,7 @@ async fn releases_racing_with_renewals_report_no_false_loss() {
                 let held = guard.held();
                 let offset = Duration::from_micros(((n * 7 + round * 131) % 1_000) as u64 * 16);
                 let due = start + (lease / 3).saturating_sub(Duration::from_millis(8)) + offset;
-                tokio::time::sleep_until(due.into()).await;
+                tokio::time::sleep_until(due).await;
                 match guard.release().await.unwrap() {
                     Outcome::Released => {}
                     // The machine was so busy that the client timed out and replaced the connection.
