@@ -13,10 +13,16 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Returns `true` if the key has an expiry.
+    /// Returns the last millisecond since the Unix epoch in which the key exists, if it has an expiry.
     #[must_use]
-    pub fn expires(&self) -> bool {
-        self.expires_at.is_some()
+    pub fn expires_at(&self) -> Option<i64> {
+        self.expires_at
+    }
+
+    /// Returns the fields of a hash. Any other value has none.
+    pub fn fields(&self) -> impl Iterator<Item = &Bytes> {
+        let fields = if let Value::Hash(fields) = &self.value { &fields[..] } else { &[] };
+        fields.iter().map(|(field, _)| field)
     }
 }
 

@@ -14,6 +14,7 @@ mod scripts;
 mod sentinel;
 mod server;
 mod state;
+mod step;
 #[cfg(test)]
 mod tests;
 

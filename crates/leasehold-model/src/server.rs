@@ -13,12 +13,14 @@ use crate::replication::{Change, Replication};
 use crate::scripts::Scripts;
 use crate::sentinel;
 use crate::state::{Caller, Mode, State};
+use crate::step::Step;
 
 /// One server process. A restart is a new `Server`.
 #[derive(Debug)]
 pub struct Server {
     state: State,
     scripts: Scripts,
+    recording: Option<Vec<Step>>,
 }
 
 impl Server {
@@ -38,11 +40,31 @@ impl Server {
             connections: Connections::default(),
             replication: Replication::default(),
         };
-        Self { state, scripts: Scripts::new().unwrap_or_else(|error| panic!("cannot start Lua: {error}")) }
+        let scripts = Scripts::new().unwrap_or_else(|error| panic!("cannot start Lua: {error}"));
+        Self { state, scripts, recording: None }
+    }
+
+    /// Starts to record the time, the connections and the requests, as a program for [`replay`](crate::compare::replay).
+    /// The server must still be empty.
+    pub fn start_recording(&mut self) {
+        let connections = self.clients().map(Step::Connect);
+        self.recording = Some(connections.chain([Step::SetTime(self.state.now)]).collect());
+    }
+
+    /// Ends the recording and returns it.
+    pub fn take_recording(&mut self) -> Vec<Step> {
+        self.recording.take().unwrap_or_default()
+    }
+
+    fn record(&mut self, step: impl FnOnce() -> Step) {
+        if let Some(recording) = &mut self.recording {
+            recording.push(step());
+        }
     }
 
     /// Sets the clock, in microseconds since the Unix epoch. Keys expire and waits time out at once.
     pub fn set_time(&mut self, micros: i64) {
+        self.record(|| Step::SetTime(micros));
         self.state.now = micros;
         self.state.keys.expire(micros / 1_000);
         self.state.commit(None);
@@ -62,16 +84,19 @@ impl Server {
 
     /// Accepts a connection. `client` must be new to this server.
     pub fn connect(&mut self, client: ClientId) {
+        self.record(|| Step::Connect(client));
         self.state.connections.open.insert(client, Connection::default());
     }
 
     /// Closes a connection.
     pub fn disconnect(&mut self, client: ClientId) {
+        self.record(|| Step::Disconnect(client));
         self.state.connections.close(client);
     }
 
     /// Runs a command, or queues it behind the client's `WAIT`. A closed connection is ignored.
     pub fn request(&mut self, client: ClientId, command: Vec<Bytes>) {
+        self.record(|| Step::Request(client, command.clone()));
         if let Some(connection) = self.state.connections.open.get_mut(&client) {
             connection.input.push_back(command);
             self.serve(client);

@@ -7,23 +7,11 @@ mod pair;
 use leasehold_testkit::{Clock, print_notice};
 
 pub(crate) use self::pair::Pair;
-use crate::{Bytes, ClientId, Mode};
+use crate::Mode;
+pub use crate::step::Step;
 
 /// The time of both servers until a program sets it.
 pub(crate) const START: i64 = 1_800_000_000_000_000;
-
-/// One input of a server.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
-    /// Sets the clock, in microseconds since the Unix epoch.
-    SetTime(i64),
-    /// Opens a connection.
-    Connect(ClientId),
-    /// Sends a command. A closed connection is ignored.
-    Request(ClientId, Vec<Bytes>),
-    /// Closes a connection.
-    Disconnect(ClientId),
-}
 
 /// Runs `program` on a new standalone model and a new real server, and returns the number of compared frames.
 ///

@@ -138,7 +138,11 @@ mod tests {
         assert_eq!(check(&history), Vec::<String>::new());
         for (at, until) in [(99, 150), (150, 250)] {
             let one_more = history_of([(0, "4", share(1, ALL)), (at, "4", acquired(4, until))]);
-            assert_eq!(check(&history.clone().merge(one_more)).len(), 1, "a reader overlaps the writer");
+            assert_eq!(
+                check(&History::new([history.lines(), one_more.lines()].concat())).len(),
+                1,
+                "a reader overlaps the writer"
+            );
         }
     }
 
@@ -154,6 +158,6 @@ mod tests {
         ]);
         assert_eq!(check(&history), Vec::<String>::new());
         let one_more = history_of([(0, "4", share(1, 3)), (69, "4", acquired(4, 90))]);
-        assert_eq!(check(&history.merge(one_more)).len(), 1);
+        assert_eq!(check(&History::new([history.lines(), one_more.lines()].concat())).len(), 1);
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use leasehold_fencing::Gate;
@@ -32,11 +33,23 @@ pub(super) struct History {
     gate: Arc<Gate>,
     /// The accepted writes for each lock.
     writes: Arc<Mutex<BTreeMap<String, Vec<String>>>>,
+    has_lost_data: Arc<AtomicBool>,
 }
 
 impl History {
     pub(super) fn new(world: &World) -> Self {
-        Self { world: world.clone(), lines: Arc::default(), gate: Arc::default(), writes: Arc::default() }
+        Self {
+            world: world.clone(),
+            lines: Arc::default(),
+            gate: Arc::default(),
+            writes: Arc::default(),
+            has_lost_data: Arc::default(),
+        }
+    }
+
+    /// Notes that a key may from now on disappear before the deadline of its holder.
+    pub(super) fn note_data_loss(&self) {
+        self.has_lost_data.store(true, Relaxed);
     }
 
     /// Records an event that belongs to no acquisition.
@@ -90,9 +103,18 @@ impl Operation {
         self.history.record(self.history.world.now(), &self.id, event);
     }
 
-    /// Returns the true time until which the client relies on the hold.
+    /// Returns the true time until which the client relies on the hold, and checks that a server keeps it that long.
     fn until(&self, held: &Held) -> u64 {
-        micros(self.history.world.now() + self.process.true_duration(held.remaining()))
+        let (History { world, has_lost_data, .. }, remaining) = (&self.history, held.remaining());
+        let until = world.now() + self.process.true_duration(remaining);
+        let expiry = world.network().latest_expiry(held.lock()).unwrap_or(Duration::MAX);
+        assert!(
+            until <= expiry || remaining.is_zero() || has_lost_data.load(Relaxed),
+            "{} relies on {} until {until:?}, but its key is gone at {expiry:?}",
+            self.id,
+            held.lock()
+        );
+        micros(until)
     }
 
     pub(super) fn acquired(&mut self, held: &Held) {
@@ -124,23 +146,28 @@ impl Operation {
         held.is_held()
     }
 
-    /// Keeps the hold for `duration` or until it is lost. An exclusive holder writes to the store meanwhile.
+    /// Keeps the hold for `duration` or until it is lost, and writes to the store meanwhile.
     pub(super) async fn work_for(&self, duration: Duration) {
         let end = self.history.world.now() + duration;
         while self.is_held() {
             let remaining = end.saturating_sub(self.history.world.now());
             // The process can be paused between its check and its write.
             sleep(remaining.min(Duration::from_millis(200))).await;
-            if self.share.0 == self.share.1 {
-                self.write();
-            }
+            self.write();
             if remaining.is_zero() {
                 return;
             }
         }
+        // The reply to a renewal may still arrive, and must not revive the hold.
+        sleep(Duration::from_millis(700)).await;
+        self.is_held();
     }
 
-    fn write(&self) {
+    /// Writes to the store, if the hold is exclusive.
+    pub(super) fn write(&self) {
+        if self.share.0 < self.share.1 {
+            return;
+        }
         let (token, id) =
             (self.held.as_ref().unwrap().token(), format!("w{}", self.history.lines.lock().len()));
         self.record(Event::Write { id: id.clone() });

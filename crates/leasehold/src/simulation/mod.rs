@@ -7,6 +7,7 @@
 mod engine;
 mod history;
 mod random;
+mod scenarios;
 mod world;
 
 use std::time::{Duration, Instant};

@@ -12,21 +12,6 @@ use crate::simulation::history::History;
 use crate::simulation::world::{Deployment, Failover, Host, Layout, Process, PushFault, RequestFault, World};
 
 #[derive(Debug, Clone, Copy)]
-enum ClientFault {
-    Pause,
-    Kill,
-    /// The machine disappears, so its connections are not closed.
-    PowerOff,
-    PartitionFromAll,
-    PartitionFromOne,
-    ResetConnection,
-    HalfOpenConnection,
-    /// Single requests and push messages are lost, delayed or repeated.
-    BadMessages,
-    SlowNetwork,
-}
-
-#[derive(Debug, Clone, Copy)]
 enum ServerFault {
     Freeze,
     Partition,
@@ -42,6 +27,18 @@ enum ServerFault {
     FlushAll,
     DeleteKey,
     StepClockForward,
+}
+
+impl ServerFault {
+    /// Returns `true` if the fault can remove a key before the deadline of its holder.
+    fn loses_data(self, plan: Plan) -> bool {
+        match self {
+            Self::Failover(Failover::Crash | Failover::Isolation) => !plan.acknowledges,
+            _ => {
+                matches!(self, Self::RestartEmpty | Self::FlushAll | Self::DeleteKey | Self::StepClockForward)
+            }
+        }
+    }
 }
 
 /// Injects faults for about `duration`. None is active when this returns.
@@ -74,49 +71,55 @@ impl Injector<'_> {
     }
 
     async fn against_clients(mut self, fleet: &mut Fleet) {
-        use ClientFault::*;
-        let all = [
-            Pause,
-            Kill,
-            PowerOff,
-            PartitionFromAll,
-            PartitionFromOne,
-            ResetConnection,
-            HalfOpenConnection,
-            BadMessages,
-            BadMessages,
-            SlowNetwork,
-        ];
         while let Some(duration) = self.next().await {
-            let (fault, index) = (self.rng.choice(all).unwrap(), self.rng.usize(..fleet.members.len()));
+            let (world, index) = (self.world, self.rng.usize(..fleet.members.len()));
             let process = fleet.members[index].process.clone();
-            self.history
-                .note(Event::Note { text: format!("{fault:?} for {} and {duration:.3?}", process.name) });
-            let connections = self.world.network().connections_of(process.host);
+            let note = |fault: &str| {
+                self.history
+                    .note(Event::Note { text: format!("{fault} for {} and {duration:.3?}", process.name) });
+            };
+            let connections = world.network().connections_of(process.host);
             let connection = self.rng.choice(connections.iter().copied());
-            match fault {
-                Pause => process.pause_for(duration).await,
-                Kill => fleet.replace(index).await,
-                PowerOff => {
-                    for id in connections {
-                        self.world.network().make_half_open(id);
-                    }
+            match self.rng.u8(..10) {
+                0 => {
+                    note("pause");
+                    process.pause_for(duration).await;
+                }
+                1 => {
+                    note("kill");
                     fleet.replace(index).await;
                 }
-                PartitionFromAll => self.partition(process.host, None, duration).await,
-                PartitionFromOne => {
-                    let server = self.rng.usize(..self.world.network().machines.len());
+                2 => {
+                    note("power failure, which leaves the connections open");
+                    connections.into_iter().for_each(|id| world.network().make_half_open(id));
+                    fleet.replace(index).await;
+                }
+                3 => {
+                    note("partition from all servers");
+                    self.partition(process.host, None, duration).await;
+                }
+                4 => {
+                    note("partition from one server");
+                    let server = self.rng.usize(..world.network().machines.len());
                     self.partition(process.host, Some(Host::Server(server)), duration).await;
                 }
-                ResetConnection => connection.into_iter().for_each(|id| self.world.network().reset(id)),
-                HalfOpenConnection => {
-                    connection.inspect(|id| self.world.network().make_half_open(*id));
+                5 => {
+                    note("reset connection");
+                    connection.inspect(|id| world.network().reset(*id));
                 }
-                BadMessages => self.spoil_messages(&process, duration.max(Duration::from_secs(3))).await,
-                SlowNetwork => {
-                    self.world.network().latency = 1..=self.rng.u64(20..600);
+                6 => {
+                    note("half-open connection");
+                    connection.inspect(|id| world.network().make_half_open(*id));
+                }
+                7 => {
+                    note("slow network");
+                    world.network().latency = 1..=self.rng.u64(20..600);
                     sleep(duration).await;
-                    self.world.network().latency = 1..=self.plan.max_latency;
+                    world.network().latency = 1..=self.plan.max_latency;
+                }
+                _ => {
+                    note("lost, delayed and repeated messages");
+                    self.spoil_messages(&process, duration.max(Duration::from_secs(3))).await;
                 }
             }
         }
@@ -136,6 +139,8 @@ impl Injector<'_> {
             1 => Some(RequestFault::ReplyLost),
             2 | 3 => Some(RequestFault::Delayed(delay(&mut requests))),
             4 if name.starts_with(b"EVAL") => Some(RequestFault::Repeated(delay(&mut requests))),
+            5 if name.starts_with(b"EVAL") => Some(RequestFault::ResetAndDelayed(delay(&mut requests))),
+            6 => Some(RequestFault::ScriptsFlushed),
             _ => None,
         });
         self.world.network().on_push(process.host, move || match pushes.u8(..8) {
@@ -180,27 +185,41 @@ impl Injector<'_> {
 
     async fn against_servers(mut self, deployment: &mut Deployment) {
         use ServerFault::*;
-        while let Some(duration) = self.next().await {
+        while self.plan.severity != Severity::Clients
+            && let Some(duration) = self.next().await
+        {
             let fault = self.rng.choice(self.server_faults()).unwrap();
             let (machine, name) = (self.rng.usize(deployment.machines()), self.rng.choice(NAMES).unwrap());
             self.history.note(Event::Note {
                 text: format!("{fault:?} for machine {machine}, {name} and {duration:.3?}"),
             });
             let (world, millis) = (self.world, i64::try_from(duration.as_millis()).unwrap());
+            if fault.loses_data(self.plan) {
+                self.history.note_data_loss();
+            }
             match fault {
                 Freeze => {
-                    during(duration, |is_active| world.network().machines[machine].is_frozen = is_active)
-                        .await;
+                    // A quorum tolerates the failure of any minority.
+                    let count = if let Layout::Quorum(servers) = self.plan.layout { servers / 2 } else { 1 };
+                    let frozen = deployment.machines().cycle().skip(machine).take(count);
+                    during(duration, |is_active| {
+                        frozen
+                            .clone()
+                            .for_each(|machine| world.network().machines[machine].is_frozen = is_active);
+                    })
+                    .await;
                 }
                 Partition => self.partition(Host::Server(machine), None, duration).await,
                 Restart => deployment.restart(machine, duration, true).await,
                 RestartEmpty => deployment.restart(machine, duration, false).await,
                 FlushScripts => world.network().admin(machine, &["SCRIPT", "FLUSH"]),
                 FlushAll => world.network().admin(machine, &["FLUSHALL"]),
-                DeleteKey => deployment
-                    .primaries()
-                    .into_iter()
-                    .for_each(|primary| world.network().admin(primary, &["DEL", name])),
+                DeleteKey => {
+                    self.history.note(Event::Removed { lock: name.to_owned() });
+                    for primary in deployment.primaries() {
+                        world.network().admin(primary, &["DEL", name]);
+                    }
+                }
                 CostlyHandshakes => {
                     world.network().machines[machine].handshake_cost = Duration::from_millis(200);
                     deployment.restart(machine, Duration::ZERO, true).await;

@@ -3,6 +3,8 @@
 mod faults;
 mod fleet;
 mod plan;
+mod slots;
+mod traffic;
 mod workload;
 
 use std::fmt;
@@ -41,14 +43,16 @@ impl fmt::Display for Report {
 
 /// Runs one seed, and panics if a check fails.
 pub(super) fn run(seed: u64) -> Report {
-    World::run(seed, async |world| simulate(&world, Plan::new(seed, &mut world.rng())).await)
+    World::run(seed, async |world| {
+        let plan = Plan::new(seed, &mut world.rng());
+        simulate(&world, plan, Deployment::start(&world, plan.layout)).await
+    })
 }
 
-async fn simulate(world: &World, plan: Plan) -> Report {
+async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Report {
     let history = History::new(world);
     history.note(Event::Note { text: format!("{plan:?}") });
     world.network().latency = 1..=plan.max_latency;
-    let mut deployment = Deployment::start(world, plan.layout);
     let mut fleet = Fleet::start(world, plan, &deployment, &history).await;
     if plan.severity == Severity::None {
         sleep(FAULT_TIME).await;
@@ -73,6 +77,11 @@ async fn simulate(world: &World, plan: Plan) -> Report {
     sleep((faults_ended + RECOVERY_TIME).saturating_sub(world.now())).await;
     for member in &fleet.members {
         check_recovered(member).await;
+    }
+    for name in workload::LOCKS {
+        let lock = fleet.members[0].client.lock(name).unwrap();
+        let attempt = lock.acquire_within(plan.progress_limit()).await;
+        assert!(attempt.as_ref().is_ok_and(|attempt| !attempt.is_busy()), "{name} is blocked: {attempt:?}");
     }
     sleep(IDLE_TIME).await;
     check_keys(world, &deployment);
@@ -113,8 +122,8 @@ fn check_keys(world: &World, deployment: &Deployment) {
         let entries = world.network().with_server(primary, |server| server.entries().clone()).unwrap();
         for (key, entry) in entries {
             let key = String::from_utf8(key).unwrap();
-            let is_job_record =
-                workload::JOBS.iter().any(|job| key.starts_with(&format!("{{{job}}}:"))) && entry.expires();
+            let is_job_record = workload::JOBS.iter().any(|job| key.starts_with(&format!("{{{job}}}:")))
+                && entry.expires_at().is_some();
             assert!(is_job_record || key.ends_with(":born"), "the key {key} is left behind");
         }
     }

@@ -9,6 +9,8 @@ use crate::simulation::world::Layout;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Severity {
     None,
+    /// Only faults in the clients and their connections.
+    Clients,
     /// Only faults under which the client guarantees mutual exclusion.
     WithinAssumptions,
     /// Also lost keys.
@@ -29,7 +31,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// The first 16 of every 32 seeds cover each severity on each kind of deployment.
+    /// The first 20 of every 32 seeds cover each severity on each kind of deployment.
     pub(super) fn new(seed: u64, rng: &mut fastrand::Rng) -> Self {
         let layout = match seed % 4 {
             0 => Layout::Standalone,
@@ -41,6 +43,7 @@ impl Plan {
             1 => Severity::DataLoss,
             2 => Severity::None,
             3 => Severity::ClockSteps,
+            4 => Severity::Clients,
             _ => Severity::WithinAssumptions,
         };
         Self {
@@ -54,7 +57,7 @@ impl Plan {
 
     /// Returns `true` if the servers keep everything that the clients rely on.
     pub(super) fn keeps_data(self) -> bool {
-        matches!(self.severity, Severity::None | Severity::WithinAssumptions)
+        matches!(self.severity, Severity::None | Severity::Clients | Severity::WithinAssumptions)
     }
 
     /// Returns how long an acquisition may take once no fault is active.

@@ -1,6 +1,5 @@
 //! Random calls of every primitive. Any call may be dropped at any of its awaits.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
@@ -12,12 +11,13 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::plan::Plan;
+use super::slots::SlotLog;
 use crate::simulation::history::{History, Operation, Share, tolerate};
 use crate::simulation::world::{Process, World};
-use crate::{AnyClient, Attempt, CancellationToken, Client, Guard, Held, Lock, Once, Schedule, Slot};
+use crate::{AnyClient, Attempt, CancellationToken, Client, Guard, Held, Lock, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
-const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
+pub(super) const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
 
 /// The locks under which slots run.
 pub(super) const JOBS: [&str; 2] = ["once", "cron"];
@@ -35,8 +35,7 @@ pub(super) struct Shared {
     pub(super) last_scheduled_run: Mutex<Duration>,
     world: World,
     plan: Plan,
-    /// The numbers of the attempts that have started in each slot, and whether a success is known to be recorded.
-    slots: Mutex<BTreeMap<String, (BTreeSet<u32>, bool)>>,
+    slots: SlotLog,
     barrier_arrivals: AtomicU64,
     barrier_passes: AtomicU64,
 }
@@ -49,24 +48,10 @@ impl Shared {
             last_scheduled_run: Mutex::default(),
             world: world.clone(),
             plan,
-            slots: Mutex::default(),
+            slots: SlotLog::new(plan),
             barrier_arrivals: AtomicU64::new(0),
             barrier_passes: AtomicU64::new(0),
         }
-    }
-
-    /// Checks that no attempt starts twice, and none after a recorded success.
-    fn note_attempt(&self, held: &Held) {
-        let attempt = held.slot_attempt().unwrap();
-        let mut slots = self.slots.lock();
-        let (started, is_closed) = slots.entry(attempt.slot()).or_default();
-        let is_allowed = started.insert(attempt.number()) && !*is_closed;
-        assert!(
-            is_allowed || !self.plan.keeps_data(),
-            "attempt {} ran again in {}",
-            attempt.number(),
-            attempt.slot()
-        );
     }
 }
 
@@ -110,7 +95,7 @@ impl Worker {
         let scheduler = client.lock(JOBS[1]).unwrap().scheduler(slot).unwrap();
         let shared = &self.shared;
         let work = |held: Held, _| async move {
-            shared.note_attempt(&held);
+            shared.slots.note_attempt(&held);
             *shared.last_scheduled_run.lock() = shared.world.now();
             sleep(Duration::from_millis(300)).await;
             Ok::<_, String>(())
@@ -276,18 +261,30 @@ impl Worker {
     }
 
     async fn run_slot(&mut self, client: &Client) -> Option<()> {
-        let (name, fails) = (format!("slot{}", self.shared.world.now().as_secs() / 4), self.rng.u8(..3) == 0);
+        // Some callers are late for an earlier slot.
+        let lag = self.rng.u64(..8).saturating_sub(5);
+        let (name, fails) = (
+            format!("slot{}", (self.shared.world.now().as_secs() / 4).saturating_sub(lag)),
+            self.rng.u8(..3) == 0,
+        );
         let (shared, slot) = (&self.shared, Slot::named(&name).unwrap().attempts(3).unwrap());
-        let work = |held| async move {
-            shared.note_attempt(&held);
-            sleep(Duration::from_millis(200)).await;
-            if fails { Err(()) } else { Ok(()) }
+        let (lock, mut operation) = (client.lock(JOBS[0]).unwrap(), self.begin(JOBS[0], Share::LOCK));
+        let work = |held: Held| async move {
+            shared.slots.note_attempt(&held);
+            operation.acquired(&held);
+            operation.work_for(Duration::from_millis(200)).await;
+            if fails {
+                return Err(());
+            }
+            shared.slots.note_success(&held);
+            Ok(())
         };
-        let is_closed = match tolerate(client.lock(JOBS[0]).unwrap().once(&slot, work).await)? {
-            Once::Ran(ran) => ran.record.is_ok(),
-            Once::AlreadyDone(_) | Once::Failed(()) | Once::Busy(_) => false,
+        let once = if self.rng.u8(..4) == 0 {
+            lock.try_once(&slot, work).await
+        } else {
+            lock.once(&slot, work).await
         };
-        shared.slots.lock().entry(name).or_default().1 |= is_closed;
+        shared.slots.note_result(&name, &tolerate(once)?);
         Some(())
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use leasehold_model::{ClusterView, Mode, Monitored, SlotRange};
+use leasehold_model::{Change, ClusterView, Mode, Monitored, SlotRange};
 use leasehold_testkit::slot_of;
 use tokio::time::sleep;
 
@@ -98,6 +98,26 @@ impl Deployment {
 
     pub(in crate::simulation) fn sentinels(&self) -> &[usize] {
         &self.sentinels
+    }
+
+    /// Returns the records, queues and waiters of `names` that a primary has.
+    pub(in crate::simulation) fn leftovers(&self, names: &[impl AsRef<str>]) -> Vec<String> {
+        let mut leftovers = Vec::new();
+        for primary in self.primaries() {
+            let entries =
+                self.world.network().with_server(primary, |server| server.entries().clone()).unwrap();
+            for name in names.iter().map(AsRef::as_ref) {
+                let (queue, waiters) = (format!("{{{name}}}:queue"), format!("{{{name}}}:waiters"));
+                let has_waiters = entries
+                    .get(waiters.as_bytes())
+                    .is_some_and(|waiters| waiters.fields().any(|field| field.starts_with(b"w:")));
+                leftovers.extend(
+                    [name.to_owned(), queue].into_iter().filter(|key| entries.contains_key(key.as_bytes())),
+                );
+                leftovers.extend(has_waiters.then_some(waiters));
+            }
+        }
+        leftovers
     }
 
     /// Returns the shard that stores a key. For a quorum it is the first.
@@ -203,10 +223,15 @@ impl Deployment {
     ) {
         let data = self.world.network().kill(machine);
         sleep(downtime).await;
+        self.start_again(machine, data.filter(|_| keeps_data));
+    }
+
+    /// Starts a server that was killed, in its former role and with `data`.
+    pub(in crate::simulation) fn start_again(&self, machine: usize, data: Option<Change>) {
         let mode = self.mode_of(machine);
         let mut network = self.world.network();
         network.boot(machine, mode);
-        if let Some(data) = data.filter(|_| keeps_data) {
+        if let Some(data) = data {
             network.with_server(machine, |server| server.apply(data));
         }
         let own =

@@ -10,8 +10,12 @@ pub(in crate::simulation) enum RequestFault {
     ReplyLost,
     /// The request, and all later ones on its connection, arrive this much later.
     Delayed(Duration),
+    /// The connection is reset, but the request still arrives this much later, as it can through a proxy.
+    ResetAndDelayed(Duration),
     /// The server runs a copy of the request this much later, as if a proxy had resent it.
     Repeated(Duration),
+    /// The server flushes its script cache just before the request runs.
+    ScriptsFlushed,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 
 mod deployment;
 mod interception;
+mod machine;
 mod network;
 mod process;
 mod scheduler;
-mod servers;
 mod tap;
 mod trace;
 mod transport;

@@ -22,6 +22,8 @@ pub(in crate::simulation) struct Machine {
     pub(in crate::simulation) is_frozen: bool,
     /// How long the server is busy with each new connection.
     pub(in crate::simulation) handshake_cost: Duration,
+    /// How much longer than other packets a request to this server takes.
+    pub(in crate::simulation) request_delay: Duration,
     /// How far the wall clock is ahead, in milliseconds.
     pub(in crate::simulation) clock_offset: i64,
     /// The microseconds of the first reading in a millisecond. They differ between machines, as real readings do.
@@ -39,6 +41,7 @@ impl Machine {
             busy_until: Duration::ZERO,
             is_frozen: false,
             handshake_cost: Duration::ZERO,
+            request_delay: Duration::ZERO,
             clock_offset: 0,
             first_micros: i64::try_from(index % 10).unwrap() * 100,
             readings: (Duration::ZERO, 0),
@@ -63,7 +66,19 @@ impl Machine {
     /// Returns when the server next expires a key or ends a `WAIT`.
     pub(super) fn next_deadline(&self) -> Option<Duration> {
         let deadline = self.server.as_ref().filter(|_| !self.is_frozen)?.next_deadline()?;
-        let millis = u64::try_from((deadline - START) / 1_000 - self.clock_offset).unwrap_or(0);
-        Some(Duration::from_millis(millis).max(self.busy_until))
+        Some(self.simulated_time(deadline / 1_000).max(self.busy_until))
+    }
+
+    /// Returns when `key` is gone, which is zero if it does not exist. Returns `None` while the server is down.
+    pub(super) fn expiry(&self, key: &str) -> Option<Duration> {
+        let Some(entry) = self.server.as_ref()?.entries().get(key.as_bytes()) else {
+            return Some(Duration::ZERO);
+        };
+        Some(entry.expires_at().map_or(Duration::MAX, |millis| self.simulated_time(millis + 1)))
+    }
+
+    /// Returns when the wall clock shows this many milliseconds.
+    fn simulated_time(&self, millis: i64) -> Duration {
+        Duration::from_millis(u64::try_from(millis - START / 1_000 - self.clock_offset).unwrap_or(0))
     }
 }

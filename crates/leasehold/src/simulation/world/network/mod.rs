@@ -2,23 +2,24 @@
 //!
 //! As with TCP, each direction of a connection keeps its order, and a partition delays packets until it ends.
 
+mod clients;
+mod describe;
+mod servers;
+
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use leasehold_model::{Bytes, Change, ClientId, Mode, Output, Reply, Server};
+use leasehold_model::{Bytes, Change, ClientId, Reply};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
+use self::describe::{describe, describe_inbound};
 use super::interception::{PushFault, PushHook, RequestFault, RequestHook};
-use super::servers::{ADMIN, Machine};
-
-/// The time after which a server closes a connection whose packets have stopped without notice.
-const KEEP_ALIVE: Duration = Duration::from_secs(60);
+use super::machine::{ADMIN, Machine};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulation) enum Host {
@@ -50,7 +51,7 @@ enum Packet {
 
 /// What a client reads from a connection.
 #[derive(Debug, Clone)]
-pub(super) enum Inbound {
+pub(in crate::simulation) enum Inbound {
     Accepted,
     Refused,
     Frame(Reply),
@@ -79,6 +80,8 @@ pub(in crate::simulation) struct Network {
     /// Pairs of hosts that cannot reach each other. `None` stands for every other host.
     pub(in crate::simulation) partitions: Vec<(Host, Option<Host>)>,
     pub(in crate::simulation) machines: Vec<Machine>,
+    /// The number of connections that clients have begun to open.
+    pub(in crate::simulation) attempts: usize,
     clients: Vec<ClientHost>,
     sockets: BTreeMap<ClientId, Socket>,
     /// The packets in transit, each with its earliest arrival. No queue is empty.
@@ -97,6 +100,7 @@ impl Network {
             latency: 1..=1,
             partitions: Vec::new(),
             machines: Vec::new(),
+            attempts: 0,
             clients: Vec::new(),
             sockets: BTreeMap::new(),
             lanes: BTreeMap::new(),
@@ -252,9 +256,14 @@ impl Network {
         );
         match fault {
             Some(RequestFault::Lost) => return self.reset(id),
+            Some(RequestFault::ResetAndDelayed(delay)) => {
+                self.send_alone(delay, Packet::Admin(index, command));
+                return self.reset(id);
+            }
             Some(RequestFault::Repeated(delay)) => {
                 self.send_alone(delay, Packet::Admin(index, command.clone()));
             }
+            Some(RequestFault::ScriptsFlushed) => self.admin(index, &["SCRIPT", "FLUSH"]),
             _ => {}
         }
         let is_known = self.with_server(index, |server| {
@@ -286,189 +295,4 @@ impl Network {
         }
         self.send(Lane::ToClient(id), delay, Packet::Inbound(id, inbound));
     }
-}
-
-/// The side of the clients.
-impl Network {
-    pub(super) fn add_client(&mut self, name: &str) -> Host {
-        self.clients.push(ClientHost { name: name.to_owned(), ..ClientHost::default() });
-        Host::Client(self.clients.len() - 1)
-    }
-
-    fn client(&mut self, host: Host) -> &mut ClientHost {
-        let Host::Client(index) = host else { panic!("{host:?} is not a client") };
-        &mut self.clients[index]
-    }
-
-    /// Begins to open a connection.
-    pub(super) fn open(&mut self, host: Host, address: &str) -> (ClientId, mpsc::UnboundedReceiver<Inbound>) {
-        let Host::Client(client) = host else { panic!("{host:?} is not a client") };
-        let server =
-            self.machines.iter().position(|machine| machine.address == address).expect("a known address");
-        let (id, (inbox, inbound)) = (self.new_id().cast_signed(), mpsc::unbounded_channel());
-        self.sockets.insert(id, Socket { client, server, inbox: Some(inbox), is_half_open: false });
-        self.send(Lane::ToServer(id), Duration::ZERO, Packet::Connect(id));
-        self.wake();
-        (id, inbound)
-    }
-
-    pub(super) fn write(&mut self, id: ClientId, command: Vec<Bytes>) {
-        let client = self.sockets[&id].client;
-        let fault = self.clients[client].on_request.as_mut().and_then(|hook| hook(&command[0]));
-        let delay = if let Some(RequestFault::Delayed(delay)) = fault { delay } else { Duration::ZERO };
-        self.send(Lane::ToServer(id), delay, Packet::Request(id, command, fault));
-        self.wake();
-    }
-
-    /// Closes the client's end. Requests that are in transit still arrive.
-    pub(super) fn close(&mut self, id: ClientId) {
-        let Some(socket) = self.sockets.get_mut(&id) else { return };
-        socket.inbox = None;
-        let delay = if socket.is_half_open { KEEP_ALIVE } else { Duration::ZERO };
-        self.send(Lane::ToServer(id), delay, Packet::Close(id));
-        self.wake();
-    }
-
-    /// Returns the connections that a client has not closed.
-    pub(in crate::simulation) fn connections_of(&self, host: Host) -> Vec<ClientId> {
-        let own = self
-            .sockets
-            .iter()
-            .filter(|(_, socket)| Host::Client(socket.client) == host && socket.inbox.is_some());
-        own.map(|(id, _)| *id).collect()
-    }
-
-    pub(in crate::simulation) fn on_request(
-        &mut self,
-        host: Host,
-        hook: impl FnMut(&[u8]) -> Option<RequestFault> + Send + 'static,
-    ) {
-        self.client(host).on_request = Some(Box::new(hook));
-    }
-
-    pub(in crate::simulation) fn on_push(
-        &mut self,
-        host: Host,
-        hook: impl FnMut() -> Option<PushFault> + Send + 'static,
-    ) {
-        self.client(host).on_push = Some(Box::new(hook));
-    }
-
-    /// Resets a connection. The replies in transit are lost, and so are the requests.
-    pub(in crate::simulation) fn reset(&mut self, id: ClientId) {
-        self.with_server(self.sockets[&id].server, |server| server.disconnect(id));
-        self.lanes.remove(&Lane::ToClient(id));
-        self.reply(id, Inbound::Closed);
-    }
-
-    /// Drops all further packets of a connection without resetting it, as a load balancer can.
-    pub(in crate::simulation) fn make_half_open(&mut self, id: ClientId) {
-        self.sockets.get_mut(&id).unwrap().is_half_open = true;
-    }
-}
-
-/// The side of the servers.
-impl Network {
-    /// Adds a machine whose server is down, and returns its index.
-    pub(super) fn add_machine(&mut self, address: String) -> usize {
-        self.machines.push(Machine::new(address, self.machines.len()));
-        self.machines.len() - 1
-    }
-
-    /// Starts an empty server.
-    pub(super) fn boot(&mut self, index: usize, mode: Mode) {
-        self.machines[index].boot(self.rng.u128(1 << 127..), mode);
-    }
-
-    /// Kills a server, which closes its connections. Returns its data.
-    pub(super) fn kill(&mut self, index: usize) -> Option<Change> {
-        self.set_primary(index, None);
-        self.close_connections(index);
-        self.machines[index].server.take().map(|server| server.snapshot())
-    }
-
-    pub(super) fn close_connections(&mut self, index: usize) {
-        self.with_server(index, |server| {
-            for client in server.clients().filter(|client| *client != ADMIN).collect::<Vec<_>>() {
-                server.disconnect(client);
-            }
-        });
-    }
-
-    /// Runs a command, and ignores its reply.
-    pub(in crate::simulation) fn admin(&mut self, index: usize, command: &[&str]) {
-        self.deliver(Packet::Admin(index, command.iter().map(|word| word.as_bytes().to_vec()).collect()));
-    }
-
-    /// Accesses a server, unless it is down, and sends whatever it then has to send.
-    pub(in crate::simulation) fn with_server<T>(
-        &mut self,
-        index: usize,
-        access: impl FnOnce(&mut Server) -> T,
-    ) -> Option<T> {
-        let now = self.now();
-        let machine = &mut self.machines[index];
-        let time = machine.read_clock(now);
-        let server = machine.server.as_mut()?;
-        server.set_time(time);
-        let result = access(server);
-        let (output, changes) = (server.take_output(), server.take_changes());
-        for (id, output) in output {
-            self.reply(
-                id,
-                if let Output::Frame(frame) = output { Inbound::Frame(frame) } else { Inbound::Closed },
-            );
-        }
-        for replica in 0..self.machines.len() {
-            let is_replica = self.machines[replica].primary == Some(index);
-            for change in changes.iter().filter(|_| is_replica) {
-                self.send(Lane::ToReplica(replica), Duration::ZERO, Packet::Change(replica, change.clone()));
-            }
-        }
-        Some(result)
-    }
-
-    /// Makes a server a replica, which receives a snapshot, or a primary. Changes that are in transit to it are lost.
-    pub(super) fn set_primary(&mut self, index: usize, primary: Option<usize>) {
-        self.acknowledge(index, None);
-        self.lanes.retain(|lane, _| ![Lane::ToReplica(index), Lane::FromReplica(index)].contains(lane));
-        self.with_server(index, |server| server.set_replica(primary.is_some()));
-        let snapshot = primary.and_then(|primary| self.with_server(primary, |server| server.snapshot()));
-        self.machines[index].primary = primary;
-        if let Some(snapshot) = snapshot {
-            self.send(Lane::ToReplica(index), Duration::ZERO, Packet::Change(index, snapshot));
-        }
-    }
-
-    /// Returns `true` if no change is on its way to a replica.
-    pub(super) fn is_replicated(&self, replica: usize) -> bool {
-        !self.lanes.contains_key(&Lane::ToReplica(replica))
-    }
-
-    fn acknowledge(&mut self, replica: usize, offset: Option<u64>) {
-        let Machine { primary, address, .. } = &self.machines[replica];
-        if let (Some(primary), address) = (*primary, address.clone()) {
-            self.with_server(primary, |server| server.acknowledge(&address, offset));
-        }
-    }
-}
-
-/// Formats a command for the trace, with a script's source cut short.
-fn describe(command: &[Bytes]) -> String {
-    command.iter().fold(String::new(), |mut text, word| {
-        write!(text, "{:.90} ", String::from_utf8_lossy(word).escape_debug().to_string()).unwrap();
-        text
-    })
-}
-
-fn describe_inbound(inbound: &Inbound) -> String {
-    fn frame(reply: &Reply) -> String {
-        match reply {
-            Reply::Array(items) => format!("[{}]", items.iter().map(frame).collect::<Vec<_>>().join(", ")),
-            Reply::Bulk(bytes) => format!("{:?}", String::from_utf8_lossy(bytes)),
-            Reply::Int(number) => number.to_string(),
-            other => format!("{other:?}"),
-        }
-    }
-    if let Inbound::Frame(reply) = inbound { frame(reply) } else { format!("{inbound:?}") }
 }

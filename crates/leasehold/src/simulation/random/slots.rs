@@ -1,0 +1,60 @@
+//! Checks that a slot does not run too often, and that its reported success really happened.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use parking_lot::Mutex;
+
+use super::plan::Plan;
+use crate::{Held, Once, Ran};
+
+#[derive(Default)]
+struct SlotRuns {
+    /// The numbers of the attempts that have started.
+    attempts: BTreeSet<u32>,
+    /// The owner and the token of each run whose work succeeded.
+    successes: BTreeSet<(String, u64)>,
+    /// A caller has received a success that no allowed fault can undo.
+    is_closed: bool,
+}
+
+pub(super) struct SlotLog {
+    plan: Plan,
+    slots: Mutex<BTreeMap<String, SlotRuns>>,
+}
+
+impl SlotLog {
+    pub(super) fn new(plan: Plan) -> Self {
+        Self { plan, slots: Mutex::default() }
+    }
+
+    fn with_slot<T>(&self, slot: &str, access: impl FnOnce(&mut SlotRuns) -> T) -> T {
+        access(self.slots.lock().entry(slot.to_owned()).or_default())
+    }
+
+    /// Checks that no attempt starts twice, and none after a recorded success.
+    pub(super) fn note_attempt(&self, held: &Held) {
+        let attempt = held.slot_attempt().unwrap();
+        let (slot, number) = (attempt.slot(), attempt.number());
+        let is_allowed = self.with_slot(&slot, |runs| runs.attempts.insert(number) && !runs.is_closed);
+        assert!(is_allowed || !self.plan.keeps_data(), "attempt {number} ran again in {slot}");
+    }
+
+    pub(super) fn note_success(&self, held: &Held) {
+        let run = (held.owner_id(), held.token().sequence());
+        self.with_slot(&held.slot_attempt().unwrap().slot(), |runs| runs.successes.insert(run));
+    }
+
+    pub(super) fn note_result(&self, slot: &str, result: &Once<(), ()>) {
+        let (success, is_durable) = match result {
+            Once::Ran(Ran { record: Ok(success), .. }) => (success, true),
+            // With acknowledgement a primary may crash, and only the caller that wrote the record waited for the replica.
+            Once::AlreadyDone(success) => (success, !self.plan.acknowledges),
+            Once::Ran(_) | Once::Failed(()) | Once::Busy(_) => return,
+        };
+        self.with_slot(slot, |runs| {
+            let run = (success.holder().owner().to_owned(), success.token());
+            assert!(runs.successes.contains(&run), "no successful run of {slot} matches {success:?}");
+            runs.is_closed |= is_durable;
+        });
+    }
+}

@@ -1,0 +1,31 @@
+//! Compares the model with a real server on the requests of a simulation.
+
+use leasehold_model::Server;
+use leasehold_model::compare::replay;
+
+use super::plan::{Plan, Severity};
+use super::simulate;
+use crate::simulation::world::{Deployment, Layout, World};
+
+#[test]
+fn real_redis_answers_the_simulated_clients_as_the_model_does() {
+    // One seed without faults, and one with faults in the clients.
+    for seed in [8, 16] {
+        let program = World::run(seed, async |world| {
+            let plan = Plan::new(seed, &mut world.rng());
+            assert!(
+                plan.layout == Layout::Standalone
+                    && matches!(plan.severity, Severity::None | Severity::Clients)
+            );
+            let deployment = Deployment::start(&world, plan.layout);
+            world.network().with_server(0, Server::start_recording);
+            simulate(&world, plan, deployment).await;
+            world.network().with_server(0, Server::take_recording).unwrap()
+        });
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let frames = runtime.block_on(replay(&program));
+        println!("seed {seed}: {frames} replies and messages agree");
+        // Zero means that the comparison was skipped, with a notice.
+        assert!(frames == 0 || frames > 1_000, "only {frames} frames were compared");
+    }
+}

@@ -1,0 +1,95 @@
+//! Situations that could leave a client broken, or a lock without a holder.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+
+use super::handle::Kind;
+use super::scene::{Scene, ms};
+use crate::simulation::world::{Failover, Layout};
+
+const LEASE: Duration = Duration::from_secs(30);
+
+#[test]
+fn clients_that_connect_together_do_not_overload_the_server() {
+    const CLIENTS: usize = 100;
+    Scene::run(Layout::Standalone, async |mut scene| {
+        let holder = scene.peer("holder", scene.deployment.builder()).await;
+        let hold = holder.handle("held", Kind::Lock, LEASE).acquire().await.unwrap();
+        scene.world.network().machines[0].handshake_cost = ms(15);
+        let names: Vec<_> = (0..CLIENTS).map(|n| format!("c{n}")).collect();
+        let peers: Vec<_> =
+            names.iter().map(|name| scene.lazy_peer(name, scene.deployment.builder())).collect();
+        let locks: Vec<_> =
+            peers.iter().map(|peer| peer.handle(&peer.process.name, Kind::Lock, LEASE)).collect();
+        for restarts in [false, true] {
+            if restarts {
+                scene.deployment.restart(0, ms(500), true).await;
+            }
+            let before = scene.world.network().attempts;
+            let served = timeout(LEASE, join_all(locks.iter().map(|lock| lock.acquire()))).await;
+            let holds: Vec<_> =
+                served.expect("a client was not served").into_iter().map(Result::unwrap).collect();
+            sleep(LEASE).await;
+            // Each client needs three connections.
+            let attempts = scene.world.network().attempts - before;
+            assert!(attempts <= CLIENTS * 5, "{attempts} connection attempts");
+            assert!(holds.iter().chain([&hold]).all(|hold| hold.operation.is_held()));
+            drop(holds);
+            sleep(ms(100)).await;
+        }
+    });
+}
+
+/// After an earlier failover, the change by hand also makes the epoch fall.
+#[test]
+fn a_demoted_primary_is_left_within_two_seconds() {
+    for has_failed_over in [false, true] {
+        Scene::run(Layout::Sentinel, async |mut scene| {
+            let peer = scene.peer("a", scene.deployment.builder()).await;
+            let hold = peer.handle("held", Kind::Lock, LEASE).acquire().await.unwrap();
+            if has_failed_over {
+                scene.deployment.fail_over(0, Failover::Planned).await;
+                sleep(LEASE).await;
+            }
+            scene.deployment.fail_over(0, Failover::ByHand).await;
+            let acquired =
+                peer.handle("free", Kind::Lock, LEASE).acquire_within(Duration::from_secs(2)).await;
+            assert!(acquired.unwrap().is_some());
+            hold.operation.work_for(LEASE * 2).await;
+            assert!(hold.guard.is_held());
+        });
+    }
+}
+
+/// The first call's `CLUSTERDOWN` ends the connection, and becomes the error of the second, which the server has run.
+#[test]
+fn a_call_behind_a_clusterdown_reply_leaves_no_lock() {
+    Scene::run(Layout::Cluster, async |scene| {
+        scene.world.network().latency = 10..=10;
+        // The calls are cancelled before they are retried.
+        let builder = scene.deployment.builder().retry(ms(2_000), ms(2_000), Duration::ZERO);
+        let peer = scene.peer("a", builder).await;
+        let [refused, served] = ["{a}1", "{a}2"].map(|name| peer.handle(name, Kind::Lock, LEASE));
+        served.acquire().await.unwrap().release().await.unwrap();
+        sleep(ms(1_000)).await;
+
+        let primary = scene.deployment.primaries()[scene.deployment.shard_of("a")];
+        let second = async {
+            sleep(ms(4)).await;
+            served.acquire().await
+        };
+        let outage = async {
+            scene.deployment.change_view(primary, |view| view.is_down = true);
+            sleep(ms(12)).await;
+            scene.deployment.change_view(primary, |view| view.is_down = false);
+            sleep(ms(4)).await;
+            assert_eq!(scene.deployment.leftovers(&["{a}1", "{a}2"]), ["{a}2"]);
+        };
+        let calls = timeout(ms(50), async { tokio::join!(biased; refused.acquire(), second) });
+        assert!(tokio::join!(biased; outage, calls).1.is_err(), "the calls returned");
+        sleep(LEASE / 3).await;
+        scene.assert_clean(&["{a}1", "{a}2"]);
+    });
+}

@@ -1,0 +1,80 @@
+//! A deployment and its clients, for one scenario.
+
+use std::time::Duration;
+
+use super::handle::{Handle, Kind};
+use crate::simulation::history::History;
+use crate::simulation::world::{Deployment, Layout, Process, World};
+use crate::{AnyClient, Client, ClientBuilder, Error, ErrorKind, QuorumClient};
+
+pub(super) const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// Returns the value, or `None` for an error that a lost or late message can cause. Panics at any other error.
+#[track_caller]
+pub(super) fn transient<T>(result: Result<T, Error>) -> Option<T> {
+    if let Err(error) = &result {
+        assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error:?}");
+    }
+    result.ok()
+}
+
+pub(super) struct Scene {
+    pub(super) world: World,
+    pub(super) deployment: Deployment,
+    pub(super) history: History,
+}
+
+impl Scene {
+    pub(super) fn run(layout: Layout, test: impl AsyncFn(Self)) {
+        World::run(0, async |world| {
+            let (deployment, history) = (Deployment::start(&world, layout), History::new(&world));
+            Box::pin(test(Self { world, deployment, history })).await;
+        });
+    }
+
+    /// Starts a process whose client connects in the background.
+    pub(super) fn lazy_peer(&self, name: &str, builder: ClientBuilder) -> Peer {
+        let process = Process::start(&self.world, name, 1.0);
+        let client = builder.connect_lazy_in(process.environment(true)).unwrap();
+        Peer { process, any: client.clone().into(), single: Some(client), history: self.history.clone() }
+    }
+
+    pub(super) async fn peer(&self, name: &str, builder: ClientBuilder) -> Peer {
+        let process = Process::start(&self.world, name, 1.0);
+        let client = builder.connect_in(process.environment(true)).await.unwrap();
+        Peer { process, any: client.clone().into(), single: Some(client), history: self.history.clone() }
+    }
+
+    pub(super) async fn quorum_peer(&self, name: &str, builder: ClientBuilder<QuorumClient>) -> Peer {
+        let process = Process::start(&self.world, name, 1.0);
+        let client = builder.connect_in(process.environment(true)).await.unwrap();
+        Peer { process, any: client.into(), single: None, history: self.history.clone() }
+    }
+
+    #[track_caller]
+    pub(super) fn assert_clean(&self, names: &[impl AsRef<str>]) {
+        assert_eq!(self.deployment.leftovers(names), [""; 0], "these keys are left behind");
+    }
+}
+
+/// A process and its client. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct Peer {
+    pub(super) process: Process,
+    pub(super) any: AnyClient,
+    pub(super) history: History,
+    /// `None` for a quorum.
+    single: Option<Client>,
+}
+
+impl Peer {
+    pub(super) fn client(&self) -> &Client {
+        self.single.as_ref().expect("a quorum has only exclusive locks")
+    }
+
+    pub(super) fn handle(&self, name: &str, kind: Kind, lease: Duration) -> Handle {
+        Handle { peer: self.clone(), name: name.to_owned(), kind, lease }
+    }
+}

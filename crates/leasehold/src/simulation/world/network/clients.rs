@@ -1,0 +1,96 @@
+//! What clients do with their connections, and the faults that affect one client.
+
+use std::time::Duration;
+
+use leasehold_model::{Bytes, ClientId};
+use tokio::sync::mpsc;
+
+use super::{ClientHost, Host, Inbound, Lane, Network, Packet, Socket};
+use crate::simulation::world::{PushFault, RequestFault};
+
+/// The time after which a server closes a connection whose packets have stopped without notice.
+const KEEP_ALIVE: Duration = Duration::from_secs(60);
+
+impl Network {
+    pub(in crate::simulation) fn add_client(&mut self, name: &str) -> Host {
+        self.clients.push(ClientHost { name: name.to_owned(), ..ClientHost::default() });
+        Host::Client(self.clients.len() - 1)
+    }
+
+    fn client(&mut self, host: Host) -> &mut ClientHost {
+        let Host::Client(index) = host else { panic!("{host:?} is not a client") };
+        &mut self.clients[index]
+    }
+
+    /// Begins to open a connection.
+    pub(in crate::simulation) fn open(
+        &mut self,
+        host: Host,
+        address: &str,
+    ) -> (ClientId, mpsc::UnboundedReceiver<Inbound>) {
+        let Host::Client(client) = host else { panic!("{host:?} is not a client") };
+        let server =
+            self.machines.iter().position(|machine| machine.address == address).expect("a known address");
+        let (id, (inbox, inbound)) = (self.new_id().cast_signed(), mpsc::unbounded_channel());
+        self.attempts += 1;
+        self.sockets.insert(id, Socket { client, server, inbox: Some(inbox), is_half_open: false });
+        self.send(Lane::ToServer(id), Duration::ZERO, Packet::Connect(id));
+        self.wake();
+        (id, inbound)
+    }
+
+    pub(in crate::simulation) fn write(&mut self, id: ClientId, command: Vec<Bytes>) {
+        let Socket { client, server, .. } = self.sockets[&id];
+        let fault = self.clients[client].on_request.as_mut().and_then(|hook| hook(&command[0]));
+        let delay = if let Some(RequestFault::Delayed(delay)) = fault { delay } else { Duration::ZERO };
+        let delay = delay + self.machines[server].request_delay;
+        self.send(Lane::ToServer(id), delay, Packet::Request(id, command, fault));
+        self.wake();
+    }
+
+    /// Closes the client's end. Requests that are in transit still arrive.
+    pub(in crate::simulation) fn close(&mut self, id: ClientId) {
+        let Some(socket) = self.sockets.get_mut(&id) else { return };
+        socket.inbox = None;
+        let delay = if socket.is_half_open { KEEP_ALIVE } else { Duration::ZERO };
+        self.send(Lane::ToServer(id), delay, Packet::Close(id));
+        self.wake();
+    }
+
+    /// Returns the connections that a client has not closed.
+    pub(in crate::simulation) fn connections_of(&self, host: Host) -> Vec<ClientId> {
+        let own = self
+            .sockets
+            .iter()
+            .filter(|(_, socket)| Host::Client(socket.client) == host && socket.inbox.is_some());
+        own.map(|(id, _)| *id).collect()
+    }
+
+    pub(in crate::simulation) fn on_request(
+        &mut self,
+        host: Host,
+        hook: impl FnMut(&[u8]) -> Option<RequestFault> + Send + 'static,
+    ) {
+        self.client(host).on_request = Some(Box::new(hook));
+    }
+
+    pub(in crate::simulation) fn on_push(
+        &mut self,
+        host: Host,
+        hook: impl FnMut() -> Option<PushFault> + Send + 'static,
+    ) {
+        self.client(host).on_push = Some(Box::new(hook));
+    }
+
+    /// Resets a connection. The replies in transit are lost, and so are the requests.
+    pub(in crate::simulation) fn reset(&mut self, id: ClientId) {
+        self.with_server(self.sockets[&id].server, |server| server.disconnect(id));
+        self.lanes.remove(&Lane::ToClient(id));
+        self.reply(id, Inbound::Closed);
+    }
+
+    /// Drops all further packets of a connection without resetting it, as a load balancer can.
+    pub(in crate::simulation) fn make_half_open(&mut self, id: ClientId) {
+        self.sockets.get_mut(&id).unwrap().is_half_open = true;
+    }
+}
