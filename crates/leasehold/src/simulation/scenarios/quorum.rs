@@ -98,7 +98,12 @@ async fn survive(scene: Scene, count: usize, outage: Outage) {
     load.stop().await;
     let history = scene.history.check(&[Rule::Exclusion, Rule::Tokens, Rule::Progress(PROGRESS_LIMIT)]);
     for hold in history.holds().iter().filter(|hold| hold.acquired < micros(ended)) {
-        assert!(hold.until <= micros(started + LEASE), "the outage began at {started:?}: {hold:?}");
+        // The late replies of slow servers still renew a hold.
+        let may_survive = outage == Outage::Slow;
+        assert!(
+            hold.until <= micros(started + LEASE) || may_survive,
+            "the outage began at {started:?}: {hold:?}"
+        );
     }
     for error in load.take_errors().iter().chain([&error]) {
         assert!(error.to_string().contains(&format!("of {count} servers")), "{error}");
