@@ -185,24 +185,6 @@ impl Inspector {
         leftovers
     }
 
-    /// Lists the holder, queue and waiter entries of one lock. Use this if other locks on the server are in
-    /// use.
-    pub async fn leftovers_of(&mut self, lock: &str) -> Vec<String> {
-        if let Some(store) = &self.store {
-            return store.names().into_iter().filter(|name| *name == self.key(lock)).collect();
-        }
-        let mut leftovers = Vec::new();
-        for key in [self.key(lock), self.side_key(lock, "queue")] {
-            if self.pttl(&key).await != -2 {
-                leftovers.push(key);
-            }
-        }
-        let waiters = self.side_key(lock, "waiters");
-        let fields = self.admin.call(&["HKEYS", &waiters]).await.texts();
-        leftovers.extend(fields.into_iter().filter(|field| field.starts_with("w:")));
-        leftovers
-    }
-
     /// Waits until the server has no leftovers of any lock.
     ///
     /// # Panics

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, Error, Guard, HoldState, Outcome};
+use leasehold::{Error, Guard, HoldState, Outcome};
 use leasehold_testkit::{Event, Recorder};
 
 use crate::kinds::{Handle, Hold, Kind};
@@ -24,8 +24,6 @@ pub struct RecordingLock {
 /// How long an acquisition waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AcquireMode {
-    /// Does not wait.
-    Try,
     /// Waits at most this long.
     Within(Duration),
     /// Waits without a time limit.
@@ -33,12 +31,6 @@ pub enum AcquireMode {
 }
 
 impl RecordingLock {
-    /// Returns a lock with the same recorder and store, but another name or kind.
-    #[must_use]
-    pub fn sibling(&self, client: &Client, name: &str, kind: Kind, lease: Duration) -> Self {
-        Self { lock: kind.handle(client, name).renewed(lease), kind, ..self.clone() }
-    }
-
     /// Wraps `lock`.
     #[must_use]
     pub fn new(lock: Handle, kind: Kind, recorder: &Recorder, store: &Store) -> Self {
@@ -65,7 +57,6 @@ impl RecordingLock {
         let mut pending =
             PendingAcquire { recorder: &self.recorder, op: &op, reason: Some("cancelled".to_owned()) };
         let attempt = match mode {
-            AcquireMode::Try => self.lock.try_acquire().await,
             AcquireMode::Within(limit) => self.lock.acquire_within(limit).await,
             AcquireMode::Wait => self.lock.acquire().await.map(Some),
         };
@@ -141,27 +132,6 @@ impl RecordingGuard {
         }
         self.lock.recorder.record_at(at, &self.op, Event::Held { until: at + micros(remaining) });
         true
-    }
-
-    /// Waits until the hold is lost, and records the reason.
-    pub async fn lost(&self) {
-        let reason = self.guard().lost().await;
-        self.lock.recorder.record(&self.op, Event::Lost { reason: format!("{reason:?}") });
-    }
-
-    /// Downgrades a write hold to a read hold. The history shows a release and a new acquisition.
-    ///
-    /// # Errors
-    ///
-    /// Returns the errors of [`Guard::downgrade`]. The hold is recorded as a reader even then.
-    pub async fn downgrade(&mut self) -> Result<(), Error> {
-        self.lock.recorder.record(&self.op, Event::Release);
-        self.lock.kind = Kind::Reader;
-        self.op = self.lock.recorder.next_op_id();
-        self.lock.record_start(&self.op);
-        let changed = self.guard().downgrade().await;
-        self.lock.record_acquired(&self.op, self.guard());
-        changed
     }
 
     /// Writes to the store with the hold's token, even if the hold is lost. The store must reject stale

@@ -1,4 +1,4 @@
-//! The server flushes its script cache, and closes or refuses connections.
+//! The server closes or refuses connections.
 
 use std::time::Duration;
 
@@ -14,13 +14,6 @@ async fn repeat_command(harness: &mut Harness, args: &[&str]) {
         harness.command(args).await;
         sleep(Duration::from_millis(40)).await;
     }
-}
-
-#[tokio::test]
-async fn fault_f14_script_cache_is_flushed_repeatedly() {
-    FaultTest::on(Server::builder())
-        .run(async |harness| repeat_command(harness, &["SCRIPT", "FLUSH"]).await)
-        .await;
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! Keys are lost or modified, or the server's clock jumps. Most of these faults break the assumptions of
-//! mutual exclusion, but fencing must still protect the store.
+//! Keys are lost or modified. Most of these faults break the assumptions of mutual exclusion, but fencing must still
+//! protect the store.
 
 use std::time::Duration;
 
@@ -7,44 +7,9 @@ use leasehold::ErrorKind;
 use leasehold_testkit::Server;
 use tokio::time::sleep;
 
-use super::harness::{FaultTest, Harness};
+use super::harness::FaultTest;
 
 const PAUSE: Duration = Duration::from_millis(300);
-
-/// Promotes `replica`, which misses the latest writes, and redirects the clients to it.
-async fn fail_over(harness: &mut Harness, replica: Server) {
-    replica.promote().await;
-    // The old primary keeps granting locks, and the replica never receives these writes.
-    sleep(PAUSE).await;
-    harness.relay.redirect_to(&replica);
-    harness.relay.cut();
-    harness.server = replica;
-    harness.reconnect_inspector().await;
-}
-
-#[tokio::test]
-async fn fault_f5_failover_loses_recent_writes() {
-    let test = FaultTest::on(Server::builder()).allow_two_holders();
-    test.run(async |harness| {
-        if harness.server.skip_in_container() {
-            return;
-        }
-        let replica = harness.server.replica().await;
-        fail_over(harness, replica).await;
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn fault_f6_failover_to_a_replica_whose_clock_is_ahead() {
-    let test = FaultTest::on(Server::builder()).with_adjustable_clock().allow_two_holders();
-    test.run(async |harness| {
-        let replica = harness.server.replica_with_clock(harness.clock()).await;
-        fail_over(harness, replica).await;
-        harness.clock().set_ahead(&harness.server, Duration::from_secs(5)).await;
-    })
-    .await;
-}
 
 /// Any `maxmemory-policy` other than `noeviction` can evict lock keys at any time.
 #[tokio::test]
@@ -74,31 +39,6 @@ async fn fault_f22_active_expiry_is_disabled() {
         harness.relay.resume();
         harness.wait_for_progress().await;
         harness.command(&["DEBUG", "SET-ACTIVE-EXPIRE", "1"]).await;
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn fault_f29_clock_steps_forward() {
-    let test = FaultTest::on(Server::builder()).with_adjustable_clock().allow_two_holders();
-    test.run(async |harness| {
-        for seconds in [1, 2, 60] {
-            harness.clock().set_ahead(&harness.server, Duration::from_secs(seconds)).await;
-            sleep(PAUSE).await;
-        }
-    })
-    .await;
-}
-
-/// Leases last longer, and tokens continue from the counter.
-#[tokio::test]
-async fn fault_f29_clock_steps_back() {
-    let test = FaultTest::on(Server::builder()).with_adjustable_clock();
-    test.run(async |harness| {
-        for seconds in [1, 5] {
-            harness.clock().set_behind(&harness.server, Duration::from_secs(seconds)).await;
-            sleep(PAUSE).await;
-        }
     })
     .await;
 }

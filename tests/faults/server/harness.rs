@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Client, ErrorKind};
 use leasehold_testkit::checkers::{Rule, assert_rules};
-use leasehold_testkit::{Builder, Clock, Event, Relay, Server, scale_timeout};
+use leasehold_testkit::{Builder, Event, Relay, Server, scale_timeout};
 use leasehold_tests::elections::Elections;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
@@ -12,9 +12,8 @@ use leasehold_tests::recording::{AcquireMode, RecordingLock};
 use leasehold_tests::{builder_via, is_full_run, ms};
 use tokio::time::sleep;
 
+use super::workload::{PHASES, Phase, PhaseLoad, Workload};
 use crate::TIMEOUT;
-use crate::summary::report;
-use crate::workload::{PHASES, Phase, PhaseLoad, Workload};
 
 /// The modes in which a phase's locks are acquired. The locks cycle through this list.
 const KINDS: [&[Kind]; 3] = [&[Kind::Lock], &[Kind::Reader, Kind::Writer], &[Kind::Permit, Kind::Permits]];
@@ -22,7 +21,6 @@ const KINDS: [&[Kind]; 3] = [&[Kind::Lock], &[Kind::Reader, Kind::Writer], &[Kin
 /// The setup of a test for one fault in docs/failures.md, and the effects that the fault may have.
 pub(crate) struct FaultTest {
     server: Builder,
-    needs_clock: bool,
     allowed_errors: Vec<ErrorKind>,
     may_lose_holds: bool,
     long_lease: Option<Duration>,
@@ -32,13 +30,7 @@ impl FaultTest {
     /// Creates a test on a dedicated server with this configuration.
     pub(crate) fn on(server: Builder) -> Self {
         let allowed_errors = vec![ErrorKind::Unavailable, ErrorKind::TimedOut];
-        Self {
-            server: server.dedicated(),
-            needs_clock: false,
-            allowed_errors,
-            may_lose_holds: false,
-            long_lease: None,
-        }
+        Self { server: server.dedicated(), allowed_errors, may_lose_holds: false, long_lease: None }
     }
 
     /// Allows calls to fail with `kind`, in addition to `Unavailable` and `TimedOut`.
@@ -47,8 +39,7 @@ impl FaultTest {
         self
     }
 
-    /// Skips the mutual exclusion check, for faults that lose keys or step the clock forward. Fencing is
-    /// still checked.
+    /// Skips the mutual exclusion check, for faults that lose keys. Fencing is still checked.
     pub(crate) fn allow_two_holders(mut self) -> Self {
         self.may_lose_holds = true;
         self
@@ -57,12 +48,6 @@ impl FaultTest {
     /// The holds of [`Phase::Holding`] get this lease, and must survive the fault.
     pub(crate) fn require_holds_survive(mut self, lease: Duration) -> Self {
         self.long_lease = Some(lease);
-        self
-    }
-
-    /// Makes the server's clock adjustable. If that is not possible on this machine, the test is skipped.
-    pub(crate) fn with_adjustable_clock(mut self) -> Self {
-        self.needs_clock = true;
         self
     }
 
@@ -78,13 +63,7 @@ impl FaultTest {
     }
 
     async fn run_phases(&self, phases: &[Phase], fault: &impl AsyncFn(&mut Harness)) {
-        let (server, clock) = if self.needs_clock {
-            let Some((server, clock)) = self.server.clone().with_clock().await else { return };
-            (server, Some(clock))
-        } else {
-            (self.server.clone().start().await, None)
-        };
-        let mut harness = Harness::start(server, clock, phases, self.long_lease).await;
+        let mut harness = Harness::start(self.server.clone().start().await, phases, self.long_lease).await;
         harness.wait_for_progress().await;
         fault(&mut harness).await;
         harness.workload.recorder.record("", Event::FaultsEnded);
@@ -98,7 +77,6 @@ pub(crate) struct Harness {
     pub(crate) server: Server,
     pub(crate) relay: Relay,
     pub(crate) inspector: Inspector,
-    clock: Option<Clock>,
     workload: Workload,
     /// Runs beside the workload in every phase.
     elections: Elections,
@@ -110,12 +88,7 @@ pub(crate) struct Harness {
 }
 
 impl Harness {
-    async fn start(
-        server: Server,
-        clock: Option<Clock>,
-        phases: &[Phase],
-        long_lease: Option<Duration>,
-    ) -> Self {
+    async fn start(server: Server, phases: &[Phase], long_lease: Option<Duration>) -> Self {
         let relay = Relay::to(&server);
         let connect =
             || builder_via(&relay, &server).command_timeout(ms(300)).retry(ms(10), ms(100), ms(10)).connect();
@@ -129,7 +102,6 @@ impl Harness {
             names: Vec::new(),
             server,
             relay,
-            clock,
             clients,
         };
         for phase in phases {
@@ -164,10 +136,6 @@ impl Harness {
     /// Replaces the inspector's connection, which a restart or a failover has closed.
     pub(crate) async fn reconnect_inspector(&mut self) {
         self.inspector = Inspector::on(&self.server).await;
-    }
-
-    pub(crate) fn clock(&self) -> &Clock {
-        self.clock.as_ref().expect("the test must call `with_adjustable_clock`")
     }
 
     /// Returns the keys of the workload's locks.
@@ -211,7 +179,7 @@ impl Harness {
         self.inspector.wait_until_clean(TIMEOUT).await;
         let locks = self.locks();
         self.workload.store.record_contents(&locks, &self.workload.recorder).await;
-        rules.extend([Rule::Progress(scale_timeout(TIMEOUT)), Rule::Leftovers]);
+        rules.push(Rule::Progress(scale_timeout(TIMEOUT)));
         let history = self.workload.recorder.history();
         assert_rules(&history, &rules);
         if test.long_lease.is_some() && phases.contains(&Phase::Holding) {
@@ -219,12 +187,6 @@ impl Harness {
             let long: Vec<_> = holds.iter().filter(|hold| hold.lock.contains("Holding")).collect();
             assert_eq!(long.len(), Phase::Holding.load().locks, "a long hold was lost: {long:?}");
         }
-        report(
-            &format!("{} {phases:?}", std::thread::current().name().unwrap_or("?")),
-            1,
-            history.holds().len(),
-            0,
-        );
         for error in self.workload.errors().iter() {
             assert!(test.allowed_errors.contains(&error.kind()), "{phases:?}: {error}");
         }

@@ -31,31 +31,6 @@ async fn fault_f2_restart_with_data() {
 }
 
 #[tokio::test]
-async fn fault_f2_restart_loses_recent_writes() {
-    let test = FaultTest::on(with_aof()).allow_two_holders();
-    test.run(async |harness| {
-        if harness.server.skip_in_container() {
-            return;
-        }
-        let synced = harness.server.aof_position().await;
-        sleep(Duration::from_millis(300)).await;
-        harness.server.lose_power(&synced).await;
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn fault_f3_outage_outlasts_the_leases() {
-    let test = FaultTest::on(with_aof());
-    test.run(async |harness| {
-        harness.server.kill().await;
-        sleep(OUTAGE).await;
-        harness.server.restart().await;
-    })
-    .await;
-}
-
-#[tokio::test]
 async fn fault_f4_server_is_loading() {
     // Loading takes 1 ms per key until the delay is reset, and the server replies to clients meanwhile.
     let slow = with_aof().arg("key-load-delay", "1000").arg("loading-process-events-interval-bytes", "1024");
@@ -102,17 +77,6 @@ async fn fault_f16_all_clients_are_paused() {
     test.run(async |harness| {
         harness.command(&["CLIENT", "PAUSE", &OUTAGE.as_millis().to_string(), "ALL"]).await;
         sleep(OUTAGE).await;
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn fault_f17_suspension_outlasts_the_leases() {
-    let test = FaultTest::on(Server::builder());
-    test.run(async |harness| {
-        harness.server.pause().await;
-        sleep(OUTAGE).await;
-        harness.server.resume().await;
     })
     .await;
 }

@@ -23,7 +23,6 @@ use self::faults::{FAULTS, Fault};
 use self::samples::Samples;
 use self::scenarios::SCENARIOS;
 use crate::TIMEOUT;
-use crate::random::env_number;
 
 /// The time between the starts of two scenarios.
 const PACE: Duration = ms(30);
@@ -176,4 +175,9 @@ fn configure(builder: ClientBuilder) -> ClientBuilder {
 
 fn lock_name(number: u64) -> String {
     format!("n{number:08}")
+}
+
+fn env_number(name: &str) -> Option<u64> {
+    let value = std::env::var(name).ok().filter(|value| !value.is_empty())?;
+    Some(value.parse().unwrap_or_else(|_| panic!("{name}={value}: not a number")))
 }

@@ -79,7 +79,7 @@ pub fn assert_rules(history: &History, rules: &[Rule]) {
 mod tests {
     use super::*;
     use crate::checkers::fixtures::{acquire, acquired, history_of, stored, write};
-    use crate::history::Event;
+    use crate::history::{Event, Line};
 
     #[test]
     fn reports_every_violated_rule_and_saves_the_history() {
@@ -111,9 +111,10 @@ mod tests {
             assert!(message.contains(expected), "{message}");
         }
         let (_, path) = message.rsplit_once("history: ").unwrap();
-        let saved = History::parse(&std::fs::read_to_string(path).unwrap()).unwrap();
+        let saved = std::fs::read_to_string(path).unwrap();
+        let saved: Vec<Line> = saved.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         std::fs::remove_file(path).unwrap();
-        assert_eq!(saved.lines(), history.lines());
+        assert_eq!(saved, history.lines());
         assert_rules(&History::default(), &all.map(|(rule, _)| rule));
     }
 }

@@ -63,10 +63,7 @@ pub enum Event {
     FaultsEnded,
     /// The contents of the lock's store at the end of the test: the accepted writes, in order.
     Stored { lock: String, writes: Vec<String> },
-    /// The server has a hold of this lock at the end of the test.
-    #[serde(rename = "standing")]
-    FinalHold { lock: String, holder: String },
-    /// Some other state that should have been cleaned up remains at the end of the test.
+    /// State that should have been cleaned up remains at the end of the test.
     #[serde(rename = "left")]
     Leftover { what: String },
     /// A comment that the checkers ignore, such as an injected fault or a random seed.
@@ -104,11 +101,7 @@ mod tests {
     /// These events have a name in the file that differs from their variant's name.
     #[test]
     fn renamed_events_round_trip() {
-        for json in [
-            r#"{"at":1,"event":"calm"}"#,
-            r#"{"at":1,"event":"standing","lock":"a","holder":"b"}"#,
-            r#"{"at":1,"event":"left","what":"a key"}"#,
-        ] {
+        for json in [r#"{"at":1,"event":"calm"}"#, r#"{"at":1,"event":"left","what":"a key"}"#] {
             assert_eq!(serde_json::from_str::<Line>(json).unwrap().to_string(), json);
         }
     }

@@ -21,25 +21,6 @@ impl History {
         Self { lines }
     }
 
-    /// Parses JSON Lines. Ignores an unterminated last line, which a process leaves if it is killed while writing.
-    ///
-    /// # Errors
-    /// If a complete line is invalid.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let complete = text.rfind('\n').map_or("", |end| &text[..end]);
-        let lines = complete.lines().enumerate().map(|(n, line)| {
-            serde_json::from_str(line).map_err(|error| format!("line {}: {error}: {line}", n + 1))
-        });
-        lines.collect::<Result<_, _>>().map(Self::new)
-    }
-
-    /// Merges two histories.
-    #[must_use]
-    pub fn merge(mut self, other: Self) -> Self {
-        self.lines.extend(other.lines);
-        Self::new(self.lines)
-    }
-
     /// Returns the lines, oldest first.
     #[must_use]
     pub fn lines(&self) -> &[Line] {

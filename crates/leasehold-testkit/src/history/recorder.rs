@@ -1,8 +1,5 @@
 //! Records a history while a test runs.
 
-use std::fs::File;
-use std::io::{self, Write as _};
-use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -18,27 +15,17 @@ struct Inner {
     process: String,
     next: AtomicU64,
     lines: Mutex<Vec<Line>>,
-    file: Option<File>,
 }
 
 impl Recorder {
-    /// Creates a recorder that keeps its lines in memory. `process` is the prefix of its acquisition IDs.
+    /// Creates a recorder. `process` is the prefix of its acquisition IDs.
     #[must_use]
     pub fn new(process: &str) -> Self {
-        Self::with_file(process, None)
-    }
-
-    /// Creates a recorder that appends each line to a file immediately, so no event is lost if the process is killed.
-    ///
-    /// # Errors
-    /// If the file cannot be opened.
-    pub fn to_file(process: &str, path: &Path) -> io::Result<Self> {
-        Ok(Self::with_file(process, Some(File::options().create(true).append(true).open(path)?)))
-    }
-
-    fn with_file(process: &str, file: Option<File>) -> Self {
-        let (next, lines) = (AtomicU64::new(0), Mutex::default());
-        Self(Arc::new(Inner { process: process.to_owned(), next, lines, file }))
+        Self(Arc::new(Inner {
+            process: process.to_owned(),
+            next: AtomicU64::new(0),
+            lines: Mutex::default(),
+        }))
     }
 
     /// Returns the machine's monotonic clock in microseconds.
@@ -61,22 +48,15 @@ impl Recorder {
     }
 
     /// Records `event` with the timestamp `at`.
-    ///
-    /// # Panics
-    /// If the file cannot be written.
     pub fn record_at(&self, at: u64, op: &str, event: Event) {
-        let line = Line { at, op: op.to_owned(), event };
-        let Some(mut file) = self.0.file.as_ref() else {
-            self.0.lines.lock().unwrap_or_else(PoisonError::into_inner).push(line);
-            return;
-        };
-        // Write the whole line in one call, so that other threads' lines cannot interleave with it.
-        if let Err(error) = file.write_all(format!("{line}\n").as_bytes()) {
-            panic!("cannot write the history: {error}");
-        }
+        self.0.lines.lock().unwrap_or_else(PoisonError::into_inner).push(Line {
+            at,
+            op: op.to_owned(),
+            event,
+        });
     }
 
-    /// Returns the lines recorded in memory so far.
+    /// Returns the lines recorded so far.
     #[must_use]
     pub fn history(&self) -> History {
         History::new(self.0.lines.lock().unwrap_or_else(PoisonError::into_inner).clone())

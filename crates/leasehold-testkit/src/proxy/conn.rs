@@ -12,9 +12,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::fault::{Fault, PushFault};
 use super::frame::{Frames, strings};
 use super::restriction::{Restriction, hide_channels, restore_channels};
-use super::shared::{InFlight, Shared};
+use super::shared::Shared;
 use crate::admin::Admin;
-use crate::runtime;
 use crate::user::User;
 
 /// What to do with a reply when it arrives.
@@ -30,18 +29,17 @@ enum ReplyAction {
 /// Takes the place of a request that the proxy answers itself. Its reply marks the answer's place among the others.
 const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
 
-/// One entry per outstanding request, in order. An entry's guard is dropped when its reply arrives.
+/// One entry per outstanding request, in order.
 #[derive(Default)]
-struct PendingReplies(Mutex<VecDeque<(ReplyAction, Option<InFlight>)>>);
+struct PendingReplies(Mutex<VecDeque<ReplyAction>>);
 
 impl PendingReplies {
-    fn push(&self, action: ReplyAction, in_flight: Option<InFlight>) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_back((action, in_flight));
+    fn push(&self, action: ReplyAction) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_back(action);
     }
 
     fn pop(&self) -> ReplyAction {
-        let next = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-        next.map_or(ReplyAction::Forward, |(action, _)| action)
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).pop_front().unwrap_or(ReplyAction::Forward)
     }
 }
 
@@ -73,10 +71,7 @@ async fn forward_requests(
     let mut from = Frames::new(from);
     while let Ok(Some(mut frame)) = from.next().await {
         let args = strings(&frame);
-        // Create the guard before the fault is counted, so that a test that sees the count also waits for the request.
-        let in_flight = InFlight::new(shared);
         let fault = shared.hooks.fault_for_request(conn, &args);
-        let in_flight = fault.is_some().then_some(in_flight);
         let mut action = ReplyAction::Forward;
         if let Some(message) = shared.restrictions.iter().find_map(|restriction| restriction.rejection(&args))
         {
@@ -92,22 +87,12 @@ async fn forward_requests(
             Some(Fault::ReplyLost) => action = ReplyAction::Cut,
             Some(Fault::Delayed(duration)) => sleep(duration).await,
             Some(Fault::Duplicated) => duplicate = true,
-            Some(Fault::Replayed(duration)) => {
-                let (shared, in_flight, target) =
-                    (Arc::clone(shared), InFlight::new(shared), target.to_owned());
-                // A separate task, so that the copy is delivered even if this connection closes.
-                runtime::spawn(async move {
-                    sleep(duration).await;
-                    send_separately(&target, &shared.users.restricted, &args).await;
-                    drop(in_flight);
-                });
-            }
             Some(Fault::PrecededBy(command)) => send_separately(target, &shared.users.admin, &command).await,
             Some(Fault::Answered(reply)) => (frame, action) = (PING.to_vec(), ReplyAction::Replace(reply)),
         }
-        pending.push(action, in_flight);
+        pending.push(action);
         if duplicate {
-            pending.push(ReplyAction::Discard, Some(InFlight::new(shared)));
+            pending.push(ReplyAction::Discard);
         }
         for _ in 0..=usize::from(duplicate) {
             if to.write_all(&frame).await.is_err() {
@@ -129,10 +114,7 @@ async fn send_separately<A: AsRef<[u8]>>(target: &str, user: &User, args: &[A]) 
 
 struct DelayedPush {
     due: Instant,
-    /// Whether to deliver it right after the next push, even if it is not due yet.
-    swapped: bool,
     frame: Vec<u8>,
-    _in_flight: InFlight,
 }
 
 /// Returns when the server closes the connection, or when the connection must be cut.
@@ -178,21 +160,12 @@ async fn forward_replies(
             }
             continue;
         };
-        let mut delay = |duration, swapped| {
-            let (due, in_flight) = (Instant::now() + duration, InFlight::new(shared));
-            delayed.push(DelayedPush { due, swapped, frame: frame.clone(), _in_flight: in_flight });
-        };
         match shared.hooks.fault_for_push(conn, &payload) {
             Some(PushFault::Lost) => {}
-            Some(PushFault::Delayed(duration)) => delay(duration, false),
-            Some(PushFault::Swapped(duration)) => delay(duration, true),
-            Some(PushFault::Duplicated) => send_to_client(&mut to, &[&*frame, &*frame].concat()).await,
-            None => {
-                send_to_client(&mut to, &frame).await;
-                for push in delayed.extract_if(.., |push| push.swapped) {
-                    send_to_client(&mut to, &push.frame).await;
-                }
+            Some(PushFault::Delayed(duration)) => {
+                delayed.push(DelayedPush { due: Instant::now() + duration, frame })
             }
+            None => send_to_client(&mut to, &frame).await,
         }
     }
 }

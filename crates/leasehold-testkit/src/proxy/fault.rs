@@ -14,8 +14,6 @@ pub enum Fault {
     Delayed(Duration),
     /// The request reaches the server twice in a row. The second reply is discarded.
     Duplicated,
-    /// A copy of the request reaches the server this much later, on a separate connection.
-    Replayed(Duration),
     /// The admin user runs this command just before the request reaches the server.
     PrecededBy(Vec<String>),
     /// The request does not reach the server, and the client gets this frame as the reply.
@@ -29,8 +27,4 @@ pub enum PushFault {
     Lost,
     /// The push is delayed by this long. Later pushes can overtake it.
     Delayed(Duration),
-    /// The push is delivered twice.
-    Duplicated,
-    /// The push is delivered after the next one, or after this long if no other push follows.
-    Swapped(Duration),
 }

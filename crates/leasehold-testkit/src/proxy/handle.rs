@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -16,7 +15,6 @@ use super::shared::Shared;
 use crate::detour::{Detour, Entrance};
 use crate::runtime;
 use crate::server::Server;
-use crate::wait::scale_timeout;
 
 /// A proxy that injects faults into individual requests and pushes. Dropping it closes its port and connections.
 ///
@@ -59,7 +57,6 @@ impl Proxy {
             users: server.users().clone(),
             hooks: Hooks::default(),
             cut: watch::Sender::new(()),
-            in_flight: watch::Sender::new(0),
         });
         let tasks = entrances
             .into_iter()
@@ -118,17 +115,6 @@ impl Proxy {
     /// Closes all open connections. The proxy still accepts new ones.
     pub fn cut(&self) {
         self.shared.cut.send_replace(());
-    }
-
-    /// Waits until all delayed and duplicated messages have been delivered, and the server has replied to them.
-    ///
-    /// # Panics
-    /// If that takes longer than `timeout`.
-    pub async fn wait_until_drained(&self, timeout: Duration) {
-        let mut in_flight = self.shared.in_flight.subscribe();
-        let drained = async { in_flight.wait_for(|count| *count == 0).await.map(|_| ()) };
-        let result = tokio::time::timeout(scale_timeout(timeout), drained).await;
-        assert!(result.is_ok(), "messages are still in flight after {timeout:?}");
     }
 }
 

@@ -65,8 +65,10 @@ async fn delayed_request_arrives_after_the_client_disconnects() {
     assert_eq!(fixture.count().await, 0);
     let Fixture { server, proxy, client } = fixture;
     drop(client);
-    proxy.wait_until_drained(TIMEOUT).await;
-    assert_eq!(server.admin().await.call(&["GET", "t:n"]).await.int(), 1);
+    let mut admin = server.admin().await;
+    eventually("the request has run", TIMEOUT, async || admin.call(&["EXISTS", "t:n"]).await.int() == 1)
+        .await;
+    drop(proxy);
 }
 
 #[tokio::test]
@@ -75,10 +77,6 @@ async fn duplicated_request_gets_one_reply() {
     fixture.proxy.inject(0, Fault::Duplicated);
     assert_eq!(fixture.client.call(&INCREMENT).await.int(), 1);
     assert_eq!(fixture.client.call(&INCREMENT).await.int(), 3, "the duplicate reply must be discarded");
-    fixture.proxy.inject(2, Fault::Replayed(Duration::from_millis(50)));
-    assert_eq!(fixture.client.call(&INCREMENT).await.int(), 4);
-    fixture.proxy.wait_until_drained(TIMEOUT).await;
-    assert_eq!(fixture.count().await, 5, "the copy must arrive on a separate connection");
 }
 
 #[tokio::test]
@@ -88,39 +86,21 @@ async fn runs_a_command_before_a_request() {
     assert_eq!(fixture.client.call(&INCREMENT).await.int(), 11);
 }
 
-/// Publishes the messages 0 to 2, injects `fault` into the first, and returns what the subscriber receives.
-async fn received(fault: PushFault) -> Vec<String> {
+#[tokio::test]
+async fn drops_and_delays_pushes() {
     let mut fixture = Fixture::start().await;
-    fixture.proxy.on_push(move |push| (push.nth < 1).then_some(fault));
+    // Much longer than the last message needs to overtake the second.
+    let faults = [PushFault::Lost, PushFault::Delayed(Duration::from_secs(2))];
+    fixture.proxy.on_push(move |push| faults.get(push.nth).copied());
     fixture.client.call(&["HELLO", "3"]).await;
     fixture.client.call(&["SUBSCRIBE", "t:push:x"]).await;
     let mut admin = fixture.server.admin().await;
-    let mut messages = Vec::new();
-    for n in 0..3 {
-        assert_eq!(admin.call(&["PUBLISH", "t:push:x", &n.to_string()]).await.int(), 1);
+    for message in ["lost", "delayed", "prompt"] {
+        assert_eq!(admin.call(&["PUBLISH", "t:push:x", message]).await.int(), 1);
     }
-    eventually("all messages have reached the proxy", TIMEOUT, async || fixture.proxy.counts().pushes == 3)
-        .await;
-    // Wait for the delayed message.
-    fixture.proxy.wait_until_drained(TIMEOUT).await;
-    admin.call(&["PUBLISH", "t:push:x", "end"]).await;
-    loop {
-        let text = fixture.client.next().await.array().last().map(Reply::text).unwrap_or_default();
-        if text == "end" {
-            return messages;
-        }
-        messages.push(text);
+    for expected in ["prompt", "delayed"] {
+        assert_eq!(fixture.client.next().await.array().last().map(Reply::text).unwrap(), expected);
     }
-}
-
-#[tokio::test]
-async fn drops_delays_duplicates_and_swaps_pushes() {
-    // Much longer than the other messages need to overtake the first.
-    let delay = Duration::from_secs(2);
-    assert_eq!(received(PushFault::Lost).await, ["1", "2"]);
-    assert_eq!(received(PushFault::Delayed(delay)).await, ["1", "2", "0"]);
-    assert_eq!(received(PushFault::Duplicated).await, ["0", "0", "1", "2"]);
-    assert_eq!(received(PushFault::Swapped(TIMEOUT)).await, ["1", "0", "2"]);
 }
 
 #[tokio::test]

@@ -74,12 +74,19 @@ impl History {
         Operation { history: self.clone(), process: process.clone(), id, started, share, held: None }
     }
 
+    /// Panics if there is a key in `leftovers`.
+    pub(super) fn check_leftovers(&self, leftovers: Vec<String>) {
+        leftovers.into_iter().for_each(|what| self.note(Event::Leftover { what }));
+        self.check(&[Rule::Leftovers]);
+    }
+
     /// Panics if the history breaks one of the rules. Otherwise returns it.
     pub(super) fn check(&self, rules: &[Rule]) -> leasehold_testkit::History {
+        let (at, mut lines) = (micros(self.world.now()), self.lines.lock().clone());
         for (lock, writes) in self.writes.lock().clone() {
-            self.record(self.world.now(), "", Event::Stored { lock, writes });
+            lines.push(Line { at, op: String::new(), event: Event::Stored { lock, writes } });
         }
-        let history = leasehold_testkit::History::new(self.lines.lock().clone());
+        let history = leasehold_testkit::History::new(lines);
         for rule in rules {
             let violations = rule.check(&history);
             assert!(violations.is_empty(), "{rule}: {:#?}", &violations[..violations.len().min(5)]);

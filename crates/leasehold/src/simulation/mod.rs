@@ -10,24 +10,21 @@ mod random;
 mod scenarios;
 mod world;
 
+use std::ops::Range;
 use std::time::{Duration, Instant};
-
-/// The number of seeds that an ordinary test run covers.
-const DEFAULT_SEEDS: u64 = 16;
 
 fn variable(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} must be a number, but is {text:?}")))
 }
 
-/// Runs `LEASEHOLD_TEST_SEED`, or new seeds for `LEASEHOLD_TEST_MINUTES`, or else the default seeds. If both variables
+/// Runs `LEASEHOLD_TEST_SEED`, or new seeds for `LEASEHOLD_TEST_MINUTES`, or else seed 20. If both variables
 /// are set, the seeds count up from the given one.
 #[test]
 fn replay() {
     let (started, seed) = (Instant::now(), variable("LEASEHOLD_TEST_SEED"));
     let seeds: Box<dyn Iterator<Item = u64>> = match (seed, variable("LEASEHOLD_TEST_MINUTES")) {
-        (Some(seed), None) => Box::new(seed..=seed),
-        (None, None) => Box::new(0..DEFAULT_SEEDS),
+        (seed, None) => Box::new(std::iter::once(seed.unwrap_or(20))),
         (first, Some(minutes)) => {
             let first = first.unwrap_or_else(|| uuid::Uuid::new_v4().as_u64_pair().0 >> 24);
             Box::new((first..).take_while(move |_| started.elapsed().as_secs() / 60 < minutes))
@@ -48,8 +45,41 @@ fn replay() {
 
 #[test]
 fn a_seed_has_the_same_digest_in_every_run() {
-    let digests = || (16..20).map(|seed| random::run(seed).digest).collect::<Vec<_>>();
+    let digests = || (21..24).map(|seed| random::run(seed).digest).collect::<Vec<_>>();
     let first = digests();
     assert_eq!(first, digests());
     assert!(first.windows(2).all(|pair| pair[0] != pair[1]), "{first:?}");
+}
+
+/// Runs four seeds of one severity, which is one for each kind of deployment, or five times as many with `CI_FULL=1`.
+fn run_seeds(seeds: Range<u64>) {
+    let rounds = if variable("CI_FULL") == Some(1) { 5 } else { 1 };
+    for round in 0..rounds {
+        seeds.clone().for_each(|seed| drop(random::run(seed + round * random::PLAN_CYCLE)));
+    }
+}
+
+#[test]
+fn random_faults_preserve_mutual_exclusion() {
+    run_seeds(0..4);
+}
+
+#[test]
+fn fencing_holds_under_random_data_loss() {
+    run_seeds(4..8);
+}
+
+#[test]
+fn no_hold_is_lost_without_a_fault() {
+    run_seeds(8..12);
+}
+
+#[test]
+fn fencing_holds_under_random_clock_steps() {
+    run_seeds(12..16);
+}
+
+#[test]
+fn random_client_faults_preserve_mutual_exclusion() {
+    run_seeds(16..20);
 }

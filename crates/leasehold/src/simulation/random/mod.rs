@@ -14,6 +14,7 @@ use leasehold_testkit::Event;
 use tokio::time::{sleep, timeout};
 
 use self::fleet::{Fleet, Member};
+pub(super) use self::plan::PLAN_CYCLE;
 use self::plan::{Plan, Severity};
 use super::history::History;
 use super::world::{Deployment, Layout, World};
@@ -84,7 +85,7 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         assert!(attempt.as_ref().is_ok_and(|attempt| !attempt.is_busy()), "{name} is blocked: {attempt:?}");
     }
     sleep(IDLE_TIME).await;
-    check_keys(world, &deployment);
+    history.check_leftovers(leftovers(world, &deployment));
     for member in &fleet.members {
         check_idle(world, &deployment, member);
         member.client.close_within(Duration::from_secs(5)).await;
@@ -117,16 +118,20 @@ async fn check_recovered(Member { client, process, .. }: &Member) {
 }
 
 /// Only the records of slots and jobs, and the start time of a quorum's server, may outlast the idle time.
-fn check_keys(world: &World, deployment: &Deployment) {
+fn leftovers(world: &World, deployment: &Deployment) -> Vec<String> {
+    let mut leftovers = Vec::new();
     for primary in deployment.primaries() {
         let entries = world.network().with_server(primary, |server| server.entries().clone()).unwrap();
         for (key, entry) in entries {
             let key = String::from_utf8(key).unwrap();
             let is_job_record = workload::JOBS.iter().any(|job| key.starts_with(&format!("{{{job}}}:")))
                 && entry.expires_at().is_some();
-            assert!(is_job_record || key.ends_with(":born"), "the key {key} is left behind");
+            if !is_job_record && !key.ends_with(":born") {
+                leftovers.push(key);
+            }
         }
     }
+    leftovers
 }
 
 fn check_idle(world: &World, deployment: &Deployment, Member { process, .. }: &Member) {

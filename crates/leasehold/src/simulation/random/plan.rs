@@ -6,6 +6,9 @@ use leasehold_testkit::checkers::Rule;
 
 use crate::simulation::world::Layout;
 
+/// Seeds that differ by a multiple of this have the same kind of deployment and the same severity.
+pub(in crate::simulation) const PLAN_CYCLE: u64 = 32;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Severity {
     None,
@@ -39,7 +42,7 @@ impl Plan {
             2 => Layout::Cluster,
             _ => Layout::Quorum(if rng.bool() { 3 } else { 5 }),
         };
-        let severity = match seed / 4 % 8 {
+        let severity = match seed % PLAN_CYCLE / 4 {
             1 => Severity::DataLoss,
             2 => Severity::None,
             3 => Severity::ClockSteps,

@@ -53,9 +53,9 @@ impl Scene {
         Peer { process, any: client.into(), single: None, history: self.history.clone() }
     }
 
-    #[track_caller]
+    /// Panics if one of `names` has a holder or a waiter.
     pub(super) fn assert_clean(&self, names: &[impl AsRef<str>]) {
-        assert_eq!(self.deployment.leftovers(names), [""; 0], "these keys are left behind");
+        self.history.check_leftovers(self.deployment.leftovers(names));
     }
 }
 

@@ -1,17 +1,48 @@
-//! Servers that are reachable but refuse commands.
+//! Servers of a quorum that are reachable but refuse commands.
 
 use std::time::Duration;
 
-use leasehold::{Error, ErrorKind, Guard, Lock, Outcome};
-use leasehold_testkit::{Fault, eventually, scale_timeout};
+use leasehold::{Error, ErrorKind, Guard, Lock, Outcome, QuorumClient};
+use leasehold_testkit::{Fault, Proxy, Server, eventually, scale_timeout};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::ms;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::servers::{Member, Servers};
 use crate::TIMEOUT;
 
 /// Long enough that no lease expires during a test.
 const LEASE: Duration = Duration::from_secs(60);
+
+/// One server and the proxy through which all clients reach it.
+struct Member {
+    server: Server,
+    proxy: Proxy,
+}
+
+/// Three members, sorted by address as clients sort them. Waiters queue on the first one.
+struct Servers(Vec<Member>);
+
+impl Servers {
+    async fn start() -> Self {
+        let mut members = Vec::new();
+        for _ in 0..3 {
+            let server = Server::dedicated().await;
+            // Otherwise the first acquisition would wait for the settle time.
+            Inspector::on(&server).await.mark_settled().await;
+            members.push(Member { proxy: Proxy::to(&server), server });
+        }
+        members.sort_by_key(|member| member.proxy.address());
+        Self(members)
+    }
+
+    /// Connects a client whose default lease and settle time are `lease`.
+    async fn client(&self, lease: Duration) -> QuorumClient {
+        let client = QuorumClient::builder(self.0.iter().map(|member| member.proxy.url()));
+        let client = client.prefix(self.0[0].server.prefix()).lease(lease).settle(lease);
+        client.retry(ms(10), ms(100), ms(10)).connect().await.unwrap()
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Refusal {
@@ -44,7 +75,7 @@ async fn wait_until_queued_or_refused(lock: &Lock, waiter: &JoinHandle<Result<Gu
 /// Checks that a refusal by one server does not block a hand-over, and that a refusal by a majority is reported.
 async fn check_refusal(refusal: Refusal) {
     for nth in [0, 2] {
-        let servers = Servers::start(3, false).await.unwrap();
+        let servers = Servers::start().await;
         let (a, b) = (servers.client(LEASE).await, servers.client(LEASE).await);
         let (a, contended) = (a.lock("a").unwrap(), b.lock("a").unwrap());
         let held = a.acquire().await.unwrap();
@@ -98,7 +129,7 @@ async fn tolerates_one_server_refusing_logins() {
 /// for that server's vote instead of failing.
 #[tokio::test]
 async fn waits_for_a_late_release_when_another_server_is_out_of_memory() {
-    let servers = Servers::start(3, false).await.unwrap();
+    let servers = Servers::start().await;
     let (a, b) = (servers.client(LEASE).await, servers.client(LEASE).await);
     let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
     let held = a.acquire().await.unwrap();
@@ -117,14 +148,14 @@ async fn waits_for_a_late_release_when_another_server_is_out_of_memory() {
 /// The queue's server grants the lock and then denies every command, starting with the claim.
 #[tokio::test]
 async fn denied_claim_falls_back_to_the_next_server() {
-    let servers = Servers::start(3, false).await.unwrap();
+    let servers = Servers::start().await;
     let lease = Duration::from_secs(6);
     let (a, b) = (servers.client(lease).await, servers.client(lease).await);
     let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
     let held = a.acquire().await.unwrap();
     let waiter = tokio::spawn(async move { b.acquire().await });
     wait_until_queued_or_refused(&a, &waiter).await;
-    let Member { server, proxy, .. } = &servers.0[0];
+    let Member { server, proxy } = &servers.0[0];
     let deny = ["ACL", "SETUSER", server.user(), "-@all"].map(str::to_owned).to_vec();
     let owner = held.owner_id().into_bytes();
     proxy.on_request(move |request| {
@@ -139,7 +170,7 @@ async fn denied_claim_falls_back_to_the_next_server() {
 /// The waiter must poll, every second or two. If it relied on a push, it would recheck only after 30 s.
 #[tokio::test]
 async fn waiter_polls_when_subscribe_is_denied() {
-    let servers = Servers::start(3, false).await.unwrap();
+    let servers = Servers::start().await;
     let Member { server, .. } = &servers.0[0];
     let deny = ["ACL", "SETUSER", server.user(), "-subscribe"];
     assert_eq!(server.admin().await.call(&deny).await.error(), None);
