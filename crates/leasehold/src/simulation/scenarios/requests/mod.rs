@@ -148,14 +148,18 @@ fn fault_f15_each_fault_at_each_position() {
             // The first run loads the scripts.
             run(&mut scene, exchange, &[]).await;
             let mut messages = run(&mut scene, exchange, &[]).await;
-            assert!(messages.len() >= 4, "{exchange:?} has only {messages:?}");
+            let has_push = messages.iter().any(|(_, position)| matches!(position, Position::Push(_)));
+            let has_one_client =
+                [Exchange::Uncontended, Exchange::SameClient, Exchange::KeyDeleted].contains(&exchange);
+            assert!(has_push || has_one_client, "{exchange:?} has only {messages:?}");
             // Every exchange opens its connections in the same way.
             messages.retain(|(_, position)| {
                 exchange == Exchange::Contended || !matches!(position, Position::Plain(_))
             });
             for message in messages {
                 for fault in message.1.faults() {
-                    run(&mut scene, exchange, &[(message, fault)]).await;
+                    let seen = run(&mut scene, exchange, &[(message, fault)]).await;
+                    assert!(seen.contains(&message), "{exchange:?} did not reach {message:?}");
                 }
             }
         });
