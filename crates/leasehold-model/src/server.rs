@@ -44,8 +44,8 @@ impl Server {
         Self { state, scripts, recording: None }
     }
 
-    /// Starts to record the time, the connections and the requests, as a program for [`replay`](crate::compare::replay).
-    /// The server must still be empty.
+    /// Starts to record the time, the connections and the requests, as a program for
+    /// [`replay`](crate::compare::replay). The server must still be empty.
     pub fn start_recording(&mut self) {
         let connections = self.clients().map(Step::Connect);
         self.recording = Some(connections.chain([Step::SetTime(self.state.now)]).collect());

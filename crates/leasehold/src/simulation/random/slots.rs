@@ -47,7 +47,8 @@ impl SlotLog {
     pub(super) fn note_result(&self, slot: &str, result: &Once<(), ()>) {
         let (success, is_durable) = match result {
             Once::Ran(Ran { record: Ok(success), .. }) => (success, true),
-            // With acknowledgement a primary may crash, and only the caller that wrote the record waited for the replica.
+            // With acknowledgement a primary may crash, and only the caller that wrote the record waited for the
+            // replica.
             Once::AlreadyDone(success) => (success, !self.plan.acknowledges),
             Once::Ran(_) | Once::Failed(()) | Once::Busy(_) => return,
         };

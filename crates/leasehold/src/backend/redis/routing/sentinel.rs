@@ -139,6 +139,8 @@ impl Group<'_> {
                             failures = 0;
                             sleep(IDLE_INTERVAL).await;
                         }
+                    } else {
+                        debug!(%sentinel, "cannot subscribe to the Sentinel's events; only polling notices a failover");
                     }
                 });
                 loop {

@@ -79,8 +79,8 @@ impl Network {
         }
     }
 
-    /// Returns the latest time at which a server expires `key`, or zero if none has it. Returns `None` while a server is
-    /// down, because its data may have the key.
+    /// Returns the latest time at which a server expires `key`, or zero if none has it. Returns `None` while a server
+    /// is down, because its data may have the key.
     pub(in crate::simulation) fn latest_expiry(&self, key: &str) -> Option<Duration> {
         self.machines
             .iter()
