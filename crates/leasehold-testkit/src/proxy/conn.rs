@@ -163,7 +163,7 @@ async fn forward_replies(
         match shared.hooks.fault_for_push(conn, &payload) {
             Some(PushFault::Lost) => {}
             Some(PushFault::Delayed(duration)) => {
-                delayed.push(DelayedPush { due: Instant::now() + duration, frame })
+                delayed.push(DelayedPush { due: Instant::now() + duration, frame });
             }
             None => send_to_client(&mut to, &frame).await,
         }

@@ -76,7 +76,9 @@ impl History {
 
     /// Panics if there is a key in `leftovers`.
     pub(super) fn check_leftovers(&self, leftovers: Vec<String>) {
-        leftovers.into_iter().for_each(|what| self.note(Event::Leftover { what }));
+        for what in leftovers {
+            self.note(Event::Leftover { what });
+        }
         self.check(&[Rule::Leftovers]);
     }
 

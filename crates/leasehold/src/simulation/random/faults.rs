@@ -91,7 +91,9 @@ impl Injector<'_> {
                 }
                 2 => {
                     note("power failure, which leaves the connections open");
-                    connections.into_iter().for_each(|id| world.network().make_half_open(id));
+                    for id in connections {
+                        world.network().make_half_open(id);
+                    }
                     fleet.replace(index).await;
                 }
                 3 => {

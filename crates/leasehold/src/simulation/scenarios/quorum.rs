@@ -39,7 +39,7 @@ impl Outage {
                 Self::Partitioned if is_active => network.partitions.push((Host::Server(server), None)),
                 Self::Partitioned => network.partitions.clear(),
                 Self::Slow => {
-                    network.machines[server].request_delay = COMMAND_TIMEOUT * 4 / 3 * is_active.into()
+                    network.machines[server].request_delay = COMMAND_TIMEOUT * 4 / 3 * is_active.into();
                 }
             }
             drop(network);

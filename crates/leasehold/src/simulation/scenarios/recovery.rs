@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
-use super::handle::Kind;
+use super::handle::{Handle, Kind};
 use super::scene::{Scene, ms};
 use crate::simulation::world::{Failover, Layout};
 
@@ -28,7 +28,7 @@ fn clients_that_connect_together_do_not_overload_the_server() {
                 scene.deployment.restart(0, ms(500), true).await;
             }
             let before = scene.world.network().attempts;
-            let served = timeout(LEASE, join_all(locks.iter().map(|lock| lock.acquire()))).await;
+            let served = timeout(LEASE, join_all(locks.iter().map(Handle::acquire))).await;
             let holds: Vec<_> =
                 served.expect("a client was not served").into_iter().map(Result::unwrap).collect();
             sleep(LEASE).await;

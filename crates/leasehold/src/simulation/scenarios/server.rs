@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use leasehold_model::Server;
 use leasehold_testkit::Event;
 use leasehold_testkit::checkers::Rule;
 use tokio::time::sleep;
@@ -34,7 +33,7 @@ enum Effect {
 }
 
 fn check(layout: Layout, effect: Effect, fault: impl AsyncFn(&mut Scene)) {
-    Scene::run(layout, async |mut scene| {
+    Scene::run(layout, async move |mut scene| {
         scene.world.network().latency = 2..=8;
         let builder = scene.deployment.builder().command_timeout(ms(300)).retry(ms(10), ms(100), ms(10));
         let peers = [scene.peer("a", builder.clone()).await, scene.peer("b", builder.clone()).await];
@@ -67,7 +66,7 @@ fn check(layout: Layout, effect: Effect, fault: impl AsyncFn(&mut Scene)) {
 #[test]
 fn fault_f2_restart_loses_recent_writes() {
     check(Layout::Standalone, Effect::TwoHolders, async |scene| {
-        let synced = scene.world.network().with_server(0, |server| Server::snapshot(server));
+        let synced = scene.world.network().with_server(0, |server| server.snapshot());
         sleep(ms(300)).await;
         scene.world.network().kill(0);
         scene.deployment.start_again(0, synced);
@@ -77,14 +76,14 @@ fn fault_f2_restart_loses_recent_writes() {
 #[test]
 fn fault_f3_outage_outlasts_the_leases() {
     check(Layout::Standalone, Effect::HoldsLost, async |scene| {
-        scene.deployment.restart(0, OUTAGE, true).await
+        scene.deployment.restart(0, OUTAGE, true).await;
     });
 }
 
 #[test]
 fn fault_f5_failover_loses_recent_writes() {
     check(Layout::Sentinel, Effect::TwoHolders, async |scene| {
-        scene.deployment.fail_over(0, Failover::Isolation).await
+        scene.deployment.fail_over(0, Failover::Isolation).await;
     });
 }
 
@@ -125,7 +124,7 @@ async fn step_clock(scene: &Scene, offsets: &[i64]) {
 #[test]
 fn fault_f29_clock_steps_forward() {
     check(Layout::Standalone, Effect::TwoHolders, async |scene| {
-        step_clock(scene, &[1_000, 2_000, 60_000]).await
+        step_clock(scene, &[1_000, 2_000, 60_000]).await;
     });
 }
 
@@ -133,7 +132,7 @@ fn fault_f29_clock_steps_forward() {
 #[test]
 fn fault_f29_clock_steps_back() {
     check(Layout::Standalone, Effect::ShortHoldsLost, async |scene| {
-        step_clock(scene, &[-1_000, -5_000]).await
+        step_clock(scene, &[-1_000, -5_000]).await;
     });
 }
 

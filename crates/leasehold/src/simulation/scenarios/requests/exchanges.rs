@@ -89,7 +89,7 @@ impl Exchange {
                 join!(biased; hold(0, Kind::Lock, 0, &[60, 10]), hold(1, Kind::Lock, 30, &[60, 10]));
             }
             Self::SameClient => {
-                _ = join!(biased; hold(0, Kind::Lock, 0, &[60]), hold(0, Kind::Lock, 30, &[10]))
+                _ = join!(biased; hold(0, Kind::Lock, 0, &[60]), hold(0, Kind::Lock, 30, &[10]));
             }
             Self::Cancelled => {
                 let waiter = async {

@@ -81,7 +81,8 @@ fn intercept(
     let (faults, seen) = (faults.to_vec(), seen.clone());
     let next = move |position: fn(usize) -> Position| {
         let mut seen = seen.lock();
-        let message = (0..).map(|nth| (index, position(nth))).find(|message| !seen.contains(message))?;
+        let message =
+            (0..=seen.len()).map(|nth| (index, position(nth))).find(|message| !seen.contains(message))?;
         seen.push(message);
         faults.iter().find(|(target, _)| *target == message).map(|(_, fault)| *fault)
     };
