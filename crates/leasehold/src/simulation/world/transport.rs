@@ -7,7 +7,7 @@
 //! - A command that times out before it is written is discarded, and one that is queued after the end never completes.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use fred::bytes::Bytes;
@@ -52,7 +52,9 @@ impl SimulatedDialer {
             }
         }
         let (outbound, queue) = mpsc::unbounded_channel();
-        let (messages, invalidations) = (broadcast::Sender::new(4_096), broadcast::Sender::new(4_096));
+        // Most connections receive no push message, and do not need these large buffers.
+        let messages: LazyLock<_> = LazyLock::new(|| broadcast::Sender::new(4_096));
+        let invalidations: LazyLock<_> = LazyLock::new(|| broadcast::Sender::new(4_096));
         let transport =
             Arc::new(SimulatedTransport { outbound, messages, invalidations, server, tap: self.tap.clone() });
         let (end, ended) = oneshot::channel();
@@ -106,8 +108,8 @@ struct Outbound {
 
 struct SimulatedTransport {
     outbound: mpsc::UnboundedSender<Outbound>,
-    messages: broadcast::Sender<Message>,
-    invalidations: broadcast::Sender<Invalidation>,
+    messages: LazyLock<broadcast::Sender<Message>>,
+    invalidations: LazyLock<broadcast::Sender<Invalidation>>,
     server: Server,
     tap: Option<Arc<Mutex<Tap>>>,
 }
