@@ -1,6 +1,5 @@
 //! A job keeps its lock whatever its runtime does, and however slow the server is.
 
-mod barrier_outage;
 mod blocked_runtime;
 mod connections;
 mod exit;

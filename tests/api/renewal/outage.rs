@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use leasehold::{ErrorKind, Guard, HoldState, LostReason, Outcome};
-use leasehold_testkit::{Direction, Relay, Server, eventually};
+use leasehold_testkit::{Relay, Server, eventually};
 use leasehold_tests::log::Log;
 use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms, redis_only};
 use tokio::task::JoinHandle;
@@ -92,46 +92,6 @@ async fn unreachable_server_is_reported_as_at_risk_then_lost() {
     );
     log.wait_for_count("lock lost", 1).await;
     assert_eq!(log.containing("at risk").len(), 1, "warned once");
-}
-
-/// The holder's connections are either cut, or stay open and deliver nothing.
-#[tokio::test]
-async fn isolated_holder_sees_the_loss_before_another_client_acquires() {
-    redis_only!("injects network faults");
-    let server = Server::dedicated().await;
-    for disconnect in [true, false] {
-        let relay = Relay::to(&server);
-        let isolated = builder_via(&relay, &server).connect().await.unwrap();
-        let other = client(&server).await;
-        let guard = acquire_free(&isolated.lock("a").unwrap().renewed(LONG_LEASE).unwrap()).await;
-        let first = guard.token();
-        let held = guard.held();
-        let loss = tokio::spawn(async move {
-            let reason = loss_reason(&guard).await;
-            (Instant::now(), reason)
-        });
-        let next = tokio::spawn(async move {
-            let guard = other.lock("a").unwrap().acquire().await.unwrap();
-            (Instant::now(), held.is_held(), guard)
-        });
-        if disconnect {
-            relay.refuse();
-            relay.cut();
-        } else {
-            relay.pause(Direction::Both);
-        }
-        let (lost_at, reason) = loss.await.unwrap();
-        let (acquired_at, still_held, guard) = next.await.unwrap();
-        assert_eq!(reason, LostReason::Unreachable);
-        assert!(!still_held, "two holders");
-        assert!(
-            lost_at < acquired_at,
-            "the loss was reported {:?} too late",
-            lost_at.duration_since(acquired_at)
-        );
-        assert!(guard.token() > first);
-        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    }
 }
 
 /// The server is paused with its connections open.

@@ -1,4 +1,4 @@
-//! Races between a release and a waiter.
+//! Races between the end of a hold and a waiter.
 
 use std::time::Duration;
 
@@ -6,7 +6,8 @@ use tokio::time::{Instant, sleep};
 
 use super::handle::Kind;
 use super::scene::{Scene, ms};
-use crate::simulation::world::{Layout, PushFault};
+use crate::LostReason;
+use crate::simulation::world::{Layout, PushFault, RequestFault};
 
 const LEASE: Duration = Duration::from_secs(30);
 
@@ -57,6 +58,28 @@ fn a_late_push_does_not_extend_a_grant() {
             assert_eq!(next.guard.remaining() < ms(5_000), delay <= 1_000, "a delay of {delay} ms");
             next.operation.work_for(LEASE).await;
             assert!(next.guard.is_held());
+        });
+    }
+}
+
+/// The holder's connections are either reset, or stay open and deliver nothing.
+#[test]
+fn isolated_holder_sees_the_loss_before_another_client_acquires() {
+    for resets in [true, false] {
+        Scene::run(Layout::Standalone, async |scene| {
+            let isolated = scene.peer("isolated", scene.deployment.builder()).await;
+            let other = scene.peer("other", scene.deployment.builder()).await.handle("a", Kind::Lock, LEASE);
+            let hold = isolated.handle("a", Kind::Lock, LEASE).acquire().await.unwrap();
+            if resets {
+                scene.world.network().on_request(isolated.process.host, |_| Some(RequestFault::Lost));
+            } else {
+                scene.world.network().partitions.push((isolated.process.host, None));
+            }
+            let loss = async { (hold.guard.lost().await, Instant::now()) };
+            let next = async { (other.acquire().await.unwrap(), Instant::now()) };
+            let ((reason, lost_at), (next, acquired_at)) = tokio::join!(biased; loss, next);
+            assert_eq!(reason, LostReason::Unreachable);
+            assert!(lost_at < acquired_at && next.guard.token() > hold.guard.token());
         });
     }
 }

@@ -3,8 +3,10 @@
 mod hand_over;
 mod handle;
 mod load;
+mod missed_release;
 mod quorum;
 mod recovery;
 mod requests;
 mod scene;
 mod server;
+mod slow_link;
