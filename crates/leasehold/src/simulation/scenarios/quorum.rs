@@ -11,6 +11,7 @@ use super::handle::Kind;
 use super::load::{Load, PROGRESS_LIMIT};
 use super::scene::{Peer, Scene, ms};
 use crate::base::clock::micros;
+use crate::simulation::is_full_run;
 use crate::simulation::world::{Host, Layout};
 
 const LEASE: Duration = Duration::from_secs(2);
@@ -113,8 +114,9 @@ async fn survive(scene: Scene, count: usize, outage: Outage) {
     scene.assert_clean(&["idle"]);
 }
 
+/// Uses three servers, and with `CI_FULL=1` also five.
 fn check(outage: Outage) {
-    for count in [3, 5] {
+    for count in std::iter::once(3).chain(is_full_run().then_some(5)) {
         Scene::run(Layout::Quorum(count), async |scene| survive(scene, count, outage).await);
     }
 }

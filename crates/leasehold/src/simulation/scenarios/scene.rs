@@ -2,10 +2,15 @@
 
 use std::time::Duration;
 
+use tokio::time::timeout;
+
 use super::handle::{Handle, Kind};
 use crate::simulation::history::History;
 use crate::simulation::world::{Deployment, Layout, Process, World};
 use crate::{AnyClient, Client, ClientBuilder, Error, ErrorKind, QuorumClient};
+
+/// More simulated time than any scenario takes.
+const TIME_LIMIT: Duration = Duration::from_secs(12 * 3_600);
 
 pub(super) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -30,7 +35,8 @@ impl Scene {
     pub(super) fn run(layout: Layout, test: impl AsyncFn(Self)) {
         World::run(0, async |world| {
             let (deployment, history) = (Deployment::start(&world, layout), History::new(&world));
-            Box::pin(test(Self { world, deployment, history })).await;
+            let test = Box::pin(test(Self { world, deployment, history }));
+            timeout(TIME_LIMIT, test).await.expect("the scenario hangs");
         });
     }
 

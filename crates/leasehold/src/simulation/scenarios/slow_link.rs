@@ -114,11 +114,11 @@ fn a_distant_waiter_gets_enough_time_to_claim_its_grant() {
             assert!(next.guard.is_held());
         };
         let watch = async {
-            loop {
+            for _ in 0..5_000 {
                 assert!(scene.deployment.leftovers(&["a"]).contains(&"a".to_owned()), "the grant expired");
                 sleep(ms(20)).await;
             }
         };
-        tokio::select! { biased; () = hand_over => {}, () = watch => {} }
+        tokio::select! { biased; () = hand_over => {}, () = watch => panic!("the waiter is not served") }
     });
 }
