@@ -112,7 +112,7 @@ impl Operation {
         self.history.record(self.history.world.now(), &self.id, event);
     }
 
-    /// Returns the true time until which the client relies on the hold, and checks that a server keeps it that long.
+    /// Returns the hold's deadline in simulated time, and checks that its key does not expire earlier.
     fn until(&self, held: &Held) -> u64 {
         let (History { world, has_lost_data, .. }, remaining) = (&self.history, held.remaining());
         let until = world.now() + self.process.true_duration(remaining);

@@ -13,6 +13,10 @@ mod world;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
 fn variable(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} must be a number, but is {text:?}")))
@@ -47,8 +51,9 @@ fn replay() {
     );
 }
 
+/// These seeds use Sentinel and a cluster.
 #[test]
-fn a_seed_has_the_same_digest_in_every_run() {
+fn repeating_a_seed_gives_the_same_digest() {
     let digests = || (21..23).map(|seed| random::run(seed).digest).collect::<Vec<_>>();
     let first = digests();
     assert_eq!(first, digests());
@@ -63,6 +68,7 @@ fn run_seeds(seeds: Range<u64>) {
     }
 }
 
+/// Every random run also checks that no slot runs again after its success.
 #[test]
 fn random_faults_preserve_mutual_exclusion() {
     run_seeds(0..4);

@@ -19,6 +19,7 @@ use tokio::join;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::rig::{COMMAND_TIMEOUT, Rig, Waiter, ends_within, hold, release, shared};
+use super::ms;
 use super::world::Fault::{self, DelayReply, DelayRequest, Fail, Ignore, LoseReply, Pass};
 use super::world::Layout;
 use crate::{ErrorKind, Guard, HoldState, LostReason, Outcome, Phase};
@@ -36,7 +37,3 @@ const RESET: Fault = Fail("connection reset");
 const LOADING: Fault = Fail("LOADING");
 /// A permanent failure.
 const DENIED: Fault = Fail("NOPERM");
-
-const fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}

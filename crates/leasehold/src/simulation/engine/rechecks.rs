@@ -11,7 +11,7 @@ const ONE_RECHECK: Duration = ms(4_000);
 
 #[test]
 fn polling_uses_the_shortest_claim_time() {
-    // Returns the number of rechecks in a second, and the longest interval that the server is told to expect.
+    // Returns the number of rechecks in a second, and the longest recheck interval that the client announces.
     let observe = async |rig: Rig| {
         let (_holder, mut waiters) = (rig.holder(LEASE).await, Vec::new());
         for factor in [2, 1, 3] {

@@ -64,12 +64,12 @@ impl Rig {
         (process, client)
     }
 
-    /// Has another client acquire `a`. A waiter rechecks after about one `lease`.
+    /// Acquires `a` with another client. A waiter rechecks after about one `lease`.
     pub(super) async fn holder(&self, lease: Duration) -> Guard {
         hold(&self.other().await.1.lock("a").unwrap().renewed(lease).unwrap()).await
     }
 
-    /// Has another client acquire `a`, and kills it.
+    /// Acquires `a` with another client, and kills that client.
     pub(super) async fn dead_holder(&self, lease: Duration) {
         let (process, client) = self.other().await;
         let _guard = hold(&client.lock("a").unwrap().renewed(lease).unwrap()).await;

@@ -5,8 +5,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::handle::Kind;
-use super::scene::{Scene, ms};
+use super::scene::Scene;
 use crate::LostReason;
+use crate::simulation::ms;
 use crate::simulation::world::{Layout, PushFault, RequestFault};
 
 const LEASE: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! Tasks that keep locks in every phase of a hold's life cycle, so that one fault meets all of them.
+//! Tasks that keep locks in every phase of a hold's life cycle, so that one fault affects every phase.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +10,9 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::handle::{Handle, Kind};
-use super::scene::{Peer, ms};
+use super::scene::Peer;
 use crate::simulation::history::Share;
+use crate::simulation::ms;
 use crate::{CancellationToken, Error};
 
 /// The time in which every task must get its turn while no fault is active.

@@ -1,11 +1,12 @@
-//! A barrier party or a latch waiter is released, but an outage keeps that from its client.
+//! A barrier party or a latch waiter is released, but its client misses the release because of an outage.
 
 use std::time::Duration;
 
 use tokio::join;
 use tokio::time::{sleep, timeout};
 
-use super::scene::{Peer, Scene, ms};
+use super::scene::{Peer, Scene};
+use crate::simulation::ms;
 use crate::simulation::world::{Layout, PushFault, RequestFault};
 use crate::{Error, ErrorKind};
 

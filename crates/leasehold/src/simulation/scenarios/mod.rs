@@ -1,5 +1,6 @@
 //! Fixed workloads with chosen faults.
 
+mod clock;
 mod hand_over;
 mod handle;
 mod load;

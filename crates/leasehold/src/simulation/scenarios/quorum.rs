@@ -9,9 +9,10 @@ use tokio::time::sleep;
 
 use super::handle::Kind;
 use super::load::{Load, PROGRESS_LIMIT};
-use super::scene::{Peer, Scene, ms};
+use super::scene::{Peer, Scene};
 use crate::base::clock::micros;
 use crate::simulation::is_full_run;
+use crate::simulation::ms;
 use crate::simulation::world::{Host, Layout};
 
 const LEASE: Duration = Duration::from_secs(2);

@@ -6,7 +6,8 @@ use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
 use super::handle::{Handle, Kind};
-use super::scene::{Scene, ms};
+use super::scene::Scene;
+use crate::simulation::ms;
 use crate::simulation::world::{Failover, Layout};
 
 const LEASE: Duration = Duration::from_secs(30);

@@ -12,10 +12,6 @@ use crate::{AnyClient, Client, ClientBuilder, Error, ErrorKind, QuorumClient};
 /// More simulated time than any scenario takes.
 const TIME_LIMIT: Duration = Duration::from_secs(12 * 3_600);
 
-pub(super) const fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
-}
-
 /// Returns the value, or `None` for an error that a lost or late message can cause. Panics at any other error.
 #[track_caller]
 pub(super) fn transient<T>(result: Result<T, Error>) -> Option<T> {

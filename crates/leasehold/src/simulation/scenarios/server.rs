@@ -10,7 +10,8 @@ use tokio::time::sleep;
 
 use super::handle::Kind;
 use super::load::{Load, PROGRESS_LIMIT};
-use super::scene::{Scene, ms, transient};
+use super::scene::{Scene, transient};
+use crate::simulation::ms;
 use crate::simulation::world::{Failover, Layout};
 
 const KINDS: [&[Kind]; 3] =
@@ -22,7 +23,7 @@ const LONG_LEASE: Duration = Duration::from_secs(2);
 /// Longer than most leases.
 const OUTAGE: Duration = ms(1_500);
 
-/// The worst that a fault may do.
+/// The most severe effect that a fault is allowed to have.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Effect {
     /// Holds with the long lease survive.

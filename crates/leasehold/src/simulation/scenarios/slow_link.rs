@@ -6,7 +6,8 @@ use tokio::join;
 use tokio::time::sleep;
 
 use super::handle::Kind;
-use super::scene::{Scene, ms};
+use super::scene::Scene;
+use crate::simulation::ms;
 use crate::simulation::world::{Layout, RequestFault};
 use crate::{ErrorKind, Outcome};
 

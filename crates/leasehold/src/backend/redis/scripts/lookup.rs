@@ -1,4 +1,4 @@
-//! Tells tests which script a request calls.
+//! Identifies the script that a request calls, for tests.
 
 use super::SCRIPTS;
 

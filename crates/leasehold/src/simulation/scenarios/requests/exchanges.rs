@@ -8,8 +8,9 @@ use tokio::join;
 use tokio::time::{sleep, timeout};
 
 use crate::simulation::history::Share;
+use crate::simulation::ms;
 use crate::simulation::scenarios::handle::{Handle, Kind};
-use crate::simulation::scenarios::scene::{Peer, Scene, ms, transient};
+use crate::simulation::scenarios::scene::{Peer, Scene, transient};
 
 pub(super) const LEASE: Duration = Duration::from_secs(30);
 

@@ -11,8 +11,9 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use self::exchanges::{Exchange, LEASE};
-use super::scene::{Peer, Scene, ms};
+use super::scene::{Peer, Scene};
 use crate::simulation::history::History;
+use crate::simulation::ms;
 use crate::simulation::world::{Layout, PushFault, RequestFault};
 
 const COMMAND_TIMEOUT: u64 = 200;

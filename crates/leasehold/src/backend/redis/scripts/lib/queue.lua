@@ -81,10 +81,11 @@ end
 --   stored      {ticket, entry}: what the server has for this owner. Each is false if it is missing.
 --   will_serve  whether nothing is held, so that this script goes on to serve the queue
 --   gone        nil, or waiters to remove after the first write
+--   min_ticket  nil, or the lowest value for a new ticket
 --
 -- If the script may hand over or the caller is already queued, the first write is PEXPIRE, which a full server accepts.
 -- Otherwise it is ZADD, which a full server rejects.
-local function enqueue(ctx, request, share, stored, will_serve, gone)
+local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket)
   local extend_first = will_serve or stored.ticket
   if extend_first then
     extend_expiry(ctx.queue, request.side_key_ttl)
@@ -95,7 +96,7 @@ local function enqueue(ctx, request, share, stored, will_serve, gone)
   local ticket = request.ticket or stored.ticket
   if not ticket then
     local last = redis.call('ZRANGE', ctx.queue, -1, -1, 'WITHSCORES')[2]
-    ticket = format_int(math.max((tonumber(last) or 0) + 1, ctx.now))
+    ticket = format_int(math.max((tonumber(last) or 0) + 1, ctx.now, min_ticket or 0))
   end
   -- A barrier waiter may have been moved behind a departing party, and stays there. Any other waiter returns to its
   -- ticket, in case a late request queued it again with a new one.

@@ -75,8 +75,10 @@ end
 local capacity = effective_capacity(ctx, record, requested_capacity)
 local queued = redis.call('ZCARD', queue)
 -- A waiter that is older than this latch waited for an earlier latch of the same name, which has opened. The age of a
--- waiter without a ticket is reduced by a tenth, because the client's clock may run faster.
-local arrived = request.ticket and tonumber(request.ticket) or unanswered_for and now - unanswered_for * 900
+-- waiter without a ticket is reduced by a tenth, because the client's clock may run faster. That age is unusable if the
+-- server's clock has been stepped back to before the latch was closed.
+local estimated_arrival = unanswered_for and now >= record.born and now - unanswered_for * 900
+local arrived = request.ticket and tonumber(request.ticket) or estimated_arrival
 local latch_opened = kind == 'l' and arrived and arrived < record.born
 if latch_opened or (queued == 0 and record.used + share <= capacity and kind ~= 'b') then
   if share > 0 then
@@ -124,7 +126,9 @@ if full then
   return {'full', now, 0, grants, describe_blocker(holds_if_few(ctx, record, 16))}
 end
 local stored = {ticket = queued_ticket, entry = entry}
-local ticket = enqueue(ctx, request, format_int(share) .. '/' .. requested_capacity, stored, will_serve, gone)
+local requested = format_int(share) .. '/' .. requested_capacity
+-- A new ticket is never older than the latch, even if the server's clock has been stepped back.
+local ticket = enqueue(ctx, request, requested, stored, will_serve, gone, record.born)
 
 local outcome = serve_queue(ctx, record, request.waits and owner)
 local holds = holds_if_few(ctx, record, 16)
