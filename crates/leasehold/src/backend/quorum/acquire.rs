@@ -159,7 +159,10 @@ pub(super) async fn claim(
     }
     let leader = quorum.owners.get(owner).leader;
     let member = &quorum.members[leader];
-    let backend = member.backend().ok_or_else(BackendError::unsupported)?;
+    // A server that the client has never reached has granted nothing. Another server has reported the owner's vote.
+    let Some(backend) = member.backend() else {
+        return Ok(Reply::new(ServerTime::default(), Ownership::NotHeld(Found::Absent)));
+    };
     let (mut votes, vote) =
         (Votes::default(), quorum.vote_request(request.keys, owner, request.lease, request.holder_info));
     let voters = quorum.voters(owner);

@@ -30,11 +30,19 @@ struct Fixture {
 
 impl Fixture {
     async fn new() -> Self {
+        Self::connect(Self::start_servers().await).await
+    }
+
+    async fn start_servers() -> Vec<TestServer> {
         let mut servers = Vec::new();
         for _ in 0..3 {
             servers.push(TestServer::dedicated().await);
         }
         servers.sort_by_key(|server| server.address().to_owned());
+        servers
+    }
+
+    async fn connect(servers: Vec<TestServer>) -> Self {
         let (client, prefix) = (Uuid::new_v4(), servers[0].prefix());
         let endpoints = servers.iter().map(|server| Endpoint::from_url(&server.url()).unwrap()).collect();
         let (config, pushes) = (NodeConfig::default(), PushHandler::default());
@@ -262,4 +270,21 @@ async fn waiter_leaves_a_server_that_lost_the_record_free() {
     let waits = fixture.acquire(fixture.owner(2), Mode::Wait(None)).await;
     assert!(matches!(waits, Ok(AcquireReply::Queued { .. })), "{waits:?}");
     assert_eq!(first.call(&["EXISTS", key]).await.int(), 0);
+}
+
+/// The reply to another owner's release can report a vote as a grant, while the owner's leader is still the first server.
+#[tokio::test]
+async fn claim_finds_no_hold_on_a_leader_that_was_never_reached() {
+    let servers = Fixture::start_servers().await;
+    servers[0].kill().await;
+    let fixture = Fixture::connect(servers).await;
+    let claim = Claim {
+        keys: &fixture.keys,
+        owner: fixture.owner(1),
+        lease: LEASE,
+        fixed: false,
+        holder_info: "wtest",
+    };
+    let claimed = fixture.quorum.claim(claim, TIMEOUT.into()).await.unwrap();
+    assert!(matches!(claimed.body, Ownership::NotHeld(_)), "{claimed:?}");
 }
