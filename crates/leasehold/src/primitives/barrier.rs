@@ -9,6 +9,9 @@ use crate::types::{Error, Refused};
 /// A distributed barrier, which releases all parties together once they have all reached it. It can then be reused.
 /// Created by [`Client::barrier`](crate::Client::barrier). Cheap to clone.
 ///
+/// A barrier does not wait for replicas. If a failover loses the release of a group, a party that has already left
+/// counts once more, so the next group passes with too few parties.
+///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {

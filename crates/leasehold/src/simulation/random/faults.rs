@@ -165,7 +165,8 @@ impl Injector<'_> {
         let loses_data = !self.plan.keeps_data();
         let groups: [(bool, &[ServerFault]); 9] = [
             (true, &[Freeze, Partition, Restart, FlushScripts, CostlyHandshakes, Full]),
-            (layout == Layout::Standalone, &[StepClockBack]),
+            // A lost counter restarts from the clock, so together the two faults make tokens fall.
+            (layout == Layout::Standalone && !loses_data, &[StepClockBack]),
             (has_replicas, &[Failover(self::Failover::Planned)]),
             (layout == Layout::Sentinel, &[Failover(self::Failover::ByHand)]),
             (

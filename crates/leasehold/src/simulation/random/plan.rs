@@ -63,6 +63,12 @@ impl Plan {
         matches!(self.severity, Severity::None | Severity::Clients | Severity::WithinAssumptions)
     }
 
+    /// Returns `true` if no fault loses a write. Clients wait for the replica only where a hold depends on it, so a
+    /// failover can lose the changes of a latch or barrier.
+    pub(super) fn keeps_every_write(self) -> bool {
+        self.keeps_data() && !self.acknowledges
+    }
+
     /// Returns how long an acquisition may take once no fault is active.
     pub(super) fn progress_limit(self) -> Duration {
         // After faults, the queue can begin with frozen waiters, which cause a delay of up to 65 s.

@@ -296,9 +296,7 @@ impl Worker {
         tolerate(latch.try_close(2).await)?.ok()?;
         let wait = async {
             tolerate(latch.wait().await)?;
-            // A latch is not acknowledged, so a failover can open it.
-            let may_open =
-                !shared.plan.keeps_data() || shared.plan.acknowledges || shared.world.now() >= expires;
+            let may_open = !shared.plan.keeps_every_write() || shared.world.now() >= expires;
             assert!(counted.load(Relaxed) >= 2 || may_open, "{} opened too early", latch.name());
             Some(())
         };
@@ -319,7 +317,8 @@ impl Worker {
         tolerate(client.barrier("barrier", 2).unwrap().wait_timeout(self.millis_up_to(3_000)).await)?.ok()?;
         let passes = self.shared.barrier_passes.fetch_add(1, Relaxed) + 1;
         assert!(
-            passes <= self.shared.barrier_arrivals.load(Relaxed) / 2 * 2,
+            passes <= self.shared.barrier_arrivals.load(Relaxed) / 2 * 2
+                || !self.shared.plan.keeps_every_write(),
             "a party passed the barrier alone"
         );
         Some(())
