@@ -51,10 +51,10 @@ fn replay() {
     );
 }
 
-/// These seeds use Sentinel and a cluster.
+/// These seeds use Sentinel, a cluster and a quorum.
 #[test]
 fn repeating_a_seed_gives_the_same_digest() {
-    let digests = || (21..23).map(|seed| random::run(seed).digest).collect::<Vec<_>>();
+    let digests = || (21..24).map(|seed| random::run(seed).digest).collect::<Vec<_>>();
     let first = digests();
     assert_eq!(first, digests());
     assert!(first.windows(2).all(|pair| pair[0] != pair[1]), "{first:?}");

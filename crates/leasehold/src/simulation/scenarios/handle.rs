@@ -32,6 +32,12 @@ pub(super) struct Hold {
     pub(super) guard: Guard,
 }
 
+impl Peer {
+    pub(super) fn handle(&self, name: &str, kind: Kind, lease: Duration) -> Handle {
+        Handle { peer: self.clone(), name: name.to_owned(), kind, lease }
+    }
+}
+
 impl Handle {
     /// Returns `None` if the primitive is still busy after `limit`.
     pub(super) async fn acquire_within(&self, limit: Duration) -> Result<Option<Hold>, Error> {

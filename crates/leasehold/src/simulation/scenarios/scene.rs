@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::handle::{Handle, Kind};
 use crate::simulation::history::History;
 use crate::simulation::world::{Deployment, Layout, Process, World};
 use crate::{AnyClient, Client, ClientBuilder, Error, ErrorKind, QuorumClient};
@@ -74,9 +73,5 @@ pub(super) struct Peer {
 impl Peer {
     pub(super) fn client(&self) -> &Client {
         self.single.as_ref().expect("a quorum has only exclusive locks")
-    }
-
-    pub(super) fn handle(&self, name: &str, kind: Kind, lease: Duration) -> Handle {
-        Handle { peer: self.clone(), name: name.to_owned(), kind, lease }
     }
 }

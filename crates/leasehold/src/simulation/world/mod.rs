@@ -38,6 +38,12 @@ impl World {
         let attempt = |trace: &Trace| {
             catch_unwind(AssertUnwindSafe(|| trace.record(|| Self::run_once(seed, trace, &test))))
         };
+        if std::env::var_os("LEASEHOLD_TEST_TRACE").is_some() {
+            let trace = Trace::everything();
+            let result = attempt(&trace);
+            eprintln!("{}", trace.save(seed));
+            return result.unwrap_or_else(|panic| resume_unwind(panic));
+        }
         attempt(&Trace::errors_only()).unwrap_or_else(|panic| {
             let trace = Trace::everything();
             let repeats = attempt(&trace).is_err();

@@ -150,9 +150,8 @@ impl RedisNode {
         if !self.polls(keys) {
             channels.request(keys.hash_tag());
         }
-        let mut status = push.status.subscribe();
         loop {
-            let settled = channels.settled.notified();
+            let (settled, changed) = (channels.settled.notified(), push.status.changed());
             match channels.is_subscribed(keys.hash_tag()) {
                 _ if self.polls(keys) => return Ok(()),
                 Some(true) => return Ok(()),
@@ -166,7 +165,7 @@ impl RedisNode {
             tokio::select! {
                 biased;
                 () = settled => {}
-                _ = status.changed() => {}
+                () = changed => {}
                 () = closed.cancelled() => return Err(BackendError::closed()),
             }
         }

@@ -5,10 +5,11 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::backend::redis::conn::Identity;
+use crate::base::Observable;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PushStatus {
@@ -31,7 +32,7 @@ impl PushStatus {
 
 /// The status of the push connection, and requests to its task. Repeated requests count as one.
 pub(super) struct PushState {
-    pub(super) status: watch::Sender<PushStatus>,
+    pub(super) status: Observable<PushStatus>,
     /// The last use by a waiter, or the end of a tracked hold's lease if that is later.
     needed_until: Mutex<Option<Instant>>,
     /// A waiter has requested the subscription at least once, on any node of this client.
@@ -51,7 +52,7 @@ pub(super) struct PushState {
 impl PushState {
     pub(super) fn new(enabled: bool, was_requested: Arc<AtomicBool>) -> Self {
         Self {
-            status: watch::Sender::new(if enabled { PushStatus::Closed } else { PushStatus::Refused }),
+            status: Observable::new(if enabled { PushStatus::Closed } else { PushStatus::Refused }),
             needed_until: Mutex::default(),
             was_requested,
             uncounted: AtomicBool::new(false),

@@ -184,8 +184,7 @@ impl NodeState {
     /// one attempt.
     pub(super) async fn open_push(&self, is_ready: impl Fn(PushStatus) -> bool) -> Result<()> {
         self.push.note_needed(Duration::ZERO);
-        let mut status = self.push.status.subscribe();
-        let ready = status.wait_for(|status| {
+        let ready = self.push.status.wait_for(|status| {
             if *status == PushStatus::Closed {
                 self.push.open.notify_one();
             }

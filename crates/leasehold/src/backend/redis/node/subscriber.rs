@@ -78,7 +78,7 @@ impl Subscriber<'_> {
         let mut subscription = self.open_on_demand().await;
         let (mut reopened, mut uncounted, mut short_lives) = (false, 0, 0_u32);
         loop {
-            let previous = state.push.status.send_replace(PushStatus::Open);
+            let previous = state.push.status.replace(PushStatus::Open);
             if previous == PushStatus::Refused {
                 info!(server, "the server now allows this client to subscribe");
             }
@@ -100,7 +100,7 @@ impl Subscriber<'_> {
             if let End::Refused(error) = &end {
                 self.note_failure(OpenError::Refused(error.clone()), 0);
             } else {
-                state.push.status.send_replace(PushStatus::Closed);
+                state.push.status.replace(PushStatus::Closed);
             }
             state.tracking.set(None);
             state.channels.clear();
@@ -279,7 +279,7 @@ impl Subscriber<'_> {
     }
 
     fn start_polling(&self, status: PushStatus) {
-        if !self.state.push.status.send_replace(status).polls() {
+        if !self.state.push.status.replace(status).polls() {
             // Existing waiters expect a message, and would sleep through their grant.
             self.handler.notify(Push::Missed);
         }
@@ -353,7 +353,7 @@ impl Subscriber<'_> {
     /// A new waiter records its need before it reads the status, so it either keeps the connection open or finds
     /// it closed.
     fn mark_closed_if_idle(&self) -> bool {
-        self.state.push.status.send_if_modified(|status| {
+        self.state.push.status.update(|status| {
             let idle = self.state.push.idle_time() >= self.state.config.push_idle_timeout;
             if idle {
                 *status = PushStatus::Closed;

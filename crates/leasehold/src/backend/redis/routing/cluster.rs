@@ -104,7 +104,7 @@ async fn reload_in(search: &Mutex<Search>, routes: &Routes, is_routine: bool) ->
 /// Records the new owner of one slot, from a `MOVED` reply. Other slots have probably moved too.
 pub(super) fn note_moved(routes: &Routes, slot: usize, address: Option<&Address>) {
     let owner = address.map(|address| routes.shard(address));
-    routes.map.send_modify(|map| {
+    routes.map.update(|map| {
         if let Map::Single(seed) = map {
             // A server that hides `INFO` is recognised only now.
             seed.opened().inspect(|node| node.mark_cluster());
@@ -232,7 +232,7 @@ fn install(routes: &Routes, from: &Address, ranges: &[SlotRange]) {
     let owners: Vec<Arc<Shard>> =
         ranges.iter().map(|range| routes.shard(&address(&range.nodes[0]))).collect();
     let (mut moved, mut previous) = (Vec::new(), Vec::new());
-    routes.map.send_modify(|map| {
+    routes.map.update(|map| {
         previous = map.primaries();
         let mut slots = match std::mem::replace(map, Map::Unknown(None)) {
             Map::Slots(slots) => slots,

@@ -29,8 +29,8 @@ impl Router {
         let topology = routes.connector.config.topology;
         if topology == Topology::Sentinel {
             router.spawn(reports.clone(), false);
-            let (mut map, mut reports) = (routes.map.subscribe(), reports.subscribe());
-            drop(map.wait_for(|map| !matches!(map, Map::Unknown(None))).await);
+            let mut reports = reports.subscribe();
+            routes.map.wait_for(|map| !matches!(map, Map::Unknown(None))).await;
             drop(timeout(SENTINEL_GRACE, reports.wait_for(|all| all.iter().all(Option::is_some))).await);
         } else if topology == Topology::Cluster {
             cluster::reload(routes, false).await?;
@@ -76,7 +76,7 @@ impl Router {
             let address = route.seeds.first().cloned().unwrap_or_else(|| Address::new(endpoint.address(), 0));
             let seed = Shard::new(address.clone(), Ok(endpoint.clone()));
             routes.shards.lock().insert(address, seed.clone());
-            routes.map.send_replace(Map::Single(seed.clone()));
+            routes.map.replace(Map::Single(seed.clone()));
             routes.node(&seed)?;
         }
         Ok((router, sentinel::Reports::new(vec![None; route.seeds.len()])))
@@ -135,8 +135,7 @@ impl Router {
             return Err(BackendError::closed());
         }
         // A lazy client may not know yet what it is connected to.
-        let mut map = routes.map.subscribe();
-        let known = map.wait_for(|map| !matches!(map, Map::Unknown(None)));
+        let known = routes.map.wait_for(|map| !matches!(map, Map::Unknown(None)));
         drop(timeout(routes.connector.config.connect_timeout, known).await);
         if routes.connector.config.topology == Topology::Auto && !cluster::is_cluster(routes) {
             routes.node(&self.shards()?.swap_remove(0))?.connected().await?;

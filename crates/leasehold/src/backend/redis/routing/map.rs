@@ -5,7 +5,6 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -15,7 +14,7 @@ use crate::backend::redis::codec::cluster;
 use crate::backend::redis::conn::{Address, Endpoint};
 use crate::backend::redis::node::backend::RedisNode;
 use crate::backend::redis::node::connector::Connector;
-use crate::base::{Keys, Moment, panic};
+use crate::base::{Keys, Moment, Observable, panic};
 use crate::types::Topology;
 
 /// The user's function that turns an announced `host:port` into one that this process can reach.
@@ -85,7 +84,7 @@ pub(super) struct Routes {
     /// The user's endpoint. Every node gets its login and TLS settings.
     pub(super) endpoint: Endpoint,
     /// The engine reads this while it has its table locked, so no push may be sent while it is borrowed.
-    pub(super) map: watch::Sender<Map>,
+    pub(super) map: Observable<Map>,
     /// The primaries in the map, and the targets of migrations.
     pub(super) shards: Mutex<BTreeMap<Address, Arc<Shard>>>,
     pub(super) cluster: Mutex<ClusterState>,
@@ -111,7 +110,7 @@ impl Routes {
         Self {
             connector,
             endpoint,
-            map: watch::Sender::new(Map::Unknown(None)),
+            map: Observable::new(Map::Unknown(None)),
             shards: Mutex::default(),
             cluster: Mutex::default(),
             detection: Detection::default(),
@@ -130,7 +129,7 @@ impl Routes {
             Map::Unknown(error) => error.as_ref().is_some_and(|error| !error.is_temporary()),
             map => map.owner(keys).is_some(),
         };
-        let decided = async { drop(self.map.subscribe().wait_for(is_decided).await) };
+        let decided = self.map.wait_for(is_decided);
         let waited = Box::pin(self.closed.run_until_cancelled(timeout(limit, decided))).await;
         waited.map(drop).ok_or_else(BackendError::closed)?;
         let map = self.map.borrow();
@@ -149,10 +148,10 @@ impl Routes {
 
     /// Records why no primary was found, unless one is known.
     pub(super) fn note_failure(&self, error: &BackendError) {
-        self.map.send_if_modified(|map| {
-            let Map::Unknown(last) = map else { return false };
-            *last = Some(error.clone().without_effect());
-            true
+        self.map.update(|map| {
+            if let Map::Unknown(last) = map {
+                *last = Some(error.clone().without_effect());
+            }
         });
     }
 

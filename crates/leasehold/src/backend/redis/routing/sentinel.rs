@@ -297,7 +297,7 @@ impl Group<'_> {
         self.view.lock().follow(report);
         let (old, new) = (routes.map.borrow().primaries().pop(), routes.shard(&report.primary));
         new.sentinel.get_or_init(|| sentinel.clone());
-        routes.map.send_replace(Map::Single(new));
+        routes.map.replace(Map::Single(new));
         if let Some(old) = old {
             info!(from = %old.address, to = %report.primary, epoch = report.epoch, "the Sentinels report a new primary");
             routes.retire(&old);
