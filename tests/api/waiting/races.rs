@@ -51,7 +51,8 @@ async fn releases_racing_with_enqueues_miss_no_wake_up() {
                     stagger(round / 7).await;
                     two.acquire().await.unwrap()
                 };
-                let (released, next) = tokio::join!(releases, enqueues);
+                let race = async { tokio::join!(releases, enqueues) };
+                let (released, next) = within("the race finishes", TIMEOUT, race).await;
                 slowest = slowest.max(start.elapsed());
                 assert!(slowest < MISSED_WAKE_UP, "{round}: a wake-up was missed: {slowest:?}");
                 assert_eq!(released, Outcome::Released, "{round}");
@@ -61,8 +62,7 @@ async fn releases_racing_with_enqueues_miss_no_wake_up() {
             slowest
         });
     }
-    let slowest =
-        within("every race finishes", TIMEOUT * 4, lanes.join_all()).await.into_iter().max().unwrap();
+    let slowest = lanes.join_all().await.into_iter().max().unwrap();
     let calls = inspector.stats().await;
     let pushed = calls.of(if is_cluster() { "spublish" } else { "publish" });
     println!("slowest of 10,000: {slowest:?}; enqueued before the release: {pushed}");
@@ -142,7 +142,8 @@ async fn releases_racing_with_confirms_report_no_false_loss() {
                     stagger(round).await;
                     guard.release().await.unwrap()
                 };
-                let (confirmed, released) = tokio::join!(confirms, releases);
+                let race = async { tokio::join!(confirms, releases) };
+                let (confirmed, released) = within("the race finishes", TIMEOUT, race).await;
                 assert_eq!(released, Outcome::Released, "{round}");
                 if let Err(error) = confirmed {
                     assert_eq!(error.kind(), ErrorKind::Invalid, "{round}: a false loss: {error}");
@@ -151,6 +152,6 @@ async fn releases_racing_with_confirms_report_no_false_loss() {
             }
         });
     }
-    within("every race finishes", TIMEOUT * 2, lanes.join_all()).await;
+    lanes.join_all().await;
     inspector.wait_until_clean(TIMEOUT).await;
 }
