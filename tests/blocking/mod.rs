@@ -357,3 +357,23 @@ fn a_limited_campaign_and_a_new_value_work_without_async() {
     leadership.set_value("ready").unwrap();
     assert_eq!((two.leader().unwrap().unwrap().value(), leadership.value()), ("ready", "ready"));
 }
+
+#[test]
+fn a_numbered_permit_is_listed_and_stopped_without_async() {
+    let store = leasehold::memory::Store::new();
+    let (one, two) =
+        (store.blocking_builder().connect().unwrap(), store.blocking_builder().connect().unwrap());
+    let permit = one.numbered_permits("a", 2).unwrap().acquire().unwrap();
+    let worker = thread::spawn(move || permit.run(|number, held| (number, held.stop_requested())).output);
+    let listed: Vec<_> = two.list(None).map(Result::unwrap).collect();
+    let permits = two.numbered_permits(listed[0].name(), 2).unwrap();
+    assert_eq!(
+        permits.request_stop(&listed[0].holds()[0], "why").unwrap(),
+        leasehold::StopOutcome::Requested
+    );
+    assert_eq!(worker.join().unwrap(), (0, Some("why".to_owned())));
+    assert!(two.inspect("a").unwrap().is_free());
+
+    let guard = one.lock("b").unwrap().fixed(Duration::from_millis(200)).unwrap().acquire().unwrap();
+    assert_eq!(guard.stop_requested(), None, "the wait ends with the hold");
+}

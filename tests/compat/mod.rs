@@ -13,6 +13,7 @@ mod redisson;
 mod shared;
 mod slots;
 mod snapshot;
+mod stop;
 mod timeout;
 
 use leasehold::{Client, Guard};

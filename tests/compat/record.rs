@@ -30,6 +30,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("lock/adopt", "adopt"),
     ("lock/batch", "gather"),
     ("lock/claim", "claim"),
+    ("lock/describe", "describe"),
     ("lock/inspect", "look"),
     ("lock/observe", "observe"),
     ("lock/probe", "probe"),
@@ -37,11 +38,13 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("lock/raise", "raise"),
     ("lock/release", "pass"),
     ("lock/renew", "renew"),
+    ("lock/stop", "stop"),
     ("lock/untrack", "untrack"),
     ("quorum/unvote", "unvote"),
     ("quorum/vote", "vote"),
     ("shared/acquire", "shares/take"),
     ("shared/change", "shares/change"),
+    ("shared/check", "shares/check"),
     ("shared/claim", "shares/claim"),
     ("shared/inspect", "shares/look"),
     ("shared/raise", "shares/raise"),
@@ -134,6 +137,13 @@ async fn run_every_operation(client: &Client) {
     assert_eq!(first.release().await.unwrap(), Outcome::Released);
     renew_raise_and_release(join(waiter).await).await;
     semaphore.resize(2).await.unwrap();
+
+    // A background task checks a shared hold that has lasted for a second.
+    let permit = semaphore.acquire().await.unwrap();
+    let seen = client.inspect("semaphore").await.unwrap();
+    let _ = semaphore.request_stop(&seen.holds()[0], "").await.unwrap();
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    drop(permit);
 
     let both = client.all(["a", "b"]).unwrap().acquire().await.unwrap();
     assert_eq!(both.release().await.unwrap(), Outcome::Released);

@@ -168,7 +168,7 @@ impl Inspector {
         let mut leftovers = Vec::new();
         for key in keys(&mut self.admin).await {
             let unmarked = key.strip_suffix(":value").unwrap_or(&key);
-            if unmarked.ends_with(":fence") || unmarked.ends_with(":waiters") {
+            if [":fence", ":waiters", ":permits"].iter().any(|suffix| unmarked.ends_with(suffix)) {
                 let pttl = self.pttl(&key).await;
                 if pttl == -1 {
                     leftovers.push(format!("{key} without expiry"));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{
     AllAttempt, AllGuard, AllLocks, Attempt, Client, Done, Error, Evicted, Guard, Held, HoldState, Lock,
-    LostReason, Outcome, RwLock, Seen, SeenHold, Semaphore,
+    LostReason, NumberedPermits, Outcome, Permit, RwLock, Seen, SeenHold, Semaphore, StopOutcome,
 };
 
 /// A primitive and the mode in which it is acquired.
@@ -20,12 +20,15 @@ pub enum Kind {
     Permit,
     /// All three permits of a semaphore.
     Permits,
+    /// The only one of a set of numbered permits.
+    Numbered,
     /// A multi-lock of the given name and a second name derived from it.
     All,
 }
 
 /// Every kind.
-pub const KINDS: [Kind; 6] = [Kind::Lock, Kind::Reader, Kind::Writer, Kind::Permit, Kind::Permits, Kind::All];
+pub const KINDS: [Kind; 7] =
+    [Kind::Lock, Kind::Reader, Kind::Writer, Kind::Permit, Kind::Permits, Kind::Numbered, Kind::All];
 
 /// The size of the semaphore.
 pub const PERMITS: u32 = 3;
@@ -49,6 +52,7 @@ impl Kind {
             Self::Writer => Handle::Writer(client.rw_lock(name).expect("invalid name")),
             Self::Permit => Handle::Permits(semaphore(), 1),
             Self::Permits => Handle::Permits(semaphore(), PERMITS),
+            Self::Numbered => Handle::Numbered(client.numbered_permits(name, 1).expect("invalid name")),
             Self::All => Handle::All(client.all([name, &second_name(name)]).expect("invalid names")),
         }
     }
@@ -57,7 +61,7 @@ impl Kind {
     #[must_use]
     pub fn rival(self, client: &Client, name: &str) -> Handle {
         match self {
-            Self::Lock => Self::Lock.handle(client, name),
+            Self::Lock | Self::Numbered => self.handle(client, name),
             Self::Reader => Self::Writer.handle(client, name),
             Self::Writer => Self::Reader.handle(client, name),
             Self::Permit => Self::Permits.handle(client, name),
@@ -76,7 +80,7 @@ impl Kind {
     #[must_use]
     pub fn exclusive(self) -> Self {
         match self {
-            Self::Lock | Self::All => self,
+            Self::Lock | Self::Numbered | Self::All => self,
             Self::Reader | Self::Writer => Self::Writer,
             Self::Permit | Self::Permits => Self::Permits,
         }
@@ -86,7 +90,7 @@ impl Kind {
     #[must_use]
     pub fn share(self) -> (u64, u64) {
         match self {
-            Self::Lock | Self::All => (1, 1),
+            Self::Lock | Self::Numbered | Self::All => (1, 1),
             Self::Reader => (1, 1 << 32),
             Self::Writer => (1 << 32, 1 << 32),
             Self::Permit => (1, PERMITS.into()),
@@ -103,6 +107,7 @@ pub enum Handle {
     Reader(RwLock),
     Writer(RwLock),
     Permits(Semaphore, u32),
+    Numbered(NumberedPermits),
     All(AllLocks),
 }
 
@@ -113,6 +118,7 @@ macro_rules! map_handle {
             Handle::Reader($inner) => Handle::Reader($change),
             Handle::Writer($inner) => Handle::Writer($change),
             Handle::Permits($inner, count) => Handle::Permits($change, count),
+            Handle::Numbered($inner) => Handle::Numbered($change),
             Handle::All($inner) => Handle::All($change),
         }
     };
@@ -128,6 +134,7 @@ impl Handle {
             Self::Lock(lock) => lock.name(),
             Self::Reader(lock) | Self::Writer(lock) => lock.name(),
             Self::Permits(semaphore, _) => semaphore.name(),
+            Self::Numbered(permits) => permits.name(),
             Self::All(all) => all.names().next().expect("the multi-lock is empty"),
         }
     }
@@ -181,6 +188,7 @@ impl Handle {
             Self::Reader(lock) => lock.try_read().await,
             Self::Writer(lock) => lock.try_write().await,
             Self::Permits(semaphore, count) => semaphore.try_acquire_many(*count).await,
+            Self::Numbered(permits) => return Ok(permits.try_acquire().await?.ok().map(Hold::from)),
             Self::All(all) => return Ok(all.try_acquire().await?.acquired().map(Hold::All)),
         };
         Ok(attempt?.acquired().map(Hold::One))
@@ -193,6 +201,7 @@ impl Handle {
             Self::Reader(lock) => lock.read().await,
             Self::Writer(lock) => lock.write().await,
             Self::Permits(semaphore, count) => semaphore.acquire_many(*count).await,
+            Self::Numbered(permits) => return permits.acquire().await.map(Hold::from),
             Self::All(all) => return all.acquire().await.map(Hold::All),
         };
         guard.map(Hold::One)
@@ -205,6 +214,9 @@ impl Handle {
             Self::Reader(lock) => lock.read_within(timeout).await,
             Self::Writer(lock) => lock.write_within(timeout).await,
             Self::Permits(semaphore, count) => semaphore.acquire_many_within(*count, timeout).await,
+            Self::Numbered(permits) => {
+                return Ok(permits.acquire_within(timeout).await?.ok().map(Hold::from));
+            }
             Self::All(all) => {
                 return Ok(match all.acquire_within(timeout).await? {
                     AllAttempt::Acquired(guard) => Some(Hold::All(guard)),
@@ -231,6 +243,7 @@ impl Handle {
             Self::Reader(lock) => lock.run_reading(|_| work).await,
             Self::Writer(lock) => lock.run_writing(|_| work).await,
             Self::Permits(semaphore, count) => semaphore.run_many(*count, |_| work).await,
+            Self::Numbered(permits) => permits.run(|_, _| work).await,
             Self::All(all) => all.run(|_| work).await,
         }
     }
@@ -241,6 +254,7 @@ impl Handle {
             Self::Lock(lock) => return inspect_lock(lock).await,
             Self::Reader(lock) | Self::Writer(lock) => lock.inspect().await,
             Self::Permits(semaphore, _) => semaphore.inspect().await,
+            Self::Numbered(permits) => permits.inspect().await,
             Self::All(all) => {
                 let mut holds = Vec::new();
                 for lock in all.locks() {
@@ -252,12 +266,30 @@ impl Handle {
         shares.expect("inspect failed").holds().to_vec()
     }
 
+    /// Asks an inspected holder to stop. For a multi-lock, `seen` is the hold of its first lock.
+    pub async fn request_stop(&self, seen: &SeenHold, reason: &str) -> Result<StopOutcome, Error> {
+        match self {
+            Self::Lock(lock) => lock.request_stop(&Seen::Held(seen.clone()), reason).await,
+            Self::Reader(lock) | Self::Writer(lock) => lock.request_stop(seen, reason).await,
+            Self::Permits(semaphore, _) => semaphore.request_stop(seen, reason).await,
+            Self::Numbered(permits) => permits.request_stop(seen, reason).await,
+            Self::All(all) => {
+                all.locks()
+                    .next()
+                    .expect("the multi-lock is empty")
+                    .request_stop(&Seen::Held(seen.clone()), reason)
+                    .await
+            }
+        }
+    }
+
     /// Releases an inspected hold by force.
     pub async fn force_release(&self, seen: &SeenHold) -> Result<Evicted, Error> {
         match self {
             Self::Lock(lock) => lock.force_release(&Seen::Held(seen.clone())).await,
             Self::Reader(lock) | Self::Writer(lock) => lock.force_release(seen).await,
             Self::Permits(semaphore, _) => semaphore.force_release(seen).await,
+            Self::Numbered(permits) => permits.force_release(seen).await,
             Self::All(all) => {
                 let mut evicted = Evicted::Changed;
                 for lock in all.locks() {
@@ -283,8 +315,22 @@ pub enum Hold {
     All(AllGuard),
 }
 
+impl From<Permit> for Hold {
+    fn from(permit: Permit) -> Self {
+        Self::One(permit.into_guard())
+    }
+}
+
 #[allow(clippy::missing_errors_doc, reason = "the errors are those of the wrapped method")]
 impl Hold {
+    /// Waits for a request to stop, and returns its reason.
+    pub async fn stop_requested(&self) -> String {
+        match self {
+            Self::One(guard) => guard.stop_requested().await,
+            Self::All(all) => all.stop_requested().await,
+        }
+    }
+
     /// Returns the hold of each lock.
     #[must_use]
     pub fn holds(&self) -> Vec<Held> {

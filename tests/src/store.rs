@@ -36,15 +36,15 @@ impl Store {
         Self(client)
     }
 
-    /// Appends `id` to the lock's list by a read followed by a write.
+    /// Appends `id` to the lock's list by a read followed by a write. Returns whether the store confirmed it.
     ///
     /// The two steps are deliberately not atomic: without the token check, a stale holder would overwrite the
     /// update of its successor.
-    pub async fn append(&self, token: &Token, id: &str, recorder: &Recorder, op: &str) {
+    pub async fn append(&self, token: &Token, id: &str, recorder: &Recorder, op: &str) -> bool {
         let (mark, list) = (format!("mark:{}", token.resource()), list_key(token.resource()));
         let fence = RedisFence::new(self.0.clone(), token.resource()).timeout(TIMEOUT);
         let read = FencedCommand::new("GET").key(&list);
-        let Ok((claim, before)) = fence.claim_and_call(token, mark, read).await else { return };
+        let Ok((claim, before)) = fence.claim_and_call(token, mark, read).await else { return false };
         recorder.record(op, Event::Claimed);
         tokio::task::yield_now().await;
         recorder.record(op, Event::Write { id: id.to_owned() });
@@ -55,6 +55,7 @@ impl Store {
             Err(_) => Some(false),
         };
         recorder.record(op, Event::Wrote { id: id.to_owned(), accepted });
+        accepted == Some(true)
     }
 
     /// Records the final contents of the lists of `locks` in the history.

@@ -13,7 +13,7 @@ pub(crate) const SYNTAX: &str = "ERR syntax error";
 /// Rejects a wrong number of arguments, which Redis does before any other check.
 pub(crate) fn check_arity(name: &str, arguments: &[Bytes]) -> Outcome<()> {
     let allowed = match name {
-        "GET" | "STRLEN" | "INCR" | "TYPE" | "PTTL" | "HGETALL" | "HLEN" | "ZCARD" => 1..=1,
+        "GET" | "STRLEN" | "INCR" | "TYPE" | "PTTL" | "HGETALL" | "HLEN" | "LLEN" | "ZCARD" => 1..=1,
         "LINDEX" | "HGET" | "HEXISTS" | "HSTRLEN" | "ZRANK" | "ZSCORE" | "PUBLISH" | "SPUBLISH" => 2..=2,
         "GETRANGE" => 3..=3,
         "EXISTS" | "DEL" | "UNLINK" => 1..=usize::MAX,
@@ -28,7 +28,7 @@ pub(crate) fn check_arity(name: &str, arguments: &[Bytes]) -> Outcome<()> {
 pub(crate) fn check_arguments(name: &str, arguments: &[Bytes]) -> Outcome<()> {
     match (name, arguments) {
         ("HSET", _) if arguments.len().is_multiple_of(2) => Err(wrong_arguments(name)),
-        ("ZADD", [_, score, _]) => float(score).map(drop),
+        ("ZADD", [_, score, _] | [_, _, score, _]) => float(score).map(drop),
         ("ZRANGE", [_, _, _, options @ ..]) if options.iter().any(|option| upper(option) != "WITHSCORES") => {
             Err(SYNTAX.into())
         }

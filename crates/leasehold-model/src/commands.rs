@@ -24,8 +24,10 @@ pub(crate) fn describe<'a>(name: &str, arguments: &'a [Bytes]) -> Option<(Access
         "EXISTS" => (Access::Read, arguments),
         "DEL" | "UNLINK" => (Access::Write, arguments),
         "MEMORY" => (Access::Read, arguments.get(1..2)?),
-        "GET" | "GETRANGE" | "STRLEN" | "TYPE" | "PTTL" | "LINDEX" | "HGET" | "HMGET" | "HGETALL"
-        | "HEXISTS" | "HLEN" | "HSTRLEN" | "ZCARD" | "ZRANGE" | "ZRANK" | "ZSCORE" => (Access::Read, first),
+        "GET" | "GETRANGE" | "STRLEN" | "TYPE" | "PTTL" | "LINDEX" | "LLEN" | "HGET" | "HMGET"
+        | "HGETALL" | "HEXISTS" | "HLEN" | "HSTRLEN" | "ZCARD" | "ZRANGE" | "ZRANK" | "ZSCORE" => {
+            (Access::Read, first)
+        }
         "PEXPIRE" | "HDEL" | "ZREM" => (Access::Write, first),
         "SET" | "INCR" | "HSET" | "ZADD" => (Access::Grow, first),
         _ => return None,
@@ -52,6 +54,7 @@ pub(crate) fn run(keys: &mut Keyspace, now: i64, name: &str, arguments: &[Bytes]
         ("MEMORY", [_, key, ..]) => keys.get(key).map_or(Reply::Nil, |_| Reply::Int(128)),
         // The model has no lists.
         ("LINDEX", [key, _]) => keys.get(key).map_or(Ok(Reply::Nil), |_| Err(WRONG_TYPE))?,
+        ("LLEN", [key]) => keys.get(key).map_or(Ok(count(0)), |_| Err(WRONG_TYPE))?,
         (_, [key, rest @ ..]) if name.starts_with('H') => on_hash(keys, name, key, rest)?,
         (_, [key, rest @ ..]) if name.starts_with('Z') => on_sorted_set(keys, name, key, rest)?,
         ("SET", [key, value, options @ ..]) => set(keys, now, key, value, options)?,
@@ -182,6 +185,9 @@ fn on_sorted_set(keys: &mut Keyspace, name: &str, key: &[u8], arguments: &[Bytes
                 keys.update(key, Value::SortedSet(kept));
             }
             count(removed)
+        }
+        ("ZADD", [option, rest @ ..]) if rest.len() == 2 && upper(option) == "XX" => {
+            if rank(&rest[1]).is_some() { on_sorted_set(keys, name, key, rest)? } else { count(0) }
         }
         ("ZADD", [score, member]) => {
             let score = float(score)?;

@@ -15,8 +15,8 @@
 //! # Ok(()) }
 //! ```
 //!
-//! Start with the [`guide`]. A [`Client`] creates a [`Lock`], [`RwLock`], [`Semaphore`], [`Latch`], [`Barrier`] or
-//! [`AllLocks`]; a [`QuorumClient`] holds locks on a majority of several servers.
+//! Start with the [`guide`]. A [`Client`] creates a [`Lock`], [`RwLock`], [`Semaphore`], [`NumberedPermits`],
+//! [`Latch`], [`Barrier`] or [`AllLocks`]; a [`QuorumClient`] holds locks on a majority of several servers.
 //!
 //! A lock can be lost. [`Lock::run`] drops its work when that happens, and other code can watch [`Held::lost`]. No
 //! lock on Redis can rule out two overlapping holders in every failure, so send [`Held::token`] with each important
@@ -66,20 +66,23 @@ mod simulation;
 mod types;
 
 pub use base::{HoldState, Kind, LostReason, Outcome, States};
-pub use client::{AnyClient, Client, ClientBuilder, ConnectionInfo, QuorumClient};
+pub use client::{AnyClient, Client, ClientBuilder, ConnectionInfo, FoundKey, Listing, QuorumClient, Scan};
 pub use fred;
 #[doc(no_inline)]
 pub use futures_util::Stream;
-pub use guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard, Held, Leadership, Owner};
+pub use guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard, Held, Leadership, Owner, Permit};
 pub use leasehold_fencing;
 pub use leasehold_fencing::Token;
-pub use primitives::{AllLocks, Barrier, Election, HoldOptions, Latch, Lock, RwLock, Semaphore, Watch};
+pub use primitives::{
+    AllLocks, Barrier, Election, HoldOptions, Latch, Lock, NumberedPermits, RwLock, Semaphore, Watch,
+};
 pub use primitives::{OpenSlot, SlotRun, SlotState, Start};
 pub use tokio_util::sync::CancellationToken;
 pub use types::{
     Ack, Busy, ClientHolder, Credentials, Done, Error, ErrorKind, Evicted, HandOff, Health, Holder, Leader,
     Phase, Refused, Remaining, Seen, SeenForeign, SeenHold, SeenShares, Topology,
 };
+pub use types::{Contents, Inspection, SeenRedisson, SeenWaiter, StopOutcome};
 pub use types::{FailedAttempt, JobStatus, Missed, Once, Ran, Slot, SlotAttempt, Success};
 #[cfg(feature = "schedule")]
 #[cfg_attr(docsrs, doc(cfg(feature = "schedule")))]

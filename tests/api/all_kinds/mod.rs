@@ -1,4 +1,4 @@
-//! Behaviour that locks, read-write locks, semaphores and multi-locks have in common.
+//! Behaviour that locks, read-write locks, semaphores, numbered permits and multi-locks have in common.
 
 mod cancel;
 mod concurrency;
@@ -8,5 +8,6 @@ mod loss;
 mod metrics;
 mod names;
 mod reentry;
+mod stop;
 mod support;
 mod waiting;

@@ -1,14 +1,15 @@
 //! Names that are invalid or in use by another primitive.
 
-use leasehold::{Client, Error, ErrorKind, Guard};
+use leasehold::{Client, Error, ErrorKind, Guard, Permit};
 use leasehold_testkit::{Server, keys};
 use leasehold_tests::client;
 use leasehold_tests::kinds::KINDS;
 
-const PRIMITIVES: [(&str, &str); 5] = [
+const PRIMITIVES: [(&str, &str); 6] = [
     ("lock", "a lock"),
     ("rw_lock", "a read-write lock"),
     ("semaphore", "a semaphore"),
+    ("numbered", "numbered permits"),
     ("latch", "a latch"),
     ("barrier", "a barrier"),
 ];
@@ -22,6 +23,12 @@ async fn use_as(client: &Client, kind: &str, waits: bool) -> Result<Option<Guard
         ("lock", true) => return client.lock("name")?.acquire().await.map(Some),
         ("rw_lock", true) => return client.rw_lock("name")?.write().await.map(Some),
         ("semaphore", true) => return client.semaphore("name", 3)?.acquire().await.map(Some),
+        ("numbered", false) => {
+            return Ok(client.numbered_permits("name", 3)?.try_acquire().await?.ok().map(Permit::into_guard));
+        }
+        ("numbered", true) => {
+            return Ok(Some(client.numbered_permits("name", 3)?.acquire().await?.into_guard()));
+        }
         ("latch", false) => return client.latch("name")?.try_close(1).await.map(|_| None),
         ("latch", true) => return client.latch("name")?.wait().await.map(|()| None),
         _ => return client.barrier("name", 2)?.wait().await.map(|()| None),
@@ -34,7 +41,7 @@ async fn name_in_use_is_rejected_for_other_kinds() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
-    for (held, noun) in &PRIMITIVES[..4] {
+    for (held, noun) in &PRIMITIVES[..5] {
         let guard = use_as(&client, held, false).await.unwrap();
         assert!(guard.is_some() || *held == "latch");
         let before = keys(&mut admin).await;
@@ -64,6 +71,7 @@ async fn every_kind_rejects_empty_and_long_names() {
             client.lock(name).map(drop).unwrap_err(),
             client.rw_lock(name).map(drop).unwrap_err(),
             client.semaphore(name, 1).map(drop).unwrap_err(),
+            client.numbered_permits(name, 1).map(drop).unwrap_err(),
             client.latch(name).map(drop).unwrap_err(),
             client.barrier(name, 2).map(drop).unwrap_err(),
             client.all(["a", name]).map(drop).unwrap_err(),

@@ -95,11 +95,18 @@ async fn owner_reenters_only_its_own_kind() {
         let owner = guard.owner();
         let (lock, rw_lock) = (fixture.one.lock("a").unwrap(), fixture.one.rw_lock("a").unwrap());
         let semaphore = fixture.one.semaphore("a", 3).unwrap();
-        let entered = [lock.acquire_as(&owner), rw_lock.acquire_as(&owner), semaphore.acquire_as(&owner)];
+        let numbered = fixture.one.numbered_permits("a", 1).unwrap();
+        let entered = [
+            lock.acquire_as(&owner),
+            rw_lock.acquire_as(&owner),
+            semaphore.acquire_as(&owner),
+            numbered.acquire_as(&owner),
+        ];
         let own = match fixture.kind {
             Kind::Lock | Kind::All => 0,
             Kind::Reader | Kind::Writer => 1,
             Kind::Permit | Kind::Permits => 2,
+            Kind::Numbered => 3,
         };
         for (n, entered) in entered.into_iter().enumerate() {
             match entered {

@@ -3,6 +3,7 @@
 mod any_client;
 mod force;
 mod late_vote;
+mod managing;
 mod order;
 mod outages;
 mod repair;

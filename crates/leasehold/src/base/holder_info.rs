@@ -30,5 +30,15 @@ pub(crate) fn parse(text: &str) -> (Option<u32>, Option<&str>, Option<&str>) {
     (process.parse().ok(), (!host.is_empty()).then_some(host), (!label.is_empty()).then_some(label))
 }
 
+/// Returns the label, process and host for a message, or else the owner ID.
+pub(crate) fn describe(text: &str, owner: &str) -> String {
+    match parse(text) {
+        (Some(process), Some(host), Some(label)) => format!("{label} (process {process} on {host})"),
+        (Some(process), Some(host), None) => format!("process {process} on {host}"),
+        (.., Some(label)) => label.to_owned(),
+        _ => format!("owner {owner}"),
+    }
+}
+
 #[cfg(test)]
 mod tests;

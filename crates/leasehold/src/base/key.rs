@@ -24,10 +24,13 @@ pub enum Kind {
     Latch,
     /// A barrier.
     Barrier,
+    /// A set of numbered permits.
+    NumberedPermits,
 }
 
 impl Kind {
-    const ALL: [Self; 5] = [Self::Lock, Self::RwLock, Self::Semaphore, Self::Latch, Self::Barrier];
+    const ALL: [Self; 6] =
+        [Self::Lock, Self::RwLock, Self::Semaphore, Self::Latch, Self::Barrier, Self::NumberedPermits];
 
     /// Returns the letter that identifies this kind in the scripts.
     pub(crate) fn letter(self) -> &'static str {
@@ -37,6 +40,7 @@ impl Kind {
             Self::Semaphore => "s",
             Self::Latch => "l",
             Self::Barrier => "b",
+            Self::NumberedPermits => "n",
         }
     }
 
@@ -52,6 +56,7 @@ impl Kind {
             Self::Semaphore => "a semaphore",
             Self::Latch => "a latch",
             Self::Barrier => "a barrier",
+            Self::NumberedPermits => "a set of numbered permits",
         }
     }
 }
@@ -101,6 +106,12 @@ impl Keys {
         Self::new("", layout::name_of(key)?).ok()
     }
 
+    /// Returns the keys of an unused lock in a cluster slot.
+    pub(crate) fn in_slot(slot: u16) -> Self {
+        let tag = Layout::Untagged(slot).side_tag("");
+        Self { name: format!("{{{tag}}}").into(), kind: Kind::Lock, layout: Layout::OnlyTag }
+    }
+
     /// Returns these keys with their kind set to `kind`.
     pub(crate) fn of_kind(self, kind: Kind) -> Self {
         Self { kind, ..self }
@@ -142,6 +153,11 @@ impl Keys {
         if self.layout == Layout::Escaped { self.full_name().into() } else { self.name.clone() }
     }
 
+    /// Returns the resource of the tokens of one numbered permit. Stores compare only the tokens of one resource.
+    pub(crate) fn numbered_resource(&self, number: u16) -> Arc<str> {
+        format!("{}#{number}", self.full_name()).into()
+    }
+
     /// Returns the key of the fence counter.
     pub(crate) fn fence(&self) -> Side<'_> {
         self.side(Suffix::Fence)
@@ -157,7 +173,7 @@ impl Keys {
         self.side(Suffix::Waiters)
     }
 
-    /// Returns the key of a semaphore's stored size.
+    /// Returns the key of a semaphore's stored size, or of the order of numbered permits.
     pub(crate) fn size(&self) -> Side<'_> {
         self.side(Suffix::Permits)
     }

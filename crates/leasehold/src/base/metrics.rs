@@ -96,6 +96,7 @@ pub(crate) fn lost(class: &Class, reason: LostReason) {
         LostReason::Gone => "gone",
         LostReason::MaxHold => "max_hold",
         LostReason::Stalled => "stalled",
+        LostReason::SteppedDown => "stepped_down",
         LostReason::Closed => "closed",
         LostReason::Released => "released",
     };

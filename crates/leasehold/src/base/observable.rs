@@ -4,8 +4,8 @@ use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
-/// Like a [`tokio::sync::watch`] channel, which wakes its receivers in a random order. This type wakes them in the order
-/// in which they began to wait, so requests that waited for a connection keep their order.
+/// Like a [`tokio::sync::watch`] channel, which wakes its receivers in a random order. This type wakes them in the
+/// order in which they began to wait, so requests that waited for a connection keep their order.
 #[derive(Default)]
 pub(crate) struct Observable<T> {
     value: RwLock<T>,

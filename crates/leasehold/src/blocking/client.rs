@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use super::election::Election;
 use super::guard::Guard;
+use super::listing::{Listing, Scan};
 use super::multi::AllLocks;
+use super::numbered::NumberedPermits;
 use super::primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
 use crate::base::background::block_on;
 use crate::client::connect::start_background;
-use crate::{ClientBuilder, ConnectionInfo, Error, HandOff, Health, Topology};
+use crate::{ClientBuilder, ConnectionInfo, Error, HandOff, Health, Inspection, JobStatus, Topology};
 
 /// A blocking client of a server, cluster or Sentinel group. Cheap to clone. See [`Client`](crate::Client).
 #[derive(Debug, Clone)]
@@ -99,18 +101,38 @@ impl Client {
         handle fn rw_lock(name: &str) -> RwLock;
         /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
         handle fn semaphore(name: &str, size: u32) -> Semaphore;
+        /// Returns a handle to the numbered permits `name`, which are the numbers below `size`. Sends nothing.
+        handle fn numbered_permits(name: &str, size: u32) -> NumberedPermits;
         /// Returns a handle to the latch `name`. Sends nothing.
         handle fn latch(name: &str) -> Latch;
         /// Returns a handle to the barrier `name`, which lets `parties` through together. Sends nothing.
         handle fn barrier(name: &str, parties: u32) -> Barrier;
         /// Takes over a hold that another process has handed off.
         wait fn adopt(hand_off: &HandOff) -> Guard;
+        /// Reads a name's holders and waiters.
+        wait fn inspect(name: &str) -> Inspection;
         /// Returns the server's host and port, or its socket's path.
         get fn address() -> &str;
         /// Returns the topology that was set or detected.
         get fn topology() -> Topology;
         /// Returns the current primaries.
         wait fn primaries() -> Vec<ConnectionInfo>;
+    }
+
+    /// Returns an iterator over the names in use. See [`Client::list`](crate::Client::list).
+    pub fn list(&self, pattern: Option<&str>) -> Listing<Inspection> {
+        Listing(self.0.list(pattern))
+    }
+
+    /// Returns an iterator over the jobs. See [`Client::list_jobs`](crate::Client::list_jobs).
+    pub fn list_jobs(&self, pattern: Option<&str>) -> Listing<(String, JobStatus)> {
+        Listing(self.0.list_jobs(pattern))
+    }
+
+    /// Returns the scan behind [`list`](Self::list). See [`Client::scan`](crate::Client::scan).
+    #[must_use]
+    pub fn scan(&self, pattern: Option<&str>) -> Scan {
+        Scan(self.0.scan(pattern))
     }
 
     /// Checks that the server replies. See [`Client::health`](crate::Client::health).
@@ -179,8 +201,15 @@ impl QuorumClient {
     forward! { QuorumClient:
         /// Returns a handle to the lock `name`. Sends nothing.
         handle fn lock(name: &str) -> Lock;
+        /// Reads a name's holders and waiters.
+        wait fn inspect(name: &str) -> Inspection;
         /// Returns the servers' hosts and ports.
         get fn addresses() -> &str;
+    }
+
+    /// Returns an iterator over the names in use. See [`QuorumClient::list`](crate::QuorumClient::list).
+    pub fn list(&self, pattern: Option<&str>) -> Listing<Inspection> {
+        Listing(self.0.list(pattern))
     }
 
     /// Checks that a majority of the servers replies. See [`Client::health`](crate::Client::health).
@@ -202,8 +231,15 @@ impl AnyClient {
     forward! { AnyClient:
         /// Returns a handle to the lock `name`. Sends nothing.
         handle fn lock(name: &str) -> Lock;
+        /// Reads a name's holders and waiters.
+        wait fn inspect(name: &str) -> Inspection;
         /// Returns the hosts and ports of the servers.
         get fn address() -> &str;
+    }
+
+    /// Returns an iterator over the names in use. See [`AnyClient::list`](crate::AnyClient::list).
+    pub fn list(&self, pattern: Option<&str>) -> Listing<Inspection> {
+        Listing(self.0.list(pattern))
     }
 
     /// Checks that locks can be acquired. See [`AnyClient::health`](crate::AnyClient::health).

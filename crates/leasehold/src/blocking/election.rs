@@ -28,6 +28,8 @@ impl Election {
         wait fn campaign(value: &str) -> Leadership;
         /// Reads the current leader, if there is one.
         wait fn leader() -> Option<Leader>;
+        /// Asks `leader` to step down.
+        wait fn request_stop(leader: &Leader, reason: &str) -> crate::StopOutcome;
     }
 
     /// Becomes the leader if that needs no wait. Otherwise the inner result is [`Busy`].
@@ -57,8 +59,9 @@ impl Election {
 
     /// Runs `work` whenever this candidate leads, until `work` returns while it still leads. It then resigns.
     ///
-    /// `work` cannot be interrupted, so it should return once [`Held::is_held`] is `false`. Its output is then
-    /// dropped, and the candidate campaigns again after a backoff.
+    /// `work` cannot be interrupted, so it should return once [`Held::is_held`] is `false` or
+    /// [`Held::is_stop_requested`] is `true`. Its output is then dropped, and the candidate campaigns again after a
+    /// backoff.
     ///
     /// # Errors
     ///
@@ -69,7 +72,7 @@ impl Election {
             let leadership = self.campaign(value)?;
             let elected = self.0.lock.driver.context.now();
             let output = leadership.as_async().span().in_scope(|| work(leadership.held()));
-            if leadership.is_held() {
+            if leadership.is_held() && leadership.as_async().record.stop().heeded_reason().is_none() {
                 return Ok(Done { output, release: leadership.resign(), lock: self.name().to_owned() });
             }
             drop(leadership);

@@ -116,6 +116,14 @@ impl Held {
         get fn state() -> HoldState;
         /// Returns a token that is cancelled when the hold is lost.
         get fn cancellation_token() -> CancellationToken;
+        /// Returns the number if this is a numbered permit.
+        get fn permit_number() -> Option<u32>;
+        /// Returns `true` if another client has asked this holder to stop. Sends nothing.
+        get fn is_stop_requested() -> bool;
+        /// Returns the reason if another client has asked this holder to stop.
+        get fn stop_reason() -> Option<&str>;
+        /// Returns a token that is cancelled when another client asks this holder to stop.
+        get fn stop_token() -> CancellationToken;
         /// Checks with the server that the lock is still held, and returns the remaining time.
         wait fn confirm() -> Duration;
     }
@@ -131,6 +139,13 @@ impl Held {
     #[must_use]
     pub fn lost(&self) -> LostReason {
         block_on(ended(&self.0))
+    }
+
+    /// Blocks until another client asks this holder to stop, and returns the reason. Returns `None` if the hold ends
+    /// first, so that a watching thread can end. See [`Held::stop_requested`](crate::Held::stop_requested).
+    #[must_use]
+    pub fn stop_requested(&self) -> Option<String> {
+        block_on(stop_or_end(&self.0))
     }
 
     /// Runs `work`, in which this client re-enters the hold instead of waiting for its lock. The scope covers
@@ -152,6 +167,15 @@ pub(super) async fn ended(held: &crate::Held) -> LostReason {
     let mut states = held.states();
     while states.changed().await.is_some() {}
     held.record.lost_reason().unwrap_or(LostReason::Released)
+}
+
+/// Completes with the reason of a request to stop, or with `None` when the hold ends.
+pub(super) async fn stop_or_end(held: &crate::Held) -> Option<String> {
+    tokio::select! {
+        biased;
+        reason = held.stop_requested() => Some(reason),
+        _ = ended(held) => None,
+    }
 }
 
 /// A watch on the state of a hold. See [`States`](crate::States).

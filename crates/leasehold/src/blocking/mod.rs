@@ -92,7 +92,9 @@ macro_rules! forward {
 mod client;
 mod election;
 mod guard;
+mod listing;
 mod multi;
+mod numbered;
 mod once;
 mod primitives;
 #[cfg(feature = "schedule")]
@@ -102,7 +104,9 @@ mod watch;
 pub use client::{AnyClient, Client, QuorumClient};
 pub use election::{Election, Leadership};
 pub use guard::{Attempt, Guard, Held, States};
+pub use listing::{FoundKey, Listing, Scan};
 pub use multi::{AllAttempt, AllGuard, AllHeld, AllLocks};
+pub use numbered::{NumberedPermits, Permit};
 pub use once::{OpenSlot, SlotState};
 pub use primitives::{Barrier, Latch, Lock, RwLock, Semaphore};
 #[cfg(feature = "schedule")]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::select_all;
 
-use super::guard::{AwaitRelease, Held, ended, guard};
+use super::guard::{AwaitRelease, Held, ended, guard, stop_or_end};
 use super::primitives::{Lock, hold_options, run, try_run};
 use crate::base::background::block_on;
 
@@ -79,6 +79,8 @@ impl AllHeld {
         get fn remaining() -> Duration;
         /// Returns the worst state of the holds.
         get fn state() -> HoldState;
+        /// Returns `true` if the holder of any of the locks was asked to stop.
+        get fn is_stop_requested() -> bool;
         /// Checks with the server that all of the locks are still held.
         wait fn confirm() -> Duration;
     }
@@ -92,6 +94,12 @@ impl AllHeld {
     #[must_use]
     pub fn lost(&self) -> LostReason {
         block_on(select_all(self.0.holds().map(|held| Box::pin(ended(held))))).0
+    }
+
+    /// Blocks until one of the holds is asked to stop or ends. See [`Held::stop_requested`].
+    #[must_use]
+    pub fn stop_requested(&self) -> Option<String> {
+        block_on(select_all(self.0.holds().map(|held| Box::pin(stop_or_end(held))))).0
     }
 
     /// Runs `work`, in which this client re-enters any of these holds. See [`Held::scope`].

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::guard::{Guard, Held};
 use super::primitives::Lock;
 use crate::base::background::block_on;
-use crate::primitives::once::{Entry, describe_failure};
+use crate::primitives::once::{Entry, describe_failure, record_completion};
 use crate::{Error, FailedAttempt, JobStatus, Once, Ran, Slot, SlotAttempt, SlotRun, Start, Success};
 
 impl Lock {
@@ -72,7 +72,7 @@ pub(super) fn execute<T, E>(run: SlotRun, work: impl FnOnce(Held) -> Result<T, E
     let guard = Guard::from(guard);
     match held.span().in_scope(|| work(held.clone().into())) {
         Ok(output) => {
-            let record = block_on(slot.record_success(&held));
+            let record = block_on(record_completion(&slot, &attempt, &held));
             Once::Ran(Ran { output, record, release: guard.release(), lock: held.lock().to_owned() })
         }
         Err(error) => {

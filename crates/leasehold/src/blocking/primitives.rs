@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::guard::{Attempt, Guard, Held};
-use crate::{Busy, Done, Error, Evicted, HandOff, Owner, Refused, Seen, SeenHold, SeenShares};
+use crate::{Busy, Done, Error, Evicted, HandOff, Owner, Refused, Seen, SeenHold, SeenShares, StopOutcome};
 
 /// Defines the options of [`HoldOptions`](crate::HoldOptions) for the wrapper of the async type of the same name.
 macro_rules! hold_options {
@@ -65,6 +65,7 @@ macro_rules! named_lock {
         }
     };
 }
+pub(super) use named_lock;
 
 /// Defines a method that calls `$acquire`, runs the work, and releases the guard.
 macro_rules! run {
@@ -132,6 +133,8 @@ impl Lock {
         wait fn wait_until_free() -> ();
         /// Reads who holds the lock and how many wait for it.
         wait fn inspect() -> Seen;
+        /// Asks the holder that was seen to finish.
+        wait fn request_stop(seen: &Seen, reason: &str) -> StopOutcome;
         /// Ends the hold that was seen, unless the lock has changed hands since.
         wait fn force_release(seen: &Seen) -> Evicted;
     }
@@ -170,6 +173,8 @@ impl RwLock {
         wait fn write_within(within: Duration) -> Attempt;
         /// Reads who holds the lock and how many wait for it.
         wait fn inspect() -> SeenShares;
+        /// Asks the holder of one inspected hold to finish.
+        wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
         /// Ends the one hold that was seen.
         wait fn force_release(seen: &SeenHold) -> Evicted;
     }
@@ -217,6 +222,8 @@ impl Semaphore {
         wait fn available() -> u64;
         /// Reads who holds permits and how many wait.
         wait fn inspect() -> SeenShares;
+        /// Asks the holder of one inspected hold to finish.
+        wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
         /// Ends the one hold that was seen.
         wait fn force_release(seen: &SeenHold) -> Evicted;
     }

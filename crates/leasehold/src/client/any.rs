@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use super::handles::Handles;
+use super::listing::{self, Listing};
 use super::quorum::QuorumClient;
+use super::scan;
 use super::single::Client;
 use crate::base::Kind;
 use crate::engine;
 use crate::primitives::Lock;
-use crate::types::{Error, Health};
+use crate::types::{Error, Health, Inspection};
 
 /// Either a [`Client`] or a [`QuorumClient`], for code that serves both. It has the methods that they share. Cheap to
 /// clone.
@@ -36,6 +38,17 @@ impl AnyClient {
     /// See [`Client::lock`].
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
         self.0.named(name, Kind::Lock)
+    }
+
+    /// Reads the holder and the waiters of a name. See [`Client::inspect`].
+    #[doc = behaves_like!("Lock::inspect")]
+    pub async fn inspect(&self, name: &str) -> Result<Inspection, Error> {
+        scan::inspect(&self.0, name).await
+    }
+
+    /// Returns a stream of the names in use. See [`Client::list`].
+    pub fn list(&self, pattern: Option<&str>) -> Listing<Inspection> {
+        listing::locks(&self.0, pattern)
     }
 
     /// Returns the hosts and ports of the servers, separated by commas.

@@ -56,7 +56,8 @@ impl Store {
     }
 
     /// Gives `name` to a holder labelled `thief`, which keeps it for `lease` or until [`expire`](Self::expire).
-    /// It takes the write lock of a read-write lock, and all permits of a semaphore. Waiters stay queued.
+    /// It takes the write lock of a read-write lock, all permits of a semaphore, and the oldest numbered permit.
+    /// Waiters stay queued.
     ///
     /// Returns the thief's token, which is larger than those of the previous holders, or `None` if `name` is not held.
     /// When this returns, connected holders are lost with [`LostReason::Taken`](crate::LostReason::Taken).

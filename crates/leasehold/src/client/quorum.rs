@@ -5,9 +5,11 @@ use std::time::Duration;
 use crate::base::Kind;
 use crate::client::builder::ClientBuilder;
 use crate::client::handles::Handles;
+use crate::client::listing::{self, Listing};
+use crate::client::scan;
 use crate::engine;
 use crate::primitives::Lock;
-use crate::types::{Error, Health};
+use crate::types::{Error, Health, Inspection};
 
 /// A client whose locks are held on a majority of independent servers: the Redlock algorithm, with a queue, renewal
 /// and fencing tokens. Cheap to clone.
@@ -59,6 +61,18 @@ impl QuorumClient {
     /// See [`Client::lock`](crate::Client::lock).
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
         self.0.named(name, Kind::Lock)
+    }
+
+    /// Reads the holder and the waiters of a name. See [`Client::inspect`](crate::Client::inspect).
+    #[doc = behaves_like!("Lock::inspect")]
+    pub async fn inspect(&self, name: &str) -> Result<Inspection, Error> {
+        scan::inspect(&self.0, name).await
+    }
+
+    /// Returns a stream of the locks that a majority has, even while a minority is down. See
+    /// [`Client::list`](crate::Client::list).
+    pub fn list(&self, pattern: Option<&str>) -> Listing<Inspection> {
+        listing::locks(&self.0, pattern)
     }
 
     /// Returns the servers' hosts and ports.

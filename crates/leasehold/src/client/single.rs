@@ -9,10 +9,12 @@ use crate::base::Kind;
 use crate::client::builder::ClientBuilder;
 use crate::client::connection_info::ConnectionInfo;
 use crate::client::handles::Handles;
+use crate::client::listing::{self, Listing};
+use crate::client::scan::{self, Scan};
 use crate::engine;
 use crate::guard::Guard;
-use crate::primitives::{AllLocks, Barrier, Election, Latch, Lock, RwLock, Semaphore};
-use crate::types::{Error, HandOff, Health, Topology};
+use crate::primitives::{AllLocks, Barrier, Election, Latch, Lock, NumberedPermits, RwLock, Semaphore};
+use crate::types::{Error, HandOff, Health, Inspection, JobStatus, Topology};
 
 /// A client of a Redis or Valkey server, cluster or Sentinel group. Cheap to clone; all clones share connections and
 /// tasks.
@@ -113,6 +115,16 @@ impl Client {
         Semaphore::new(&self.handles.named(name, Kind::Semaphore)?, size)
     }
 
+    /// Returns a handle to the numbered permits `name`, which are the numbers below `size`. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`lock`](Self::lock). It also fails unless `size` is from 1 to 4,096.
+    #[doc(alias("one_of"))]
+    pub fn numbered_permits(&self, name: &str, size: u32) -> Result<NumberedPermits, Error> {
+        NumberedPermits::new(&self.handles.named(name, Kind::NumberedPermits)?, size)
+    }
+
     /// Returns a handle to the latch `name`. Sends nothing.
     ///
     /// # Errors
@@ -146,6 +158,71 @@ impl Client {
     #[doc = behaves_like!("Lock::adopt")]
     pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
         self.handles.for_keys(hand_off.keys().clone()).adopt(hand_off).await
+    }
+
+    /// Reads a name of any kind: its holders, its waiters and a leader's value. See [`Inspection`] for an example.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the name is [invalid](Self::lock) and no other library uses
+    /// it. It also fails if the server refuses, or cannot be reached in three attempts.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. It changes nothing.
+    pub async fn inspect(&self, name: &str) -> Result<Inspection, Error> {
+        scan::inspect(&self.handles, name).await
+    }
+
+    /// Returns a stream of the names in use under this client's prefix, each once and in no particular order.
+    ///
+    /// - Without a `pattern`, it has the locks of this library and of Redisson, and the strings with "lock" in their
+    ///   name. A barrier has no key, and is not listed.
+    /// - With a glob pattern of `*`, `?` and `[…]`, it has every matching key, even if that is not a lock.
+    /// - A pattern without a wildcard is a single name. Any other list needs the permission `+scan`.
+    ///
+    /// Every primary is scanned in small steps, so the time grows with the number of all keys. A lock that is acquired
+    /// or released meanwhile may be missing. A proxy may refuse `SCAN`.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let mut locks = client.list(Some("orders:*"));
+    /// while let Some(lock) = locks.next().await {
+    ///     let lock = lock?;
+    ///     println!("{}: {} holding, {} waiting", lock.name(), lock.holds().len(), lock.queue_len());
+    /// }
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias("keys", "find"))]
+    pub fn list(&self, pattern: Option<&str>) -> Listing<Inspection> {
+        listing::locks(&self.handles, pattern)
+    }
+
+    /// Returns a stream of the jobs that have a record, sorted by name. It scans like [`list`](Self::list).
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let mut jobs = client.list_jobs(None);
+    /// while let Some(job) = jobs.next().await {
+    ///     let (name, status) = job?;
+    ///     if status.is_failed() || status.is_overdue() {
+    ///         eprintln!("{name} needs attention");
+    ///     }
+    /// }
+    /// # Ok(()) }
+    /// ```
+    pub fn list_jobs(&self, pattern: Option<&str>) -> Listing<(String, JobStatus)> {
+        listing::jobs(&self.handles, pattern)
+    }
+
+    /// Returns the scan behind [`list`](Self::list), for a caller that sets its pace. Sends nothing.
+    #[must_use]
+    pub fn scan(&self, pattern: Option<&str>) -> Scan {
+        Scan::of_locks(self.handles.clone(), pattern)
     }
 
     /// Returns the server's host and port, or its socket's path. Several seeds are separated by commas.

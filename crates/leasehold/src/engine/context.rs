@@ -39,6 +39,8 @@ pub(crate) struct Context {
     pub(super) wake_recheck: Notify,
     /// The same for the watch task.
     pub(super) wake_watch: Notify,
+    /// The same for the check of shared holds.
+    pub(super) wake_share_check: Notify,
     pub(super) watches: Mutex<Watches>,
     pub(super) lateness: Mutex<Lateness>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
@@ -70,6 +72,7 @@ impl Context {
             wake_renewal: Notify::new(),
             wake_recheck: Notify::new(),
             wake_watch: Notify::new(),
+            wake_share_check: Notify::new(),
             watches: Mutex::default(),
             lateness: Mutex::default(),
             table,

@@ -18,13 +18,14 @@ mod tasks;
 
 pub(crate) use context::Settings;
 pub(crate) use driver::{Driver, close};
-pub(crate) use events::loss::{ensure_held, hold_state};
+pub(crate) use events::loss::{ensure_held, hold_state, lose};
 pub(crate) use ops::acquisition::Acquired;
 pub(crate) use ops::change::{change, change_share};
 pub(crate) use ops::confirm::{confirm, proclaim, reissue};
 pub(crate) use ops::hand_off::{adopt, hand_off};
 pub(crate) use ops::health::health;
-pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared};
+pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared, request_stop};
+pub(crate) use ops::listing::{describe, scan, servers};
 pub(crate) use ops::multi::{start_terms, try_acquire_all};
 pub(crate) use ops::release::{release, release_in_background};
 pub(crate) use ops::slot::{slot_request, slot_request_while_held};

@@ -4,6 +4,7 @@ use leasehold_fencing::{Mark, Reissue, Token};
 
 use super::held::Held;
 use super::leadership::Leadership;
+use super::permit::Permit;
 use super::single::Guard;
 use crate::engine;
 use crate::types::Error;
@@ -25,7 +26,7 @@ macro_rules! impl_holding {
 #[cfg(feature = "blocking")]
 pub(crate) use impl_holding;
 
-impl_holding!(Held: Held, Guard, Leadership);
+impl_holding!(Held: Held, Guard, Leadership, Permit);
 
 /// Used by [`claim_repairing`](leasehold_fencing::claim_repairing) when a store rejects the current holder's token,
 /// which means that the server has lost its fence counter (after a flush, a failover or a clock step).
@@ -36,12 +37,12 @@ impl Reissue for Held {
     type Error = Error;
 
     async fn reissue(&self, refused: &Token, past: Mark) -> Result<Token, Error> {
-        if refused.resource() != self.lock() {
+        let current = self.record.token();
+        if refused.resource() != current.resource() {
             return Err(
                 Error::invalid(format!("{refused} is not a token of this lock")).with_lock(self.lock())
             );
         }
-        let current = self.record.token();
         if refused.sequence() < past.sequence() && past.sequence() == current.sequence() {
             // Another task has already repaired this hold, and the store has seen the new token.
             engine::ensure_held(&self.driver.context, &self.record)?;
@@ -53,6 +54,15 @@ impl Reissue for Held {
 
 /// See the implementation for [`Held`].
 impl Reissue for Guard {
+    type Error = Error;
+
+    async fn reissue(&self, refused: &Token, past: Mark) -> Result<Token, Error> {
+        (**self).reissue(refused, past).await
+    }
+}
+
+/// See the implementation for [`Held`].
+impl Reissue for Permit {
     type Error = Error;
 
     async fn reissue(&self, refused: &Token, past: Mark) -> Result<Token, Error> {

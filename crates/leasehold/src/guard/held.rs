@@ -84,6 +84,12 @@ impl Held {
         self.record.token()
     }
 
+    /// Returns the number if this is a [numbered permit](crate::NumberedPermits).
+    #[must_use]
+    pub fn permit_number(&self) -> Option<u32> {
+        self.record.number().map(u32::from)
+    }
+
     /// Returns `true` while the lock is certain to be held. Sends nothing. Once it is `false`, it stays `false`.
     ///
     /// ```

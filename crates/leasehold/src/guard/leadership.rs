@@ -13,7 +13,8 @@ use crate::types::{Error, limits};
 /// One term as the leader of an [`Election`](crate::Election), which has an example.
 ///
 /// It dereferences to [`Held`], which has the fencing token and reports a [loss](Held::lost). Like a [`Guard`], it
-/// is renewed in the background, and dropping it resigns.
+/// is renewed in the background, and dropping it resigns. If the leader is [asked to stop](Held::stop_requested), it
+/// should resign and campaign again.
 #[derive(Debug)]
 #[must_use = "a leadership that is dropped resigns at once"]
 pub struct Leadership {

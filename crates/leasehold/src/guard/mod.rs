@@ -5,10 +5,13 @@ pub(crate) mod fencing;
 pub(crate) mod held;
 pub(crate) mod leadership;
 pub(crate) mod multi;
+mod permit;
 pub(crate) mod single;
+mod stop;
 
 pub use attempt::{AllAttempt, Attempt};
 pub use held::Held;
 pub use leadership::Leadership;
 pub use multi::{AllGuard, AllHeld};
+pub use permit::Permit;
 pub use single::{Guard, Owner};

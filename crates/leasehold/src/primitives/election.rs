@@ -6,10 +6,10 @@ use super::lock::Lock;
 use super::shared_options::{HoldOptions, MapLocks, shared_options};
 use super::watch::Watch;
 use crate::backend::api::Observation;
-use crate::base::Moment;
+use crate::base::{LostReason, Moment};
 use crate::engine;
 use crate::guard::{Attempt, Guard, Held, Leadership};
-use crate::types::{Busy, Done, Error, ErrorKind, Leader, Remaining, Seen, limits};
+use crate::types::{Busy, Done, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
 
 /// An election of one leader among candidates. Created by [`Client::election`](crate::Client::election). Cheap to
 /// clone.
@@ -164,6 +164,11 @@ impl Election {
     /// after a backoff, and calls `work` again in its next term. If `work` changes what it captures, use
     /// [`run_mut`](Self::run_mut).
     ///
+    /// A leader that is [asked to stop](Self::request_stop) steps down, and campaigns again at the back of the queue.
+    /// If `work` has looked for [such a request](Held::stop_requested) in this term, the leader waits until `work`
+    /// returns, and drops its output. Any other `work` is dropped at once, and the term ends with
+    /// [`LostReason::SteppedDown`].
+    ///
     /// ```
     /// # async fn schedule_jobs(_: leasehold::Token) -> std::io::Result<()> { Ok(()) }
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -240,9 +245,35 @@ impl Election {
         work: impl FnOnce(Held) -> W,
     ) -> Option<Done<W::Output>> {
         let elected = self.lock.driver.context.now();
-        match leadership.guard.run(work).await {
-            Ok(done) => return Some(done),
-            Err(error) => tracing::debug!(election = self.name(), %error, "campaigning again"),
+        let (held, stop) = (leadership.held(), leadership.record.stop());
+        let unheeded_request = async {
+            stop.requested().await;
+            if stop.is_watched() {
+                std::future::pending::<()>().await;
+            }
+        };
+        let result = tokio::select! {
+            biased;
+            result = held.run_work(work) => result,
+            () = unheeded_request => {
+                // A loss also cancels the token that the work has given to its tasks.
+                engine::lose(&held.driver.context, &held.record, LostReason::SteppedDown);
+                Err(LostReason::SteppedDown)
+            }
+        };
+        match result {
+            Ok(output) if stop.heeded_reason().is_none() => {
+                return Some(Done {
+                    output,
+                    lock: self.name().to_owned(),
+                    release: leadership.resign().await,
+                });
+            }
+            Ok(_) => leadership.guard.release_or_warn().await,
+            Err(reason) => {
+                tracing::debug!(election = self.name(), %reason, "campaigning again");
+                drop(leadership);
+            }
         }
         self.back_off(elected, short_terms).await;
         None
@@ -272,6 +303,12 @@ impl Election {
     pub async fn leader(&self) -> Result<Option<Leader>, Error> {
         let observation = engine::observe(&self.lock.driver.context, &self.lock.spec.keys).await?;
         leader_in(observation).map_err(|error| error.with_lock(self.name()))
+    }
+
+    /// Asks `leader` to step down. No later leader is affected. See [`run`](Self::run) for how the leader reacts.
+    #[doc = behaves_like!("Lock::request_stop")]
+    pub async fn request_stop(&self, leader: &Leader, reason: &str) -> Result<StopOutcome, Error> {
+        self.lock.ask_to_stop(leader.holder(), reason).await
     }
 
     /// Returns a stream of the leader: the current one first, and then each new term or value. See [`Watch`].

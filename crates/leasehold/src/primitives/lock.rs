@@ -8,7 +8,7 @@ use crate::backend::api::Share;
 use crate::base::{AcquireTimer, Keys, holder_info};
 use crate::engine::{self, Acquired, Driver, OnWait, Spec};
 use crate::guard::{Attempt, Guard, Owner};
-use crate::types::{Error, ErrorKind, Evicted, HandOff, Seen};
+use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopOutcome, limits};
 
 /// A distributed exclusive lock. Created by [`Client::lock`](crate::Client::lock). Cheap to clone.
 ///
@@ -245,11 +245,65 @@ impl Lock {
         engine::inspect(&self.driver.context, &self.spec.keys).await
     }
 
+    /// Asks the holder in `seen` to finish, and returns without waiting for it. No later holder is affected.
+    ///
+    /// The holder learns of it through [`Held::stop_requested`](crate::Held::stop_requested), and keeps the lock until
+    /// it releases it, so two jobs never overlap. If it does not react, [`force_release`](Self::force_release) is the
+    /// next step. `reason` can be empty, and anyone who may read the lock can read it. A hold keeps its first request,
+    /// also through a [hand-off](Guard::hand_off), unless a client of version 0.2.0 or earlier adopts it.
+    ///
+    /// The request is pushed if the holder's push connection is open. That is the case once the hold is a second old,
+    /// except on a quorum, on Redis 6 and behind a proxy. Otherwise, or if the message is lost, the next renewal
+    /// delivers it. A failover can lose a request that has not been delivered.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = client.lock("report")?;
+    /// # let holder = lock.acquire().await?;
+    /// # tokio::spawn(async move { holder.stop_requested().await });
+    /// let seen = lock.inspect().await?;
+    /// match lock.request_stop(&seen, "database maintenance").await? {
+    ///     leasehold::StopOutcome::Requested => lock.wait_until_free().await?,
+    ///     outcome => println!("not asked: {outcome:?}"),
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`] if `reason` exceeds 256 bytes, in which case nothing is sent. It also fails if the server
+    /// refuses or cannot be reached in three attempts, or if no majority of a quorum stores the request.
+    ///
+    /// # Cancel safety
+    ///
+    /// After cancellation the holder may or may not have been asked. Calling this again is safe.
+    #[doc(alias("interrupt", "revoke", "cancel"))]
+    pub async fn request_stop(&self, seen: &Seen, reason: &str) -> Result<StopOutcome, Error> {
+        limits::check_stop_reason(reason).map_err(|message| self.invalid(message))?;
+        match seen {
+            Seen::Held(hold) => self.ask_to_stop(hold.holder(), reason).await,
+            Seen::Free { .. } | Seen::Resting(_) => Ok(StopOutcome::Changed),
+            Seen::Foreign(_) => Ok(StopOutcome::Unsupported),
+        }
+    }
+
+    pub(super) async fn ask_to_stop(
+        &self,
+        holder: &ClientHolder,
+        reason: &str,
+    ) -> Result<StopOutcome, Error> {
+        limits::check_stop_reason(reason).map_err(|message| self.invalid(message))?;
+        engine::request_stop(&self.driver.context, &self.spec.keys, holder, reason).await
+    }
+
     /// Ends the hold in `seen` and serves the next waiter. Does nothing if the lock has changed hands since.
     ///
     /// The evicted holder is notified at once if its hold is older than a second or its client has waited in the last
     /// minute, and otherwise at its next renewal. Its work may still be running, and only a fencing token stops its
-    /// writes. A [foreign value](crate::SeenForeign) is deleted, whatever it is.
+    /// writes. Try [`request_stop`](Self::request_stop) first. A [foreign value](crate::SeenForeign) is deleted,
+    /// whatever it is.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

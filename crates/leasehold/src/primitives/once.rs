@@ -10,7 +10,7 @@ use super::lock::Lock;
 use super::open_slot::{OpenSlot, SlotState, Start};
 use crate::guard::held::SlotWork;
 use crate::guard::{Attempt, Guard, Held};
-use crate::types::{Busy, Error, Once, Ran, Slot, SlotAttempt, Success};
+use crate::types::{Busy, Error, ErrorKind, Once, Ran, Slot, SlotAttempt, Success};
 
 impl Lock {
     /// Runs `work` under the lock, unless it has already succeeded in this slot on any machine.
@@ -20,6 +20,9 @@ impl Lock {
     /// `work` returns an error or panics, the lock is lost or the process crashes, the attempt has failed, and the next
     /// caller may make another one. [`Held::slot_attempt`] tells `work` its slot, and [`Held::describe_failure`] sets
     /// the text that [`job_status`](Self::job_status) shows for a failure.
+    ///
+    /// If `work` looks for a [request to stop](Held::stop_requested) and there is one, its attempt has failed even if
+    /// it returns `Ok`. [`Ran::record`] is then an error of the kind [`ErrorKind::Stopped`].
     ///
     /// **The work can still succeed twice:** if the process crashes or loses the lock between the work and its record,
     /// or if a failover or eviction loses the record. [`acknowledge`](crate::ClientBuilder::acknowledge) also covers
@@ -165,7 +168,7 @@ impl SlotRun {
         let held = self.held();
         match held.run_work(work).await {
             Ok(Ok(output)) => {
-                let record = self.slot.record_success(&self.guard).await;
+                let record = record_completion(&self.slot, &self.attempt, &held).await;
                 Ok(Once::Ran(Ran {
                     output,
                     record,
@@ -191,6 +194,22 @@ impl SlotRun {
         let work = SlotWork { attempt: self.attempt.clone(), error: Mutex::new(None) };
         Held { work: Some(Arc::new(work)), ..self.guard.held() }
     }
+}
+
+/// Records that the work has returned `Ok`. That is a failure if it may have returned early because it was asked to
+/// stop.
+pub(crate) async fn record_completion(
+    slot: &OpenSlot,
+    attempt: &SlotAttempt,
+    held: &Held,
+) -> Result<Success, Error> {
+    let Some(reason) = held.record.stop().heeded_reason() else { return slot.record_success(held).await };
+    let message = match reason {
+        "" => "the work was asked to stop".to_owned(),
+        _ => format!("the work was asked to stop: {reason:?}"),
+    };
+    slot.record_failure_or_warn(attempt, &message).await;
+    Err(Error::new(ErrorKind::Stopped, message).with_lock(held.lock()))
 }
 
 /// Returns the description of an error that the work with the view `held` has returned.

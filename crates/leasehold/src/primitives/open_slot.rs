@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime};
 use tracing::warn;
 
 use super::lock::Lock;
-use crate::backend::api::{SlotOp, SlotRecords, Worker};
-use crate::base::ServerTime;
+use crate::backend::api::{Share, SlotOp, SlotRecords, Worker};
+use crate::base::{Kind, ServerTime};
 use crate::engine::{self, Record};
 use crate::guard::Held;
 use crate::types::attempt::bounded_error;
@@ -167,6 +167,8 @@ impl OpenSlot {
 
     /// Checks the slot again under the lock, and counts an attempt if its rules allow one.
     ///
+    /// `held` is a hold of the lock, or the write side of a [`RwLock`](crate::RwLock) with the same name.
+    ///
     /// Only a primary answers, and the replicas that the client requires have the attempt when this returns. Temporary
     /// failures are retried for as long as the hold lasts.
     ///
@@ -241,6 +243,8 @@ impl OpenSlot {
 
     /// Closes the slot, and returns its record. If it is already closed, the earlier record stays and is returned,
     /// unless this hold has started a [forced](Slot::force) attempt.
+    ///
+    /// Do not call this for work that has ended early because it was [asked to stop](Held::stop_requested).
     ///
     /// The record has the label of the handle that checked the slot. Temporary failures, including a missing
     /// acknowledgement of the replicas, are retried for as long as the hold lasts.
@@ -352,10 +356,16 @@ impl OpenSlot {
 
     fn hold<'a>(&self, held: &'a Held) -> Result<&'a Record, Error> {
         let lock = &self.0.lock;
-        if Arc::ptr_eq(&held.driver, &lock.driver) && held.record.keys == lock.spec.keys {
+        let (keys, share) = (&held.record.keys, held.record.share());
+        let is_exclusive =
+            keys.kind() == Kind::Lock || (keys.kind() == Kind::RwLock && share == Share::WRITER.count);
+        if Arc::ptr_eq(&held.driver, &lock.driver) && keys.name() == lock.spec.keys.name() && is_exclusive {
             Ok(&held.record)
         } else {
-            Err(lock.invalid(format!("the hold of {:?} belongs to another lock or client", held.lock())))
+            Err(lock.invalid(format!(
+                "the hold of {:?} is shared, or belongs to another lock or client",
+                held.lock()
+            )))
         }
     }
 }

@@ -7,7 +7,7 @@ use super::shared_options::{HoldOptions, MapLocks, shared_holds, shared_options}
 use crate::backend::api::Share;
 use crate::engine;
 use crate::guard::{Attempt, Guard, Held, Owner};
-use crate::types::{Done, Error, Evicted, SeenHold, SeenShares};
+use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 
 /// A distributed read-write lock: many readers, or one writer. Created by [`Client::rw_lock`](crate::Client::rw_lock).
 /// Cheap to clone.

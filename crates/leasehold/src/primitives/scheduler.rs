@@ -11,6 +11,8 @@ use tracing::{debug, warn};
 use super::lock::Lock;
 use super::once::SlotRun;
 use super::open_slot::{OpenSlot, SCHEDULE_LOG, SlotState, Start};
+use super::rw_lock::RwLock;
+use crate::base::Kind;
 use crate::guard::{Attempt, Guard, Held};
 use crate::types::fixed_slot::timestamp;
 use crate::types::{Error, ErrorKind, FailedAttempt, JobStatus, Once, Ran, Schedule, Slot, SlotAttempt};
@@ -59,6 +61,8 @@ impl Lock {
 /// - A job that has no record on the server, or had another schedule, first runs at the next occurrence.
 /// - If the slot has several [attempts](Slot::attempts), any replica repeats a failed or crashed run until the next
 ///   occurrence.
+/// - While the name is in use as a [`RwLock`], a run queues for its write side, unless the lock has a minimum hold
+///   time.
 ///
 /// Failures are logged with the target `leasehold::schedule`, and [`Lock::job_status`] reports them. A run that hangs
 /// blocks all later ones, so set [`Lock::max_hold`].
@@ -182,6 +186,9 @@ impl Scheduler {
     pub(crate) fn report(&self, attempt: &SlotAttempt, result: Result<Once<(), String>, Error>) {
         let problem = match result {
             Ok(Once::Failed(error)) => format!("failed: {error:?}"),
+            Ok(Once::Ran(Ran { record: Err(error), .. })) if error.kind() == ErrorKind::Stopped => {
+                format!("failed: {error}")
+            }
             Ok(Once::Ran(Ran { record: Err(error), .. })) => {
                 format!("succeeded, but is not recorded: {error}")
             }
@@ -287,12 +294,24 @@ impl Scheduler {
             return Ok(None);
         };
         // With no time left, the client would try the lock again and again without waiting.
-        match self.lock.acquire_within(time_left.min(between(now, next)).max(FIRST_RETRY_DELAY)).await? {
+        match self.acquire_within(time_left.min(between(now, next)).max(FIRST_RETRY_DELAY)).await? {
             Attempt::Acquired(guard) => Ok(Some((open, guard))),
             Attempt::Busy(busy) if busy.is_queue_full() => {
                 Err(Error::new(ErrorKind::QueueFull, busy.to_string()).with_lock(self.lock.name()))
             }
             Attempt::Busy(_) => Ok(None),
+        }
+    }
+
+    /// Waits for the lock or, if readers use the name, for the write side. Overlapping readers would never leave the
+    /// name free for an exclusive lock.
+    async fn acquire_within(&self, limit: Duration) -> Result<Attempt, Error> {
+        match self.lock.acquire_within(limit).await {
+            Err(error) if error.other_kind() == Some(Kind::RwLock) && self.lock.spec.min_hold.is_zero() => {
+                let keys = self.lock.spec.keys.clone().of_kind(Kind::RwLock);
+                RwLock::new(&self.lock.clone().with(|spec| spec.keys = keys)).write_within(limit).await
+            }
+            result => result,
         }
     }
 

@@ -7,7 +7,7 @@ use super::shared_options::{HoldOptions, MapLocks, shared_holds, shared_options}
 use crate::backend::api::{ChangeOp, Share};
 use crate::engine;
 use crate::guard::{Attempt, Guard, Held, Owner};
-use crate::types::{Busy, Done, Error, Evicted, SeenHold, SeenShares};
+use crate::types::{Busy, Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 
 /// A distributed semaphore. Created by [`Client::semaphore`](crate::Client::semaphore). Cheap to clone.
 ///

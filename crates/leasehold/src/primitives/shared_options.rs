@@ -117,6 +117,12 @@ macro_rules! shared_holds {
             engine::inspect_shared(&self.lock.driver.context, &self.lock.spec.keys).await
         }
 
+        /// Asks the holder of one inspected hold to finish.
+        #[doc = behaves_like!("Lock::request_stop")]
+        pub async fn request_stop(&self, seen: &SeenHold, reason: &str) -> Result<StopOutcome, Error> {
+            self.lock.ask_to_stop(seen.holder(), reason).await
+        }
+
         /// Ends one inspected hold and leaves the others.
         #[doc = behaves_like!("Lock::force_release")]
         pub async fn force_release(&self, seen: &SeenHold) -> Result<Evicted, Error> {

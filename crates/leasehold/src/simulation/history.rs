@@ -142,6 +142,11 @@ impl Operation {
         self.acquired(&held);
     }
 
+    /// Returns a second operation for the same hold, which is exclusive for its number.
+    pub(super) fn for_number(&self, held: &Held) -> Self {
+        self.history.begin_at(self.started, &self.process, held.token().resource(), Share::LOCK)
+    }
+
     /// Records the state of the hold, and returns whether it is still held.
     pub(super) fn is_held(&self) -> bool {
         let held = self.held.as_ref().unwrap();

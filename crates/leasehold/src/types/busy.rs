@@ -129,7 +129,7 @@ pub enum Holder {
         /// The Redis type of the key, such as `hash` or `string`.
         kind: String,
     },
-    /// Several clients share the read-write lock or semaphore.
+    /// Several clients share the read-write lock, the semaphore or the numbered permits.
     Several,
 }
 
@@ -220,12 +220,7 @@ impl ClientHolder {
 
     /// Returns the label, process and host for a message.
     pub(crate) fn name(&self) -> String {
-        match (self.label(), self.host(), self.process()) {
-            (Some(label), Some(host), Some(process)) => format!("{label} (process {process} on {host})"),
-            (None, Some(host), Some(process)) => format!("process {process} on {host}"),
-            (Some(label), ..) => label.to_owned(),
-            _ => format!("owner {}", self.owner),
-        }
+        holder_info::describe(&self.holder_info, &self.owner)
     }
 }
 

@@ -41,6 +41,9 @@ pub enum ErrorKind {
     Exhausted,
     /// An attempt has failed and the slot's [delay](crate::Slot::retry_after) has not passed, so the work did not run.
     TooSoon,
+    /// The work of a slot returned after it was [asked to stop](crate::Held::stop_requested), so its attempt has
+    /// failed.
+    Stopped,
 }
 
 /// The operation that failed, from [`Error::phase`]. See [`Error`] for an example.
@@ -63,7 +66,7 @@ pub enum Phase {
     Change,
     /// Releasing a hold.
     Release,
-    /// Inspecting a lock, releasing it by force, or checking a slot or a job.
+    /// Inspecting or listing locks, asking a holder to stop, releasing a lock by force, or checking a slot or a job.
     Inspect,
     /// Recording the result of a slot, or changing the record of a job.
     Record,

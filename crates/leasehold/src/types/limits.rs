@@ -19,6 +19,12 @@ pub(crate) const RW_CAPACITY: u64 = 1 << 32;
 /// The scripts ignore a longer value.
 const MAX_LEADER_VALUE_BYTES: usize = 1024;
 
+/// Percent-encoding can triple a reason, which must still fit into the 1 KiB that the scripts read of a field.
+const MAX_STOP_REASON_BYTES: usize = 256;
+
+/// The most numbered permits of one name.
+pub(crate) const MAX_NUMBERS: u32 = 4096;
+
 const MINUTE: Duration = Duration::from_secs(60);
 
 pub(crate) const LEASES: RangeInclusive<Duration> = MIN_LEASE..=MAX_LEASE;
@@ -56,6 +62,16 @@ pub(crate) fn check_leader_value(value: &str) -> Result<(), String> {
         return Err(format!(
             "the value is {} bytes; at most {MAX_LEADER_VALUE_BYTES} are allowed",
             value.len()
+        ));
+    }
+    Ok(())
+}
+
+pub(crate) fn check_stop_reason(reason: &str) -> Result<(), String> {
+    if reason.len() > MAX_STOP_REASON_BYTES {
+        return Err(format!(
+            "the reason is {} bytes; at most {MAX_STOP_REASON_BYTES} are allowed",
+            reason.len()
         ));
     }
     Ok(())

@@ -54,7 +54,8 @@ impl<T, E: From<Error>> Once<T, E> {
 pub struct Ran<T> {
     /// The value that the work returned.
     pub output: T,
-    /// The record that closed the slot. After an error the slot may be open, so the work may run again.
+    /// The record that closed the slot. After an error the slot may be open, so the work may run again. The error has
+    /// the kind [`Stopped`](crate::ErrorKind::Stopped) if the work was asked to stop.
     pub record: Result<Success, Error>,
     /// The outcome of the release.
     pub release: Result<Outcome, Error>,

@@ -86,6 +86,8 @@ serialize! {
         remaining_ms: remaining_ms(hold.remaining()),
         permits: (!hold.is_writer()).then(|| hold.permits()),
         writer: hold.is_writer(),
+        number: hold.number(),
+        stop_reason: hold.stop_reason(),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The results of inspecting a lock and of releasing it by force.
+//! The results of inspecting a lock, of asking its holder to stop, and of releasing it by force.
 
 use std::time::Duration;
 
@@ -76,9 +76,23 @@ pub struct SeenHold {
     pub(crate) remaining: Remaining,
     pub(crate) waiters: u64,
     pub(crate) share: u64,
+    pub(crate) number: Option<u16>,
+    pub(crate) stop_reason: Option<String>,
 }
 
 impl SeenHold {
+    /// Returns the number of a [numbered permit](crate::NumberedPermits).
+    #[must_use]
+    pub fn number(&self) -> Option<u32> {
+        self.number.map(u32::from)
+    }
+
+    /// Returns the reason, which can be empty, if the holder was [asked to stop](crate::Lock::request_stop).
+    #[must_use]
+    pub fn stop_reason(&self) -> Option<&str> {
+        self.stop_reason.as_deref()
+    }
+
     /// Returns the number of semaphore permits, which is 1 for an exclusive lock and for a reader.
     #[must_use]
     pub fn permits(&self) -> u64 {
@@ -179,7 +193,20 @@ pub enum Evicted {
     Changed,
 }
 
-/// A snapshot of a read-write lock or a semaphore.
+/// The result of [`Lock::request_stop`](crate::Lock::request_stop), which has an example.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[must_use = "the holder may not have been asked"]
+#[non_exhaustive]
+pub enum StopOutcome {
+    /// The request is stored with the hold. The holder decides when to finish.
+    Requested,
+    /// The inspected hold has ended or was handed off, or the lock was not held when it was inspected.
+    Changed,
+    /// The holder cannot be asked, because it is another library or a client of version 0.2.0 or earlier.
+    Unsupported,
+}
+
+/// A snapshot of a read-write lock, a semaphore or a set of numbered permits.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -227,7 +254,8 @@ impl SeenShares {
     }
 
     /// Returns the size that the latest holder of a semaphore passed to
-    /// [`Client::semaphore`](crate::Client::semaphore). It has no effect if a [`size`](Self::size) is set.
+    /// [`Client::semaphore`](crate::Client::semaphore), or likewise the size of a set of numbered permits. It has no
+    /// effect if a [`size`](Self::size) is set.
     #[must_use]
     pub fn requested_size(&self) -> Option<u64> {
         self.requested_size

@@ -1,6 +1,7 @@
 //! The interface between the engine and a backend: traits, requests, replies, pushes and errors.
 
 mod error;
+mod listing;
 mod observe;
 mod push;
 mod reply;
@@ -10,6 +11,7 @@ mod status;
 mod traits;
 
 pub(crate) use error::*;
+pub(crate) use listing::*;
 pub(crate) use observe::*;
 pub(crate) use push::*;
 pub(crate) use reply::*;

@@ -9,14 +9,16 @@ use crate::base::{Keys, OwnerId};
 
 /// A notification from the server. Any of them can be lost.
 ///
-/// A grant with a [`stamp`](Grant::stamp) may be used before it is claimed. Every other notification only
-/// prompts the engine to check with the server.
+/// A grant with a [`stamp`](Grant::stamp) may be used before it is claimed. A request to stop is passed to the
+/// holder. Every other notification only prompts the engine to check with the server.
 #[derive(Debug, Clone)]
 pub(crate) enum Push {
     /// The grants that one script made to this client.
     Grants(Vec<Grant>),
     /// A hold of this client was released by force.
     Evicted { lock: String, owner: OwnerId, token: u64 },
+    /// Another client has asked this owner to finish. Every renewal of the hold repeats this.
+    StopRequested { lock: String, owner: OwnerId, reason: String },
     /// A test has ended the lease of this owner.
     #[cfg(feature = "memory")]
     Expired(OwnerId),
@@ -26,11 +28,11 @@ pub(crate) enum Push {
     /// can acquire it after `remaining`.
     MinHoldPending { lock: String, remaining: Duration },
     /// Another client or the server changed the records of these locks, or of all locks if the list is empty.
-    /// Sent at most once per renewal, tracked observation or reply that names a foreign holder, and only for
-    /// exclusive locks: every shared holder writes to the record.
+    /// Sent at most once per renewal of an exclusive lock, check of a shared hold, tracked observation, or reply that
+    /// names a foreign holder.
     Changed(Vec<String>),
-    /// This client may have changed the lock itself, which `Changed` does not always report. Sent only to a client
-    /// that has watched a lock.
+    /// This client may have changed the lock itself, which `Changed` does not always report. For an exclusive
+    /// lock, it is sent only to a client that has watched a lock.
     Written(Keys),
     /// Notifications may have been lost, because a connection was reopened or the push buffer overflowed.
     Missed,

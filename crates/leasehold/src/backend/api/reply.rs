@@ -30,7 +30,8 @@ impl<T> Reply<T> {
 #[derive(Debug, Clone)]
 pub(crate) enum AcquireReply {
     /// The owner holds the lock. If `unclaimed`, it was handed over and has only the short claim lease.
-    Held { token: u64, remaining: Duration, unclaimed: bool },
+    /// `number` is set for a numbered permit that needs no claim.
+    Held { token: u64, remaining: Duration, unclaimed: bool, number: Option<u16> },
     /// The owner is in the queue.
     Queued {
         ticket: Ticket,
@@ -90,8 +91,9 @@ pub(crate) struct Grant {
 /// The result of a claim, an adoption, a renewal or a token raise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ownership {
-    /// The owner holds the lock with this token, and `remaining` was left when the script ran.
-    Held { token: u64, remaining: Duration },
+    /// The owner holds the lock with this token, and `remaining` was left when the script ran. `number` is set for a
+    /// numbered permit.
+    Held { token: u64, remaining: Duration, number: Option<u16> },
     /// The owner does not hold the lock.
     NotHeld(Found),
 }

@@ -149,6 +149,14 @@ pub(crate) enum Target<'a> {
     Foreign { kind: &'a str, fingerprint: &'a str },
 }
 
+/// Asks the holder of any kind of hold to finish.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RequestStop<'a> {
+    pub(crate) keys: &'a Keys,
+    pub(crate) owner: OwnerId,
+    pub(crate) reason: &'a str,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Adopt<'a> {
     pub(crate) keys: &'a Keys,

@@ -13,6 +13,8 @@ pub(crate) struct Capabilities {
     pub(crate) failed_attempts_end_owner: bool,
     /// A hold counts only once the replicas have it, so the holder in a reply may never get its guard.
     pub(crate) needs_acknowledgement: bool,
+    /// A scan finds every lock even if this many servers fail.
+    pub(crate) spare_servers: usize,
 }
 
 /// The current state of the shard that stores a lock. A standalone server is a single shard.

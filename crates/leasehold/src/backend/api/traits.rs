@@ -15,13 +15,16 @@ use async_trait::async_trait;
 use futures_util::future::{BoxFuture, try_join_all};
 
 use super::error::{BackendError, Result};
+use super::listing::{Describe, Page, ScanStep};
 use super::observe::{Observation, Observe, Proclaim};
 use super::reply::{AcquireAllReply, AcquireReply, ChangeReply, Ownership, ReleaseReply, Reply, VoteReply};
-use super::request::{Acquire, AcquireAll, Adopt, Change, Claim, RaiseToken, Release, Renew, Vote};
+use super::request::{
+    Acquire, AcquireAll, Adopt, Change, Claim, RaiseToken, Release, Renew, RequestStop, Vote,
+};
 use super::slot::{SlotReply, SlotRequest};
 use super::status::{Capabilities, ShardStatus};
 use crate::base::{Keys, OwnerId};
-use crate::types::{Seen, SeenShares};
+use crate::types::{Inspection, Seen, SeenShares};
 
 /// A pending backend call.
 pub(crate) type Call<'a, T> = BoxFuture<'a, Result<T>>;
@@ -62,6 +65,20 @@ pub(crate) trait Backend: Send + Sync + 'static {
 
     /// Reads the holder and the queue length of an exclusive lock.
     async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen>;
+
+    /// Stores a request to stop with a hold, and notifies its client. Returns `false` if the owner has no hold.
+    async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool>;
+
+    /// Reads a key of any kind, and its first waiters. The caller fills in the name and the key.
+    async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection>;
+
+    /// Returns the addresses of the servers that together have all keys.
+    async fn servers(&self) -> Result<Vec<String>> {
+        Ok(vec![self.address().to_owned()])
+    }
+
+    /// Continues a scan of one of the [`servers`](Self::servers) by a bounded amount of work.
+    async fn scan(&self, step: ScanStep<'_>, timeout: Duration) -> Result<Page>;
 
     /// Reads exclusive locks for their watchers, and returns one observation per lock, in order. The default suits a
     /// backend without elections and change tracking.
@@ -142,6 +159,10 @@ pub(crate) trait ExtendedOps: Send + Sync {
 
     /// Reads the holders and the queue length of a read-write lock, semaphore, latch or barrier.
     async fn inspect_shared(&self, keys: &Keys, timeout: Duration) -> Result<SeenShares>;
+
+    /// Requests a notification of the next change to the records of these shared holds, and then returns whether each
+    /// hold still exists. Writes nothing.
+    async fn check_shares(&self, batch: &[Renew], timeout: Duration) -> Result<Vec<bool>>;
 
     /// Reads or changes the records of a job and of one of its slots.
     async fn slot(&self, request: SlotRequest<'_>, timeout: Duration) -> Result<SlotReply>;

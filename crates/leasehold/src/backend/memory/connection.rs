@@ -12,15 +12,15 @@ use uuid::Uuid;
 use super::entry::Entry;
 use super::link::Link;
 use super::state::{Client, Memory, Shared, State};
-use super::{ops, slots};
+use super::{listing, ops, slots};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
-    Change, ChangeReply, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim, PushHandler,
-    RaiseToken, Release, ReleaseReply, Renew, Reply, Result, ServerTime, ShardStatus, SlotReply, SlotRequest,
-    Timeout,
+    Change, ChangeReply, Claim, Describe, ExtendedOps, Key, Observation, Observe, Ownership, Page, Proclaim,
+    PushHandler, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop, Result, ScanStep, ServerTime,
+    ShardStatus, SlotReply, SlotRequest, Timeout,
 };
 use crate::base::{Clock, Keys};
-use crate::types::{Seen, SeenShares};
+use crate::types::{Inspection, Seen, SeenShares};
 
 /// The address of every store, for messages.
 pub(crate) const ADDRESS: &str = "memory";
@@ -148,9 +148,8 @@ impl Backend for Connection {
 
     async fn renew(&self, batch: &[Renew], timeout: Timeout) -> Result<Vec<Result<Ownership>>> {
         let renew_all = |state: &mut State| {
-            let renew = |hold: &Renew| {
-                state.with_entry(&hold.keys, |entry, shared| ops::renew(entry, shared.now, hold))
-            };
+            let renew =
+                |hold: &Renew| state.with_entry(&hold.keys, |entry, shared| ops::renew(entry, shared, hold));
             Ok(batch.iter().map(renew).map(Ok).collect())
         };
         Ok(self.call(timeout.overdue_after, renew_all).await?.body)
@@ -169,6 +168,23 @@ impl Backend for Connection {
 
     async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen> {
         Ok(self.call_on(keys, timeout, |entry, shared| Ok(ops::inspect(entry, shared.now))).await?.body)
+    }
+
+    async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool> {
+        let ask = |entry: &mut Entry, shared: &mut Shared| Ok(ops::request_stop(entry, shared, &request));
+        Ok(self.call_on(request.keys, timeout, ask).await?.body)
+    }
+
+    async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection> {
+        let Key::Lock(keys) = request.key else { return Ok(Inspection::free()) };
+        let describe = |entry: &mut Entry, shared: &mut Shared| {
+            listing::describe(entry, shared.now, request.max_waiters)
+        };
+        Ok(self.call_on(keys, timeout, describe).await?.body)
+    }
+
+    async fn scan(&self, step: ScanStep<'_>, timeout: Duration) -> Result<Page> {
+        Ok(self.call(timeout, |state| Ok(listing::scan(state, step.search))).await?.body)
     }
 
     async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {
@@ -230,6 +246,15 @@ impl ExtendedOps for Connection {
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {
         self.call_on(request.keys, timeout, |entry, shared| ops::change(entry, shared, &request)).await
+    }
+
+    async fn check_shares(&self, batch: &[Renew], timeout: Duration) -> Result<Vec<bool>> {
+        let check_all = |state: &mut State| {
+            let exists =
+                |hold: &Renew| state.with_entry(&hold.keys, |entry, _| entry.hold(hold.owner).is_some());
+            Ok(batch.iter().map(exists).collect())
+        };
+        Ok(self.call(timeout, check_all).await?.body)
     }
 
     async fn slot(&self, request: SlotRequest<'_>, timeout: Duration) -> Result<SlotReply> {

@@ -27,7 +27,7 @@ impl Memory {
     pub(crate) fn expire(&self, name: &str) -> bool {
         self.with_name(name, |entry, shared, keys| {
             let existed = entry.has_record();
-            for Hold { owner, .. } in entry.take_record() {
+            for Hold { owner, .. } in entry.take_record(shared.now) {
                 shared.push(owner.client, Push::Expired(owner));
             }
             shared.hand_over(entry, keys, None);
@@ -43,7 +43,13 @@ impl Memory {
                 Kind::Semaphore => entry.size.unwrap_or(entry.requested_size),
                 _ => 1,
             };
-            for Hold { owner, token, .. } in entry.take_record() {
+            let evicted = if entry.kind == Kind::NumberedPermits {
+                vec![entry.holds.remove(0)]
+            } else {
+                entry.take_record(shared.now)
+            };
+            let number = evicted.first().and_then(|hold| hold.number);
+            for Hold { owner, token, .. } in evicted {
                 shared.push(owner.client, Push::Evicted { lock: keys.name().to_owned(), owner, token });
             }
             let owner = OwnerId { client: Uuid::new_v4(), count: 1 };
@@ -59,18 +65,21 @@ impl Memory {
                 holder_info: holder_info::encode("thief"),
                 unclaimed: false,
                 value: None,
+                number,
+                stop_reason: None,
             });
             // The new hold may end before the time at which the waiters plan to recheck.
             let stolen = keys.shared_name();
             shared.push_to_waiters(entry, &Push::MissedFor(Locks::new(move |keys| keys.name() == &*stolen)));
-            Some(Token::known(keys.resource(), token, owner.holder()))
+            let resource = number.map_or_else(|| keys.resource(), |number| keys.numbered_resource(number));
+            Some(Token::known(resource, token, owner.holder()))
         })
     }
 
     pub(crate) fn delete(&self, name: &str) -> bool {
         self.with_name(name, |entry, shared, keys| {
             let existed = entry.has_record();
-            for hold in entry.take_record() {
+            for hold in entry.take_record(shared.now) {
                 shared.push(hold.owner.client, Push::Changed(vec![keys.name().to_owned()]));
             }
             existed

@@ -6,6 +6,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::link::Link;
+use super::numbers::Numbers;
 use crate::backend::api::{BackendError, Found, Ownership, Result, Share, Ticket};
 use crate::base::{Kind, Moment, OwnerId, ServerTime};
 use crate::types::{Busy, ClientHolder, Holder, Remaining, SeenHold};
@@ -23,13 +24,15 @@ pub(super) struct Hold {
     pub(super) unclaimed: bool,
     /// The value that an election's leader has proclaimed.
     pub(super) value: Option<Arc<str>>,
+    pub(super) number: Option<u16>,
+    pub(super) stop_reason: Option<String>,
 }
 
 impl Hold {
     /// Extends the hold to `end`, and never shortens it.
     pub(super) fn extend(&mut self, end: Moment, now: Moment) -> Ownership {
         self.end = self.end.max(end);
-        Ownership::Held { token: self.token, remaining: self.end.since(now) }
+        Ownership::Held { token: self.token, remaining: self.end.since(now), number: self.number }
     }
 
     pub(super) fn holder(&self, now: Moment) -> ClientHolder {
@@ -51,6 +54,8 @@ pub(super) struct Waiter {
     pub(super) share: Share,
     pub(super) lease: Duration,
     pub(super) claim_lease: Duration,
+    pub(super) holder_info: String,
+    pub(super) since: Moment,
 }
 
 /// A closed latch.
@@ -83,6 +88,7 @@ pub(super) struct Entry {
     /// The capacity that the latest holder requested.
     pub(super) requested_size: u64,
     pub(super) counter: Counter,
+    pub(super) numbers: Numbers,
     /// The clients to notify of the next change, and until when.
     pub(super) watchers: Vec<(Uuid, Moment)>,
 }
@@ -98,13 +104,17 @@ impl Entry {
             size: None,
             requested_size: 0,
             counter: Counter::default(),
+            numbers: Numbers::default(),
             watchers: Vec::new(),
         }
     }
 
     /// Removes everything that has ended by `now`.
     pub(super) fn expire(&mut self, now: Moment) {
-        self.holds.retain(|hold| hold.end > now);
+        for hold in self.holds.extract_if(.., |hold| hold.end <= now) {
+            self.numbers.free(hold.number, hold.end);
+        }
+        self.numbers.expire(now);
         self.resting.take_if(|hold| hold.end <= now);
         self.latch.take_if(|latch| latch.end <= now);
         self.watchers.retain(|(_, end)| *end > now);
@@ -122,7 +132,8 @@ impl Entry {
     }
 
     /// Removes the record, and returns its holds.
-    pub(super) fn take_record(&mut self) -> Vec<Hold> {
+    pub(super) fn take_record(&mut self, now: Moment) -> Vec<Hold> {
+        self.holds.iter().for_each(|hold| self.numbers.free(hold.number, now));
         (self.resting, self.latch) = (None, None);
         std::mem::take(&mut self.holds)
     }
@@ -136,6 +147,7 @@ impl Entry {
         !self.is_in_use()
             && self.watchers.is_empty()
             && self.size.is_none()
+            && self.numbers.is_unused()
             && !self.counter.is_plain
             && self.counter.last <= floor
     }
@@ -174,6 +186,9 @@ impl Entry {
     }
 
     pub(super) fn fits(&self, share: Share) -> bool {
+        if self.kind == Kind::NumberedPermits {
+            return self.numbers.has_free(share.capacity);
+        }
         self.used() + share.count <= self.capacity(share)
     }
 
@@ -221,6 +236,13 @@ impl Entry {
         (positions.map(|(removed, position)| self.queue.remove(position - removed).1).collect(), blocked)
     }
 
+    /// Removes the first connected waiter for a numbered permit, if a number is free for it. Otherwise returns whether
+    /// there is such a waiter.
+    pub(super) fn admit_one(&mut self) -> Result<Waiter, bool> {
+        let position = self.queue.iter().position(|(_, waiter)| waiter.link.is_connected()).ok_or(false)?;
+        if self.fits(self.queue[position].1.share) { Ok(self.queue.remove(position).1) } else { Err(true) }
+    }
+
     /// Describes the hold that ends first. If nothing has an expiry, the waiter should recheck after `otherwise`.
     pub(super) fn busy(&self, now: Moment, otherwise: Duration) -> Busy {
         let first = self.holds.iter().min_by_key(|hold| hold.end);
@@ -240,6 +262,8 @@ impl Entry {
             remaining: Remaining::For(hold.end.since(now)),
             waiters: self.queue.len() as u64,
             share: hold.share,
+            number: hold.number,
+            stop_reason: hold.stop_reason.clone(),
         }
     }
 }

@@ -24,6 +24,11 @@ impl Jobs {
         self.statuses.0.len() + self.last_successes.0.len() + self.successes.0.len() + self.attempts.0.len()
     }
 
+    /// Returns the keys of the locks that have or had a job.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &Name> {
+        self.statuses.0.keys().chain(self.last_successes.0.keys())
+    }
+
     pub(super) fn sweep(&mut self, now: ServerTime) {
         self.statuses.sweep(now);
         self.last_successes.sweep(now);

@@ -3,14 +3,16 @@
 //! It applies the rules of the Lua scripts to one state machine for all kinds of primitives. A request runs under one
 //! mutex, and its reply is never lost. Every grant is pushed, also to the calling client.
 //!
-//! Each module imports only those after it: [`connection`], [`controls`], [`ops`], [`slots`], [`state`],
-//! [`entry`], [`link`].
+//! Each module imports only those after it: [`connection`], [`controls`], [`listing`], [`ops`], [`slots`],
+//! [`state`], [`entry`], [`numbers`], [`link`].
 
 mod connection;
 mod controls;
 mod entry;
 mod jobs;
 mod link;
+mod listing;
+mod numbers;
 mod ops;
 mod slots;
 mod state;

@@ -6,15 +6,15 @@ use std::time::Duration;
 use leasehold_fencing::Token;
 use uuid::Uuid;
 
-use super::entry::{Entry, Latch, Waiter};
+use super::entry::{Entry, Hold, Latch, Waiter};
 use super::link::Link;
 use super::state::{Finished, Shared, State};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, BackendError, BackendErrorKind, Change,
     ChangeOp, ChangeReply, Claim, Mode, Observation, Ownership, Proclaim, Push, RaiseToken, Release,
-    ReleaseReply, Renew, Result, Share, Target,
+    ReleaseReply, Renew, RequestStop, Result, Share, Target,
 };
-use crate::base::{Kind, Moment};
+use crate::base::{Keys, Kind, Moment};
 use crate::types::{Seen, SeenForeign, SeenShares};
 
 /// How far a store's token may be ahead of the counter and the clock: ten years in microseconds.
@@ -33,16 +33,26 @@ pub(super) fn acquire(
     request: &Acquire<'_>,
 ) -> Result<AcquireReply> {
     let &Acquire { keys, owner, share, lease, claim_lease, .. } = request;
-    let held = |(token, remaining), unclaimed| Ok(AcquireReply::Held { token, remaining, unclaimed });
+    let held = |entry: &mut Entry, (token, remaining), unclaimed| {
+        Ok(AcquireReply::Held {
+            token,
+            remaining,
+            unclaimed,
+            number: entry.hold(owner).and_then(|hold| hold.number),
+        })
+    };
     match shared.finished(owner) {
         Some(Finished::Tombstone) => return Ok(AcquireReply::OwnerEnded),
-        Some(Finished::PassedBarrier) => return held((0, lease), true),
+        Some(Finished::PassedBarrier) => return held(entry, (0, lease), true),
         None => entry.use_as(keys.kind())?,
     }
     if let Some(hold) = entry.hold(owner) {
-        return held((hold.token, hold.end.since(shared.now)), hold.unclaimed);
+        let (lease, unclaimed) = ((hold.token, hold.end.since(shared.now)), hold.unclaimed);
+        return held(entry, lease, unclaimed);
     }
-    let waiter = Waiter { owner, link: link.clone(), share, lease, claim_lease };
+    let since = entry.position(owner).map_or(shared.now, |position| entry.queue[position].1.since);
+    let holder_info = request.holder_info.to_owned();
+    let waiter = Waiter { owner, link: link.clone(), share, lease, claim_lease, holder_info, since };
     let is_barrier = keys.kind() == Kind::Barrier;
     let busy = |entry: &Entry, shared: &Shared| entry.busy(shared.now, request.max_recheck_delay);
     let ticket = match request.mode {
@@ -52,7 +62,8 @@ pub(super) fn acquire(
             if blocked || is_barrier || !entry.fits(share) {
                 return Ok(AcquireReply::Busy(busy(entry, shared)));
             }
-            return held(shared.start_hold(entry, &waiter, Some(request.holder_info)), false);
+            let lease = shared.start_hold(entry, &waiter, Some(request.holder_info));
+            return held(entry, lease, false);
         }
     };
 
@@ -68,7 +79,7 @@ pub(super) fn acquire(
     let position = entry.queue.partition_point(|(other, _)| *other <= ticket);
     entry.queue.insert(position, (ticket, waiter));
     if let Some(grant) = shared.hand_over(entry, keys, Some(owner)).to_caller {
-        return held(grant, true);
+        return held(entry, grant, true);
     }
     let position = entry.queue.partition_point(|(other, _)| *other < ticket) as u64;
     Ok(AcquireReply::Queued {
@@ -95,7 +106,15 @@ pub(super) fn acquire_all(state: &mut State, link: &Arc<Link>, request: &Acquire
     }
     let lease = request.lease;
     let holds = request.locks.iter().map(|&(keys, owner)| {
-        let waiter = Waiter { owner, link: link.clone(), share: Share::LOCK, lease, claim_lease: lease };
+        let waiter = Waiter {
+            owner,
+            link: link.clone(),
+            share: Share::LOCK,
+            lease,
+            claim_lease: lease,
+            holder_info: String::new(),
+            since: state.shared.now,
+        };
         state.with_entry(keys, |entry, shared| shared.start_hold(entry, &waiter, Some(request.holder_info)))
     });
     AcquireAllReply::Held(holds.collect())
@@ -110,10 +129,27 @@ pub(super) fn claim(entry: &mut Entry, now: Moment, request: &Claim<'_>) -> Owne
     hold.extend(start + request.lease, now)
 }
 
-pub(super) fn renew(entry: &mut Entry, now: Moment, request: &Renew) -> Ownership {
-    match entry.hold(request.owner) {
-        Some(hold) => hold.extend(now + request.lease, now),
-        None => Ownership::NotHeld(entry.found(request.keys.kind())),
+pub(super) fn renew(entry: &mut Entry, shared: &mut Shared, request: &Renew) -> Ownership {
+    let Some(hold) = entry.hold(request.owner) else {
+        return Ownership::NotHeld(entry.found(request.keys.kind()));
+    };
+    push_stop_request(hold, shared, &request.keys);
+    hold.extend(shared.now + request.lease, shared.now)
+}
+
+pub(super) fn request_stop(entry: &mut Entry, shared: &mut Shared, request: &RequestStop<'_>) -> bool {
+    let Some(hold) = entry.hold(request.owner) else { return false };
+    hold.stop_reason.get_or_insert_with(|| request.reason.to_owned());
+    push_stop_request(hold, shared, request.keys);
+    true
+}
+
+fn push_stop_request(hold: &Hold, shared: &mut Shared, keys: &Keys) {
+    if let Some(reason) = hold.stop_reason.clone() {
+        shared.push(
+            hold.owner.client,
+            Push::StopRequested { lock: keys.name().to_owned(), owner: hold.owner, reason },
+        );
     }
 }
 
@@ -139,6 +175,7 @@ pub(super) fn release(entry: &mut Entry, shared: &mut Shared, request: &Release<
         shared.hand_over(entry, keys, None);
         return Ok(ReleaseReply::NotHeld { queued, already_released: false, found });
     };
+    entry.numbers.free(hold.number, shared.now);
     let lock = keys.name().to_owned();
     if matches!(request.target, Target::Inspected { .. }) {
         shared.push(
@@ -271,7 +308,8 @@ pub(super) fn inspect_shared(entry: &Entry, now: Moment, kind: Kind) -> Result<S
     Ok(SeenShares {
         used: entry.used(),
         size: entry.size,
-        requested_size: (kind == Kind::Semaphore && entry.has_record()).then_some(entry.requested_size),
+        requested_size: (matches!(kind, Kind::Semaphore | Kind::NumberedPermits) && entry.has_record())
+            .then_some(entry.requested_size),
         waiters: entry.queue.len() as u64,
         holds: entry.holds.iter().take(MAX_SEEN).map(|hold| entry.seen(hold, now)).collect(),
     })

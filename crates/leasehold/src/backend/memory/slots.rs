@@ -9,6 +9,7 @@ use crate::backend::api::{ServerTime, SlotOp, SlotRecords, SlotReply, SlotReques
 use crate::base::Kind;
 use crate::types::attempt::Attempts;
 use crate::types::fixed_slot::{FixedSlot, SlotId};
+use crate::types::limits::RW_CAPACITY;
 use crate::types::{ClientHolder, FailedAttempt, JobStatus, Missed, SlotAttempt, Success};
 
 pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotRequest<'_>) -> SlotReply {
@@ -87,7 +88,7 @@ impl Job<'_> {
 
     fn read(&self, entry: &Entry, slot: Option<&FixedSlot>) -> SlotReply {
         let read_at = self.now;
-        let hold = entry.holds.first().filter(|_| entry.kind == Kind::Lock);
+        let hold = entry.holds.first().filter(|hold| entry.kind == Kind::Lock || hold.share == RW_CAPACITY);
         let holds_lock = |owner: &str| hold.is_some_and(|hold| hold.owner.to_string() == owner);
         let read = |success: &Success| Success { read_at, ..success.clone() };
         let mut attempts = slot.and_then(|slot| self.attempts(slot)).cloned().unwrap_or_default();

@@ -222,6 +222,11 @@ impl Shared {
         }
         let token = self.new_token(entry, waiter.link.plain_tokens, 0);
         entry.requested_size = waiter.share.capacity;
+        let number = if entry.kind == Kind::NumberedPermits {
+            entry.numbers.take(waiter.share.capacity)
+        } else {
+            None
+        };
         entry.holds.push(Hold {
             owner: waiter.owner,
             share: waiter.share.count,
@@ -233,15 +238,16 @@ impl Shared {
             holder_info: holder_info.unwrap_or_default().to_owned(),
             unclaimed: holder_info.is_none(),
             value: None,
+            number,
+            stop_reason: None,
         });
         (token, length)
     }
 
     /// Grants the waiters that fit, and notifies all except `caller`.
     pub(super) fn hand_over(&mut self, entry: &mut Entry, keys: &Keys, caller: Option<OwnerId>) -> HandOver {
-        let (admitted, blocked) = entry.admit();
         let mut to_caller = None;
-        for waiter in admitted {
+        let mut grant = |entry: &mut Entry, waiter: Waiter| {
             let ((token, remaining), owner) = (self.start_hold(entry, &waiter, None), waiter.owner);
             if Some(owner) == caller {
                 to_caller = Some((token, remaining));
@@ -250,7 +256,21 @@ impl Shared {
                 let grant = Grant { lock, kind: entry.kind, owner, token, remaining, stamp: None };
                 self.push(owner.client, Push::Grants(vec![grant]));
             }
-        }
+        };
+        let blocked = if entry.kind == Kind::NumberedPermits {
+            loop {
+                match entry.admit_one() {
+                    Ok(waiter) => grant(entry, waiter),
+                    Err(blocked) => break blocked,
+                }
+            }
+        } else {
+            let (admitted, blocked) = entry.admit();
+            for waiter in admitted {
+                grant(entry, waiter);
+            }
+            blocked
+        };
         HandOver { to_caller, blocked }
     }
 }

@@ -50,7 +50,10 @@ pub(super) async fn try_acquire(
     }
     if let Some(Ok((token, remaining))) = won {
         repair::after_acquisition(quorum, &votes, late, vote, timeout);
-        return Ok(Reply::new(votes.at, AcquireReply::Held { token, remaining, unclaimed: false }));
+        return Ok(Reply::new(
+            votes.at,
+            AcquireReply::Held { token, remaining, unclaimed: false, number: None },
+        ));
     }
 
     voting::withdraw(quorum, &votes, &vote, None, timeout).await;
@@ -114,12 +117,14 @@ pub(super) async fn enqueue(
                 member.note_clock(reply.at, sent);
                 require_reachable_majority(quorum, timeout).await?;
             }
-            AcquireReply::Held { token, remaining, unclaimed: false } => {
+            AcquireReply::Held { token, remaining, unclaimed: false, .. } => {
                 member.note_clock(reply.at, sent);
                 let (mut votes, vote) =
                     (Votes::default(), quorum.vote_request(keys, owner, lease, request.holder_info));
                 reply.body = match voting::complete(quorum, &mut votes, &vote, leader, timeout).await {
-                    Ok((token, remaining)) => AcquireReply::Held { token, remaining, unclaimed: false },
+                    Ok((token, remaining)) => {
+                        AcquireReply::Held { token, remaining, unclaimed: false, number: None }
+                    }
                     // The lock is held, and only this server has lost the record. It is left free, so that the
                     // holder's next renewal can restore it.
                     Err(_) if votes.busy.len() >= quorum.majority => {
@@ -129,7 +134,7 @@ pub(super) async fn enqueue(
                     }
                     // The other servers are not free yet. The claim asks them again.
                     Err(error) if error.is_temporary() && !votes.busy.is_empty() => {
-                        AcquireReply::Held { token, remaining, unclaimed: true }
+                        AcquireReply::Held { token, remaining, unclaimed: true, number: None }
                     }
                     Err(error) => return Err(error),
                 };
@@ -188,7 +193,7 @@ pub(super) async fn claim(
     }
     let (token, remaining) = voting::complete(quorum, &mut votes, &vote, leader, timeout).await?;
     repair::after_acquisition(quorum, &votes, late, vote, timeout);
-    Ok(Reply::new(at, Ownership::Held { token, remaining }))
+    Ok(Reply::new(at, Ownership::Held { token, remaining, number: None }))
 }
 
 /// Opens the push connection to one server. That takes many round trips, so a concurrent probe detects an

@@ -16,12 +16,13 @@ use super::state::QuorumState;
 use super::votes::Votes;
 use super::{acquire, inspect, release, renew};
 use crate::backend::api::{
-    Acquire, AcquireReply, Backend, BackendError, Call, Capabilities, Claim, Delivery, Mode, Ownership,
-    RaiseToken, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, Target, Timeout, Voter,
+    Acquire, AcquireReply, Backend, BackendError, Call, Capabilities, Claim, Delivery, Describe, Mode,
+    Ownership, Page, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop, Result, ScanStep,
+    ShardStatus, Target, Timeout, Voter,
 };
 use crate::backend::redis::{Connector, Endpoint};
 use crate::base::Keys;
-use crate::types::Seen;
+use crate::types::{Inspection, Seen};
 
 /// How long `close` waits for background releases, which are retried at least once a second.
 const CLEANUP_GRACE: Duration = Duration::from_secs(2);
@@ -156,6 +157,24 @@ impl Backend for Quorum {
         inspect::inspect(&self.state, keys, timeout).await
     }
 
+    async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool> {
+        release::request_stop(&self.state, request, timeout).await
+    }
+
+    async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection> {
+        inspect::describe(&self.state, request, timeout).await
+    }
+
+    async fn servers(&self) -> Result<Vec<String>> {
+        Ok(self.state.members.iter().map(|member| member.address.clone()).collect())
+    }
+
+    async fn scan(&self, step: ScanStep<'_>, timeout: Duration) -> Result<Page> {
+        let member = self.state.members.iter().find(|member| member.address == step.server);
+        let member = member.ok_or_else(BackendError::unsupported)?;
+        member.backend().ok_or_else(|| member.unavailable())?.scan(step, timeout).await
+    }
+
     async fn probe(&self, keys: &Keys, timeout: Duration) -> Result<()> {
         inspect::probe(&self.state, keys, timeout).await
     }
@@ -236,6 +255,7 @@ impl Backend for Quorum {
             lost_holds_need_release: true,
             failed_attempts_end_owner: true,
             needs_acknowledgement: false,
+            spare_servers: self.state.members.len() - self.state.majority,
         }
     }
 

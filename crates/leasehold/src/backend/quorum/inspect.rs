@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::error::no_majority;
-use super::fan_out::fan_out;
+use super::fan_out::{Replies, fan_out};
 use super::state::QuorumState;
 use super::votes::{Votes, nth_longest};
-use crate::backend::api::Result;
+use crate::backend::api::{Describe, Key, Result};
 use crate::base::Keys;
-use crate::types::{Remaining, Seen, SeenForeign, SeenHold};
+use crate::types::{Contents, Inspection, Remaining, Seen, SeenForeign, SeenHold};
 
 /// Fails unless a majority accepts writes.
 pub(super) async fn probe(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Duration) -> Result<()> {
@@ -31,10 +31,37 @@ pub(super) async fn probe(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Durat
 
 /// Reports the holder that has a majority, if there is one, and the length of the longest queue.
 pub(super) async fn inspect(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Duration) -> Result<Seen> {
-    let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
+    let replies = fan_out(quorum, quorum.all(), |_, backend| {
         let keys = keys.clone();
         async move { backend.inspect(&keys, timeout).await }
     });
+    Ok(combine(quorum, &collect(quorum, replies).await?))
+}
+
+/// Like [`inspect`], with the waiters of the longest queue. Any other kind of primitive counts as absent.
+pub(super) async fn describe(
+    quorum: &Arc<QuorumState>,
+    request: Describe<'_>,
+    timeout: Duration,
+) -> Result<Inspection> {
+    let Describe { key: Key::Lock(keys), max_waiters } = request else { return Ok(Inspection::free()) };
+    let replies = fan_out(quorum, quorum.all(), |_, backend| {
+        let keys = keys.clone();
+        async move { backend.describe(Describe { key: Key::Lock(&keys), max_waiters }, timeout).await }
+    });
+    let views = collect(quorum, replies).await?;
+    let seen = combine(quorum, &views.iter().filter_map(Inspection::as_lock).collect::<Vec<_>>());
+    let remaining = match &seen {
+        Seen::Free { .. } => Remaining::Undecided,
+        Seen::Held(hold) | Seen::Resting(hold) => hold.remaining,
+        Seen::Foreign(value) => value.remaining,
+    };
+    let longest = views.into_iter().max_by_key(Inspection::queue_len).unwrap_or_else(Inspection::free);
+    Ok(Inspection { contents: Contents::Lock(seen), remaining, ..longest })
+}
+
+/// Waits for all replies, and returns them in the order of their servers. Fails without a majority.
+async fn collect<T: Send>(quorum: &QuorumState, mut replies: Replies<T>) -> Result<Vec<T>> {
     let (mut views, mut failures) = (BTreeMap::new(), Votes::default());
     while let Some((server, result)) = replies.next().await {
         match result {
@@ -45,8 +72,12 @@ pub(super) async fn inspect(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Dur
     if views.len() < quorum.majority {
         return Err(no_majority(&quorum.members, &failures).without_effect());
     }
+    Ok(views.into_values().collect())
+}
+
+fn combine(quorum: &QuorumState, views: &[Seen]) -> Seen {
     let (mut waiters, mut by_owner) = (0, HashMap::new());
-    for seen in views.values() {
+    for seen in views {
         let (owner, remaining, queued) = match seen {
             Seen::Free { waiters } => (None, Remaining::Undecided, *waiters),
             Seen::Held(hold) | Seen::Resting(hold) => {
@@ -60,12 +91,12 @@ pub(super) async fn inspect(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Dur
         by_owner.entry(owner).or_insert((seen, Vec::new())).1.push(lease);
     }
     let winner = by_owner.into_values().find(|(_, leases)| leases.len() >= quorum.majority);
-    let Some((seen, leases)) = winner else { return Ok(Seen::Free { waiters }) };
+    let Some((seen, leases)) = winner else { return Seen::Free { waiters } };
     let remaining = Remaining::For(nth_longest(leases, quorum.majority));
-    Ok(match seen.clone() {
+    match seen.clone() {
         Seen::Free { .. } => Seen::Free { waiters },
         Seen::Held(hold) => Seen::Held(SeenHold { remaining, waiters, ..hold }),
         Seen::Resting(hold) => Seen::Resting(SeenHold { remaining, waiters, ..hold }),
         Seen::Foreign(value) => Seen::Foreign(SeenForeign { remaining, waiters, ..value }),
-    })
+    }
 }

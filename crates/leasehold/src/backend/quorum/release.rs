@@ -1,4 +1,4 @@
-//! Ends a hold or a wait on every server that may know of it.
+//! Ends a hold or a wait on every server that may know of it, or asks a holder to end it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,9 @@ use super::error::no_majority;
 use super::fan_out::fan_out;
 use super::state::QuorumState;
 use super::votes::{Dissent, Votes};
-use crate::backend::api::{Found, Release, ReleaseReply, Reply, Result, ServerTime, TOMBSTONE_TTL, Target};
+use crate::backend::api::{
+    Found, Release, ReleaseReply, Reply, RequestStop, Result, ServerTime, TOMBSTONE_TTL, Target,
+};
 use crate::base::{Keys, OwnerId};
 use crate::types::Seen;
 
@@ -109,6 +111,31 @@ pub(super) async fn force_release(
         _ => return Err(no_majority(&quorum.members, &votes)),
     };
     Ok(Reply { grants, ..Reply::new(ServerTime::default(), body) })
+}
+
+/// Stores a request to stop on every server that has the hold. With a majority, each renewal meets the request.
+pub(super) async fn request_stop(
+    quorum: &Arc<QuorumState>,
+    request: RequestStop<'_>,
+    timeout: Duration,
+) -> Result<bool> {
+    let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
+        let (keys, owner, reason) = (request.keys.clone(), request.owner, request.reason.to_owned());
+        async move { backend.request_stop(RequestStop { keys: &keys, owner, reason: &reason }, timeout).await }
+    });
+    let (mut stored, mut absent, mut votes) = (0, 0, Votes::default());
+    while stored < quorum.majority && !quorum.blocks_majority(absent) {
+        match replies.next().await {
+            Some((_, Ok(true))) => stored += 1,
+            Some((server, Ok(false))) => {
+                absent += 1;
+                votes.record_dissent(server, Dissent::NotHeld);
+            }
+            Some((server, Err(error))) => votes.record_error(server, error),
+            None => return Err(no_majority(&quorum.members, &votes)),
+        }
+    }
+    Ok(stored >= quorum.majority)
 }
 
 fn not_found(found: Found) -> ReleaseReply {

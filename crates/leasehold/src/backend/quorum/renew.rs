@@ -25,7 +25,9 @@ struct Tally {
 impl Tally {
     fn record(&mut self, server: usize, result: Result<Ownership>) {
         match result {
-            Ok(Ownership::Held { token, remaining }) => self.votes.yes.push(Yes { server, token, remaining }),
+            Ok(Ownership::Held { token, remaining, .. }) => {
+                self.votes.yes.push(Yes { server, token, remaining });
+            }
             Ok(Ownership::NotHeld(found)) => {
                 self.not_held.push(found);
                 self.votes.record_dissent(server, Dissent::NotHeld);
@@ -38,7 +40,11 @@ impl Tally {
     fn outcome(&self, quorum: &QuorumState) -> Option<Ownership> {
         if self.votes.yes.len() >= quorum.majority {
             // The servers' tokens may differ from the agreed one, which the hold keeps.
-            return Some(Ownership::Held { token: 0, remaining: self.votes.remaining(quorum.majority) });
+            return Some(Ownership::Held {
+                token: 0,
+                remaining: self.votes.remaining(quorum.majority),
+                number: None,
+            });
         }
         let found = self.not_held.iter().copied().find(|found| *found != Found::Absent);
         quorum

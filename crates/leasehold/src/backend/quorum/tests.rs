@@ -272,7 +272,8 @@ async fn waiter_leaves_a_server_that_lost_the_record_free() {
     assert_eq!(first.call(&["EXISTS", key]).await.int(), 0);
 }
 
-/// The reply to another owner's release can report a vote as a grant, while the owner's leader is still the first server.
+/// The reply to another owner's release can report a vote as a grant, while the owner's leader is still the first
+/// server.
 #[tokio::test]
 async fn claim_finds_no_hold_on_a_leader_that_was_never_reached() {
     let servers = Fixture::start_servers().await;

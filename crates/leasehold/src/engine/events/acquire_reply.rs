@@ -125,10 +125,10 @@ impl AcquireCall {
         let Some(pending) = table.pending(owner) else { return };
         trace!(lock = keys.name(), owner = %self.owner, body = ?reply.body, "acquire reply");
         let stage = match &reply.body {
-            &AcquireReply::Held { token, remaining, unclaimed } => Some(Stage::Won(if unclaimed {
+            &AcquireReply::Held { token, remaining, unclaimed, number } => Some(Stage::Won(if unclaimed {
                 Win::Granted(GrantedLease { token, remaining, source: GrantSource::Reply { sent } })
             } else {
-                Win::Acquired { sent, token, remaining }
+                Win::Acquired { sent, token, remaining, number }
             })),
             AcquireReply::Queued { ticket, position, contention, .. } => {
                 pending.queued = matches!(pending.stage, Stage::Waiting);

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{debug, warn};
+use tracing::{debug, info, warn};
 
 use super::{grant, loss, timers};
 use crate::backend::api::{Push, PushHandler};
-use crate::base::{Keys, LostReason, Moment, panic};
+use crate::base::{Keys, Kind, LostReason, Moment, panic};
 use crate::engine::context::Context;
 use crate::engine::state::MAX_BATCH;
 use crate::lease::Schedule;
@@ -29,7 +29,20 @@ pub(crate) fn register(context: &Arc<Context>, pushes: &PushHandler) {
 fn handle(context: &Context, push: Push) {
     invalidate_watches(context, &push);
     match push {
-        Push::Written(_) => {}
+        Push::Written(keys) => {
+            if keys.kind() != Kind::Lock {
+                check_shares(context, &keys);
+            }
+        }
+        Push::StopRequested { lock, owner, reason } => {
+            let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
+            // If the hold has not started yet, its first renewal repeats the request.
+            if let Some(record) = record.filter(|record| record.owner == owner && record.keys.name() == lock)
+                && record.stop().request(&reason)
+            {
+                info!(lock, %owner, token = record.sequence(), reason, "another client has asked this holder to stop");
+            }
+        }
         Push::Grants(grants) => grants.iter().for_each(|grant| grant::handle_pushed(context, grant)),
         Push::Evicted { lock, owner, token } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
@@ -107,14 +120,30 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
     timers::recheck_now(context, filter);
 }
 
-/// Renews the holds of these locks and rechecks their waiters at once, because another client changed their keys.
+/// Has the tracked shared holds of a name checked, because this client's own write has ended the tracking of its key.
+fn check_shares(context: &Context, keys: &Keys) {
+    let mut table = context.table();
+    let owners: Vec<u64> = table.tracked.owners_of(keys.name()).collect();
+    if !owners.is_empty() && context.backend.status(keys).tracks_changes {
+        table.changed_shares.extend(owners);
+        context.wake_share_check.notify_one();
+    }
+}
+
+/// Renews the exclusive holds of these locks and rechecks their waiters at once, because another client changed their
+/// keys. Shared holds are only checked.
 fn invalidate(context: &Context, locks: &[String]) {
     debug!(locks = locks.join(", "), "the key of a held or awaited lock changed");
     let now = context.now();
     let mut table = context.table();
     let owners: Vec<u64> = locks.iter().flat_map(|lock| table.tracked.owners_of(lock)).collect();
     for owner in owners {
-        table.update_hold(owner, |hold| hold.schedule.invalidate(now));
+        if table.hold(owner).is_some_and(|hold| hold.record.keys.kind() == Kind::Lock) {
+            table.update_hold(owner, |hold| hold.schedule.invalidate(now));
+        } else {
+            table.changed_shares.insert(owner);
+            context.wake_share_check.notify_one();
+        }
     }
     for keys in locks.iter().filter_map(|lock| Keys::from_key(lock)) {
         timers::recheck_foreign(context, &mut table, &keys);

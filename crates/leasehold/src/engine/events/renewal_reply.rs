@@ -48,8 +48,8 @@ fn apply(
         return Err(record.expiry_reason());
     }
     let (lock, owner) = (record.keys.name(), record.owner);
-    match result {
-        Ok(Ownership::Held { token, remaining }) => {
+    match result.map(|ownership| record.verify(ownership)) {
+        Ok(Ownership::Held { token, remaining, .. }) => {
             metrics::renewal("renewed");
             let deadline = lease::deadline(sent, remaining, context.margin(now));
             schedule.succeeded(sent, deadline);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing::{debug, warn};
 
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::base::{Kind, Moment, OwnerId, metrics};
+use crate::base::{Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
 use crate::engine::state::{Hold, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY};
@@ -191,6 +191,7 @@ impl<'a> Acquisition<'a> {
         sent: Moment,
         token: u64,
         remaining: Duration,
+        number: Option<u16>,
     ) -> Result<Accepted, Error> {
         let (context, spec, now) = (self.context, self.spec, self.context.now());
         let margin = context.margin(now);
@@ -200,17 +201,17 @@ impl<'a> Acquisition<'a> {
             let best_case = lease::deadline(now, remaining, margin).since(now);
             return Ok(if best_case < spec.lease / 2 { Accepted::Unusable } else { Accepted::Unconfirmed });
         }
-        let will_be_tracked = spec.keys.kind() == Kind::Lock
-            && context.backend.status(&spec.keys).tracks_changes
-            && context.table().tracked.has_room();
+        let will_be_tracked =
+            context.backend.status(&spec.keys).tracks_changes && context.table().tracked.has_room();
         let delay = if will_be_tracked { TRACKING_DELAY.min(spec.lease / 3) } else { spec.lease / 3 };
-        self.start_hold(token, sent + delay, deadline, false).map(Accepted::Held)
+        self.start_hold(token, number, sent + delay, deadline, false).map(Accepted::Held)
     }
 
     /// Makes the owner a holder. If it is `unclaimed`, the renewal task sends a claim as its first renewal.
     pub(crate) fn start_hold(
         &mut self,
         token: u64,
+        number: Option<u16>,
         first_renewal: Moment,
         deadline: Moment,
         unclaimed: bool,
@@ -218,6 +219,7 @@ impl<'a> Acquisition<'a> {
         let (context, spec, now) = (self.context, self.spec, self.context.now());
         let mut record = Record::new(spec, self.owner, token, now, deadline)
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
+        record.set_number(number);
         // Logged before the hold is in the table. If a subscriber panicked later, the hold would have no guard and
         // be renewed indefinitely.
         debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");

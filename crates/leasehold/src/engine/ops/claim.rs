@@ -12,10 +12,12 @@ use crate::types::{Error, Phase};
 /// Starts the hold for an owner that the server has made the holder.
 pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> Result<Accepted, Error> {
     match win {
-        Win::Acquired { sent, token, remaining } => acquisition.accept(sent, token, remaining),
+        Win::Acquired { sent, token, remaining, number } => {
+            acquisition.accept(sent, token, remaining, number)
+        }
         Win::Granted(grant) => match early_start(acquisition, &grant) {
             Some(EarlyStart { deadline, claim_at }) => {
-                acquisition.start_hold(grant.token, claim_at, deadline, true).map(Accepted::Held)
+                acquisition.start_hold(grant.token, None, claim_at, deadline, true).map(Accepted::Held)
             }
             None => claim(acquisition, grant.expires()).await,
         },
@@ -53,7 +55,9 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
     loop {
         let result = context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await;
         let error = match result.map(|reply| reply.body) {
-            Ok(Ownership::Held { token, remaining }) => return acquisition.accept(sent, token, remaining),
+            Ok(Ownership::Held { token, remaining, number }) => {
+                return acquisition.accept(sent, token, remaining, number);
+            }
             Ok(Ownership::NotHeld(found)) => {
                 debug!(lock = spec.keys.name(), %owner, ?found, "the grant ended before it was claimed");
                 return Ok(Accepted::Unconfirmed);

@@ -77,8 +77,9 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
     // If the hold has ended meanwhile, the caller reports the original reason instead of this one.
     let Some(request) = request else { return Ok(Err(record.expiry_reason())) };
     let mut results = context.backend.renew(&request, context.settings.command_timeout.into()).await?;
-    let (token, remaining) = match results.pop().ok_or_else(|| BackendError::unexpected_reply("renew"))?? {
-        Ownership::Held { token, remaining } => (token, remaining),
+    let ownership = results.pop().ok_or_else(|| BackendError::unexpected_reply("renew"))??;
+    let (token, remaining) = match record.verify(ownership) {
+        Ownership::Held { token, remaining, .. } => (token, remaining),
         Ownership::NotHeld(found) => return Ok(Err(loss::reason_for(found))),
     };
     let now = context.now();
@@ -100,7 +101,7 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
 
 async fn raise_token(context: &Context, record: &Record, above: u64) -> HoldResult<Token> {
     let request = RaiseToken { keys: &record.keys, owner: record.owner, above };
-    match context.backend.raise_token(request, context.settings.command_timeout).await?.body {
+    match record.verify(context.backend.raise_token(request, context.settings.command_timeout).await?.body) {
         Ownership::Held { token, .. } => record.update_token(token),
         Ownership::NotHeld(found) => return Ok(Err(loss::reason_for(found))),
     }

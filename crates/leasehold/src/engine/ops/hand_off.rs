@@ -67,12 +67,14 @@ pub(crate) async fn adopt(
         // Giving up would then release the lock, although the work that it protects is not finished.
         let may_hold = acquisition.with_pending(|pending| pending.needs_tombstone())?;
         match result.map(|reply| reply.body) {
-            Ok(Ownership::Held { token, remaining }) => match acquisition.accept(sent, token, remaining)? {
-                Accepted::Held(record) => return Ok(record),
-                // A new request gives a later deadline.
-                _ if may_retry(stale_replies) => stale_replies += 1,
-                _ => return Err(acquisition.too_late_error()),
-            },
+            Ok(Ownership::Held { token, remaining, .. }) => {
+                match acquisition.accept(sent, token, remaining, None)? {
+                    Accepted::Held(record) => return Ok(record),
+                    // A new request gives a later deadline.
+                    _ if may_retry(stale_replies) => stale_replies += 1,
+                    _ => return Err(acquisition.too_late_error()),
+                }
+            }
             Ok(Ownership::NotHeld(found)) => {
                 acquisition.with_pending(PendingAcquire::wrote_nothing)?;
                 return Err(acquisition.annotate(Error::lost(loss::reason_for(found))));

@@ -1,16 +1,16 @@
-//! Inspects a lock, and releases an inspected hold by force.
+//! Inspects a lock, asks an inspected holder to stop, and releases an inspected hold by force.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tracing::warn;
+use tracing::{debug, warn};
 
 use super::retry::send_with_retries;
-use crate::backend::api::{BackendError, BackendErrorKind, Release, ReleaseReply, Target};
-use crate::base::Keys;
+use crate::backend::api::{BackendError, BackendErrorKind, Release, ReleaseReply, RequestStop, Target};
+use crate::base::{Keys, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::events::grant;
-use crate::types::{Error, Evicted, Phase, Seen, SeenHold, SeenShares};
+use crate::types::{ClientHolder, Error, Evicted, Phase, Seen, SeenHold, SeenShares, StopOutcome};
 
 pub(crate) async fn inspect(context: &Context, keys: &Keys) -> Result<Seen, Error> {
     let timeout = context.settings.command_timeout;
@@ -20,6 +20,26 @@ pub(crate) async fn inspect(context: &Context, keys: &Keys) -> Result<Seen, Erro
 pub(crate) async fn inspect_shared(context: &Context, keys: &Keys) -> Result<SeenShares, Error> {
     let (backend, timeout) = (context.backend.require_extended()?, context.settings.command_timeout);
     send_with_retries(context, keys, Phase::Inspect, || backend.inspect_shared(keys, timeout)).await
+}
+
+pub(crate) async fn request_stop(
+    context: &Context,
+    keys: &Keys,
+    holder: &ClientHolder,
+    reason: &str,
+) -> Result<StopOutcome, Error> {
+    let Some(owner) = holder.owner().parse().ok().filter(|owner: &OwnerId| owner.accepts_stop_requests())
+    else {
+        return Ok(StopOutcome::Unsupported);
+    };
+    let send = || {
+        context.backend.request_stop(RequestStop { keys, owner, reason }, context.settings.command_timeout)
+    };
+    if !send_with_retries(context, keys, Phase::Inspect, send).await? {
+        return Ok(StopOutcome::Changed);
+    }
+    debug!(lock = keys.name(), %owner, token = holder.token(), reason, "asked the holder to stop");
+    Ok(StopOutcome::Requested)
 }
 
 pub(crate) async fn evict(context: &Context, keys: &Keys, seen: &Seen) -> Result<Evicted, Error> {

@@ -7,6 +7,7 @@ pub(super) mod confirm;
 pub(super) mod hand_off;
 pub(super) mod health;
 pub(super) mod inspect;
+pub(super) mod listing;
 pub(super) mod multi;
 pub(super) mod release;
 pub(super) mod retry;

@@ -112,7 +112,7 @@ fn accept_all(
 ) -> Result<Result<Vec<Arc<Record>>, Error>, Error> {
     let mut started = UnguardedHolds { context, records: Vec::new() };
     for ((acquisition, sent), (token, remaining)) in acquisitions.iter_mut().zip(sent).zip(leases) {
-        match acquisition.accept(sent, token, remaining)? {
+        match acquisition.accept(sent, token, remaining, None)? {
             Accepted::Held(record) => started.records.push(record),
             _ => return Ok(Err(acquisition.too_late_error())),
         }

@@ -10,6 +10,7 @@ mod pending_releases;
 mod record;
 mod renewal_queue;
 mod spec;
+mod stop;
 mod table;
 #[cfg(test)]
 mod tests;

@@ -82,7 +82,7 @@ pub(crate) enum Stage {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Win {
     /// A request that was first sent at `sent` returned a full lease.
-    Acquired { sent: Moment, token: u64, remaining: Duration },
+    Acquired { sent: Moment, token: u64, remaining: Duration, number: Option<u16> },
     /// A hand-over gave the owner a short lease, which must be claimed.
     Granted(GrantedLease),
 }

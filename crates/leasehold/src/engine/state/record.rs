@@ -1,5 +1,6 @@
 //! The state of one hold, shared by its guards and the background tasks.
 
+use std::num::NonZeroU16;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,6 +13,8 @@ use tokio_util::sync::CancellationToken;
 use super::holders::HolderKey;
 use super::limit::Limit;
 use super::spec::Spec;
+use super::stop::Stop;
+use crate::backend::api::{Found, Ownership};
 use crate::base::clock::micros;
 use crate::base::{Class, HoldState, Keys, LostReason, Moment, OwnerId, metrics};
 use crate::lease::LeaseKind;
@@ -25,6 +28,8 @@ pub(crate) struct Record {
     pub(crate) owner: OwnerId,
     /// An acquire request of this owner may still arrive, so the release must leave a tombstone.
     pub(crate) needs_tombstone: bool,
+    /// The number of a numbered permit plus one, which takes half the space of an `Option<u16>`.
+    number: Option<NonZeroU16>,
     pub(crate) class: Class,
     pub(crate) acquired_at: Moment,
     /// In microseconds, which takes half the space of a `Duration`.
@@ -70,6 +75,7 @@ struct Observers {
     ended: Notify,
     states: watch::Sender<HoldState>,
     cancellation: CancellationToken,
+    stop: OnceLock<Stop>,
 }
 
 impl Record {
@@ -88,6 +94,7 @@ impl Record {
             keys: spec.keys.clone(),
             owner,
             needs_tombstone: false,
+            number: None,
             class: spec.class.clone(),
             acquired_at: now,
             min_hold: AtomicU64::new(micros(spec.min_hold)),
@@ -107,7 +114,26 @@ impl Record {
     }
 
     pub(crate) fn token(&self) -> Token {
-        Token::known(self.keys.resource(), self.sequence(), self.owner.holder())
+        let resource =
+            self.number().map_or_else(|| self.keys.resource(), |number| self.keys.numbered_resource(number));
+        Token::known(resource, self.sequence(), self.owner.holder())
+    }
+
+    pub(crate) fn number(&self) -> Option<u16> {
+        self.number.map(|number| number.get() - 1)
+    }
+
+    pub(crate) fn set_number(&mut self, number: Option<u16>) {
+        self.number = number.and_then(|number| NonZeroU16::MIN.checked_add(number));
+    }
+
+    /// Treats a hold with another number as another hold. A failover can lose the hold and restore its owner's place in
+    /// the queue, from which the owner is then granted any number.
+    pub(crate) fn verify(&self, ownership: Ownership) -> Ownership {
+        match ownership {
+            Ownership::Held { number, .. } if number != self.number() => Ownership::NotHeld(Found::Other),
+            _ => ownership,
+        }
     }
 
     pub(crate) fn min_hold(&self) -> Duration {
@@ -297,8 +323,17 @@ impl Record {
         self.observers.get_or_init(|| {
             // `states` publishes the current state before it subscribes.
             let states = watch::Sender::new(HoldState::Safe);
-            Box::new(Observers { ended: Notify::new(), states, cancellation: CancellationToken::new() })
+            Box::new(Observers {
+                ended: Notify::new(),
+                states,
+                cancellation: CancellationToken::new(),
+                stop: OnceLock::new(),
+            })
         })
+    }
+
+    pub(crate) fn stop(&self) -> &Stop {
+        self.observers().stop.get_or_init(Stop::default)
     }
 
     /// Waits until the hold is lost. Never completes if it is released first.

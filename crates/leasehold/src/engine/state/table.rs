@@ -1,6 +1,6 @@
 //! The table of a client's owners, and the indexes that are kept in step with it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::task::Waker;
 
@@ -12,7 +12,7 @@ use super::spec::Spec;
 use super::tracked::Tracked;
 use super::waiters::{AwaitedLock, Waiters, position};
 use crate::backend::api::{Renew, Ticket};
-use crate::base::{Clock, Keys, Kind, LostReason, Moment, metrics};
+use crate::base::{Clock, Keys, LostReason, Moment, metrics};
 use crate::lease::{self, Schedule, Step};
 
 pub(crate) enum OwnerState {
@@ -56,6 +56,8 @@ pub(crate) struct Table {
     pub(crate) waiters: Waiters,
     renewals: RenewalQueue,
     pub(crate) tracked: Tracked,
+    /// The tracked shared holds whose record may have changed since their last check.
+    pub(crate) changed_shares: BTreeSet<u64>,
     pub(crate) holders: Holders,
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
@@ -232,6 +234,18 @@ impl Table {
         Some(result)
     }
 
+    /// Removes and returns the live holds among [`changed_shares`](Self::changed_shares).
+    pub(crate) fn take_changed_shares(&mut self) -> Vec<Renew> {
+        let owners = std::mem::take(&mut self.changed_shares);
+        let request = |Hold { record, schedule, .. }: &Hold| Renew {
+            keys: record.keys.clone(),
+            owner: record.owner,
+            lease: schedule.lease(),
+            track: true,
+        };
+        owners.into_iter().filter_map(|owner| self.hold(owner).map(request)).collect()
+    }
+
     /// Stops renewing a hold, and schedules its release for its deadline.
     pub(crate) fn hand_off(&mut self, owner: u64) {
         if let Some(OwnerState::Held(hold)) = self.remove(owner) {
@@ -311,8 +325,7 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
         Step::Renew | Step::Wait(_) => {
             let (keys, owner, lease) = (&record.keys, record.owner, schedule.begin_request(now));
-            // Shared holds are not tracked, because other holders write the same key.
-            if !hold.tracked && keys.kind() == Kind::Lock {
+            if !hold.tracked {
                 hold.tracked = tracked.insert(keys.name(), owner.count);
             }
             match &hold.unclaimed {

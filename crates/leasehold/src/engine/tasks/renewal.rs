@@ -1,6 +1,8 @@
-//! The renewal task, which renews holds in batches, claims grants that are already in use, and expires holds.
+//! The renewal task, which renews holds in batches, claims grants that are already in use, and expires holds. It also
+//! checks the shared holds.
 
 use std::iter::repeat;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,17 +10,16 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 
+use super::batches::{MIN_TIMEOUT, batches, reply_timeout};
+use super::share_check;
 use crate::backend::api::{BackendError, BackendErrorKind, Call, Renew, Timeout};
-use crate::base::{Keys, Kind, Moment, metrics};
+use crate::base::{Keys, Moment, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::{loss, renewal_reply};
-use crate::engine::state::{Due, MAX_BATCH, Record, ReleaseJob, Spec};
+use crate::engine::state::{Due, Record, ReleaseJob, Spec};
 
 /// Renewals that are due within this time are sent early, together with those that are due now.
 const HORIZON: Duration = Duration::from_millis(10);
-
-/// The shortest time after which a reply is overdue.
-const MIN_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// The longest time after which the reply to a claim is overdue.
 const MAX_CLAIM_TIMEOUT: Duration = Duration::from_millis(500);
@@ -29,6 +30,7 @@ const MAX_GRACE: Duration = Duration::from_secs(60);
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     context.table().abandon_renewals(context.now());
     let mut in_flight = FuturesUnordered::new();
+    let mut share_checks = pin!(share_check::run(context));
     loop {
         let wakeup = context.table().next_renewal(context.now());
         tokio::select! {
@@ -39,6 +41,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
                     in_flight.push(renew(context, vec![request]).left_future());
                 }
             }
+            never = &mut share_checks => match never {},
             () = context.wake_renewal.notified() => {}
             () = context.clock.sleep_until(wakeup) => {
                 metrics::renewal_timer(&context.clock, wakeup);
@@ -55,34 +58,13 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         for (record, reason) in expired {
             loss::lose(context, &record, reason);
         }
-        let mix_hash_tags =
-            renewals.first().is_some_and(|one| context.backend.status(&one.keys).can_mix_hash_tags);
-        for batch in batches(renewals, context.settings.command_timeout, mix_hash_tags) {
+        for batch in batches(context, renewals) {
             in_flight.push(renew(context, batch).left_future());
         }
         for (record, spec) in claims {
             in_flight.push(claim(context, record, spec).map(|()| Vec::new()).right_future());
         }
     }
-}
-
-/// Returns when a renewal's reply is overdue: after a tenth of the lease, which leaves time for several retries.
-fn reply_timeout(request: &Renew, command_timeout: Duration) -> Duration {
-    (request.lease / 10).max(MIN_TIMEOUT).min(command_timeout)
-}
-
-/// Groups renewals that have the same timeout and script and, unless `mix_hash_tags`, the same hash tag. The batches
-/// with the shortest timeout come first, and none is empty.
-fn batches(mut renewals: Vec<Renew>, command_timeout: Duration, mix_hash_tags: bool) -> Vec<Vec<Renew>> {
-    let group =
-        |request: &Renew| (reply_timeout(request, command_timeout), request.keys.kind() == Kind::Lock);
-    let compare = |a: &Renew, b: &Renew| {
-        let order = group(a).cmp(&group(b));
-        if mix_hash_tags { order } else { order.then_with(|| a.keys.hashed_part().cmp(b.keys.hashed_part())) }
-    };
-    renewals.sort_by(compare);
-    let groups = renewals.chunk_by(|a, b| compare(a, b).is_eq());
-    groups.flat_map(|group| group.chunks(MAX_BATCH)).map(<[Renew]>::to_vec).collect()
 }
 
 /// Renews a batch. If the server rejects it permanently, returns its requests to be resent one by one, because a
@@ -147,6 +129,3 @@ async fn await_reply<'a, T>(
     context.wake_renewal.notify_one();
     reply.await.ok().map(Ok)
 }
-
-#[cfg(test)]
-mod tests;

@@ -4,6 +4,7 @@ mod faults;
 mod fleet;
 mod plan;
 mod slots;
+mod stops;
 mod traffic;
 mod workload;
 
@@ -117,7 +118,8 @@ async fn check_recovered(Member { client, process, .. }: &Member) {
     );
 }
 
-/// Only the records of slots and jobs, and the start time of a quorum's server, may outlast the idle time.
+/// Only the records of slots and jobs, the order of numbered permits, and the start time of a quorum's server may
+/// outlast the idle time.
 fn leftovers(world: &World, deployment: &Deployment) -> Vec<String> {
     let mut leftovers = Vec::new();
     for primary in deployment.primaries() {
@@ -126,7 +128,9 @@ fn leftovers(world: &World, deployment: &Deployment) -> Vec<String> {
             let key = String::from_utf8(key).unwrap();
             let is_job_record = workload::JOBS.iter().any(|job| key.starts_with(&format!("{{{job}}}:")))
                 && entry.expires_at().is_some();
-            if !is_job_record && !key.ends_with(":born") {
+            let is_order =
+                key == format!("{{{}}}:permits", workload::NUMBERS) && entry.expires_at().is_some();
+            if !is_job_record && !is_order && !key.ends_with(":born") {
                 leftovers.push(key);
             }
         }

@@ -12,9 +12,10 @@ use tokio::time::{sleep, timeout};
 
 use super::plan::Plan;
 use super::slots::SlotLog;
+use super::stops::StopLog;
 use crate::simulation::history::{History, Operation, Share, tolerate};
 use crate::simulation::world::{Process, World};
-use crate::{AnyClient, Attempt, CancellationToken, Client, Guard, Held, Lock, Schedule, Slot};
+use crate::{AnyClient, Attempt, CancellationToken, Client, Guard, Held, Kind, Lock, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
 pub(super) const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
@@ -23,8 +24,10 @@ pub(super) const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
 pub(super) const JOBS: [&str; 2] = ["once", "cron"];
 
 /// The names that all workers share.
-pub(super) const NAMES: [&str; 9] =
-    [LOCKS[0], LOCKS[1], LOCKS[2], JOBS[0], JOBS[1], "rw", "permits", "leader", "barrier"];
+pub(super) const NAMES: [&str; 10] =
+    [LOCKS[0], LOCKS[1], LOCKS[2], JOBS[0], JOBS[1], "rw", "permits", NUMBERS, "leader", "barrier"];
+
+pub(super) const NUMBERS: &str = "numbers";
 
 const PERMITS: u32 = 3;
 
@@ -36,6 +39,7 @@ pub(super) struct Shared {
     world: World,
     plan: Plan,
     slots: SlotLog,
+    stops: StopLog,
     barrier_arrivals: AtomicU64,
     barrier_passes: AtomicU64,
 }
@@ -49,6 +53,7 @@ impl Shared {
             world: world.clone(),
             plan,
             slots: SlotLog::new(plan),
+            stops: StopLog::new(plan),
             barrier_arrivals: AtomicU64::new(0),
             barrier_passes: AtomicU64::new(0),
         }
@@ -105,7 +110,7 @@ impl Worker {
 
     /// Returns `None` if a call failed or found its primitive busy.
     async fn call(&mut self) -> Option<()> {
-        match (self.rng.u8(..16), self.client.clone()) {
+        match (self.rng.u8(..20), self.client.clone()) {
             (0, _) => self.observe().await,
             (1 | 2, Some(client)) => self.read_or_write(&client).await,
             (3 | 4, Some(client)) => self.take_permits(&client).await,
@@ -116,6 +121,8 @@ impl Worker {
             (9, Some(client)) => self.meet(&client).await,
             (10, Some(client)) => self.hand_off(&client).await,
             (11, _) if self.rng.u8(..4) == 0 => self.burst().await,
+            (12 | 13, Some(client)) => self.take_number(&client).await,
+            (14 | 15, _) => self.ask_to_stop().await,
             _ => self.take_lock().await,
         }
     }
@@ -143,6 +150,7 @@ impl Worker {
         operation.acquired(held);
         let longest = if self.rng.u8(..10) == 0 { 2_500 } else { 150 };
         operation.work_for(self.millis_up_to(longest)).await;
+        self.shared.stops.check(held).await;
     }
 
     async fn release(&mut self, operation: Operation, guard: Guard) -> Option<()> {
@@ -216,6 +224,47 @@ impl Worker {
         self.release(operation, guard).await
     }
 
+    /// The callers disagree about the size, as during a deployment.
+    async fn take_number(&mut self, client: &Client) -> Option<()> {
+        let (size, limit) = (self.rng.u32(1..=PERMITS), self.wait_limit());
+        let mut operation = self.begin(NUMBERS, Share(1, PERMITS.into()));
+        let permit =
+            tolerate(client.numbered_permits(NUMBERS, size).unwrap().acquire_within(limit).await)?.ok()?;
+        assert!(permit.number() < size, "{permit:?} is not below {size}");
+        operation.acquired(&permit);
+        let mut exclusive = operation.for_number(&permit);
+        self.work(&mut exclusive, &permit).await;
+        operation.is_held();
+        drop(exclusive);
+        self.release(operation, permit.into_guard()).await
+    }
+
+    async fn ask_to_stop(&mut self) -> Option<()> {
+        let name =
+            if self.client.is_some() { self.rng.choice(NAMES) } else { self.rng.choice(LOCKS) }.unwrap();
+        let seen = if self.rng.bool() {
+            tolerate(self.any.inspect(name).await)?
+        } else {
+            tolerate(self.any.list(Some(name)).next().await?)?
+        };
+        let hold = self.rng.choice(seen.holds())?;
+        let reason = hold.holder().owner();
+        let outcome = match (seen.kind(), &self.client) {
+            (Some(Kind::RwLock), Some(client)) => {
+                client.rw_lock(name).unwrap().request_stop(hold, reason).await
+            }
+            (Some(Kind::Semaphore), Some(client)) => {
+                client.semaphore(name, 1).unwrap().request_stop(hold, reason).await
+            }
+            (Some(Kind::NumberedPermits), Some(client)) => {
+                client.numbered_permits(name, 1).unwrap().request_stop(hold, reason).await
+            }
+            _ => self.any.lock(name).unwrap().request_stop(&seen.as_lock()?, reason).await,
+        };
+        self.shared.stops.note_request(hold, tolerate(outcome)?);
+        Some(())
+    }
+
     async fn take_several(&mut self, client: &Client) -> Option<()> {
         let all = client.all(if self.rng.bool() { &LOCKS[..2] } else { &LOCKS[1..] }).unwrap();
         let mut operations: Vec<_> = all.names().map(|name| self.begin(name, Share::LOCK)).collect();
@@ -235,6 +284,7 @@ impl Worker {
         self.work(&mut operation, &guard).await;
         drop(operation);
         let hand_off = guard.hand_off().ok()?;
+        self.shared.stops.note_hand_off(&guard);
         let mut operation = self.begin(lock.name(), Share::LOCK);
         let guard = tolerate(client.adopt(&hand_off).await)?;
         self.work(&mut operation, &guard).await;

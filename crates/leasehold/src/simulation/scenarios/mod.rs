@@ -10,4 +10,6 @@ mod recovery;
 mod requests;
 mod scene;
 mod server;
+mod shared_holds;
 mod slow_link;
+mod stop;

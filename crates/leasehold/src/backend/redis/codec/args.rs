@@ -15,13 +15,20 @@ pub(crate) struct Args {
     buffer: String,
     /// The offset at which each argument ends.
     ends: Vec<usize>,
+    /// Replaces the first key, which then need not be UTF-8.
+    raw_key: Option<Bytes>,
 }
 
 impl Args {
     /// Starts a call whose first `keys` arguments are keys.
     pub(super) fn new(keys: usize) -> Self {
         let (buffer, ends) = (String::with_capacity(384 + 32 * keys), Vec::with_capacity(12 + keys));
-        Self { buffer, ends }.arg(keys as u64)
+        Self { buffer, ends, raw_key: None }.arg(keys as u64)
+    }
+
+    /// Starts a call with one key of any bytes.
+    pub(super) fn with_raw_key(key: &[u8]) -> Self {
+        Self { raw_key: Some(Bytes::copy_from_slice(key)), ..Self::new(1).arg("") }
     }
 
     pub(super) fn arg(mut self, arg: impl Arg) -> Self {
@@ -52,7 +59,11 @@ impl Args {
     pub(crate) fn finish(self, script: Bytes) -> Vec<Bytes> {
         let (buffer, mut start) = (Bytes::from(self.buffer), 0);
         let args = self.ends.into_iter().map(|end| buffer.slice(std::mem::replace(&mut start, end)..end));
-        std::iter::once(script).chain(args).collect()
+        let mut all: Vec<_> = std::iter::once(script).chain(args).collect();
+        if let Some(key) = self.raw_key {
+            all[2] = key;
+        }
+        all
     }
 }
 

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use fred::bytes_utils::Str;
 use fred::types::Value;
+use percent_encoding::percent_decode_str;
 
 use crate::backend::api::{BackendError, Found, Ownership, Result, ServerTime};
 use crate::types::ClientHolder;
-use crate::types::{Holder, Remaining};
+use crate::types::{Holder, Remaining, SeenHold};
 
 /// The remaining fields of an array reply.
 pub(super) struct Fields(std::vec::IntoIter<Value>);
@@ -32,6 +33,11 @@ impl Fields {
 
     fn next(&mut self) -> Result<Value> {
         self.0.next().ok_or_else(|| BackendError::unexpected_reply("too few fields"))
+    }
+
+    /// Reads a field that is itself an array.
+    pub(super) fn list(&mut self) -> Result<Self> {
+        Self::new(self.next()?)
     }
 
     pub(super) fn string(&mut self) -> Result<Str> {
@@ -83,9 +89,36 @@ impl Fields {
         Ok(client_holder(owner, &self.string()?, &self.string()?, observed_at))
     }
 
+    /// Reads the metadata and the holder info of an inspected hold, whose share is 1.
+    pub(super) fn seen_hold(
+        &mut self,
+        owner: &str,
+        at: ServerTime,
+        remaining: Remaining,
+        waiters: u64,
+    ) -> Result<SeenHold> {
+        let metadata = self.string()?;
+        let holder = client_holder(owner, &metadata, &self.string()?, at);
+        Ok(SeenHold {
+            holder,
+            remaining,
+            waiters,
+            share: 1,
+            number: number(&metadata),
+            stop_reason: stop_reason(&metadata),
+        })
+    }
+
     pub(super) fn ownership(&mut self, tag: &str) -> Result<Ownership> {
         match tag {
-            "yes" => Ok(Ownership::Held { token: token(&self.string()?), remaining: self.duration()? }),
+            "yes" => {
+                let metadata = self.string()?;
+                Ok(Ownership::Held {
+                    token: token(&metadata),
+                    remaining: self.duration()?,
+                    number: number(&metadata),
+                })
+            }
             "no" => Ok(Ownership::NotHeld(self.found()?)),
             _ => Err(unknown(tag)),
         }
@@ -127,6 +160,17 @@ pub(super) fn metadata_item(metadata: &str, letter: char) -> Option<u64> {
 /// Reads the token from a hold's metadata. A missing or damaged token is 0, which is below every issued token.
 pub(super) fn token(metadata: &str) -> u64 {
     metadata_item(metadata, 't').unwrap_or(0)
+}
+
+/// Reads the number of a numbered permit from a hold's metadata.
+fn number(metadata: &str) -> Option<u16> {
+    metadata_item(metadata, 'n')?.try_into().ok()
+}
+
+/// Reads the reason from a hold's metadata, if the holder was asked to stop.
+pub(super) fn stop_reason(metadata: &str) -> Option<String> {
+    let encoded = metadata.split_once(" q")?.1.split(' ').next()?;
+    Some(percent_decode_str(encoded).decode_utf8_lossy().into_owned())
 }
 
 /// Converts a scalar to a string. Invalid UTF-8, which foreign values can contain, is replaced.

@@ -7,6 +7,7 @@
 //! | `g` | grant of an exclusive lock | ` ?` if the script could not count subscribers |
 //! | `g` and a kind's letter | grants of a shared primitive | ` <owner> <token> <TTL in ms>` for each further grant |
 //! | `e` | forced release | |
+//! | `s` | request to stop | ` q<reason>`, percent-encoded |
 //! | `c` | unusable fencing counter | |
 //! | `r` | release within the minimum hold time | |
 //!
@@ -16,6 +17,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use super::fields::stop_reason;
 use crate::backend::api::{Grant, Push};
 use crate::base::{Kind, OwnerId};
 use crate::lease::{RunId, Stamp};
@@ -40,6 +42,7 @@ pub(crate) fn decode(message: &str, client: Uuid, sender: Option<RunId>) -> Opti
             Push::Grants(vec![Grant { lock, kind: Kind::Lock, owner, token, remaining, stamp }])
         }
         "e" => Push::Evicted { lock, owner, token },
+        "s" => Push::StopRequested { lock, owner, reason: stop_reason(suffix)? },
         "c" => Push::CounterBroken { lock, owner },
         "r" => Push::MinHoldPending { lock, remaining },
         _ => {

@@ -4,6 +4,7 @@ pub(super) mod acl;
 pub(super) mod args;
 pub(super) mod channel;
 pub(super) mod cluster;
+pub(super) mod describe;
 pub(super) mod error;
 mod fields;
 mod io_cause;

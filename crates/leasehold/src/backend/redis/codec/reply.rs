@@ -8,11 +8,11 @@ use std::time::Duration;
 use fred::bytes_utils::Str;
 use fred::types::Value;
 
-use super::fields::{Fields, metadata_item, string, token, unknown};
+use super::fields::{Fields, metadata_item, stop_reason, string, token, unknown};
 use super::message;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, BackendError, BackendErrorKind, ChangeReply, Grant,
-    Observation, Ownership, ReleaseReply, Renew, Reply, Result, ServerTime, Ticket, Vote, VoteReply,
+    Observation, Ownership, Push, ReleaseReply, Renew, Reply, Result, ServerTime, Ticket, Vote, VoteReply,
 };
 use crate::base::{Keys, Kind, OwnerId};
 use crate::types::{Busy, Remaining, Seen, SeenForeign, SeenHold, SeenShares};
@@ -28,6 +28,11 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
             token: fields.number()?,
             remaining: fields.duration()?,
             unclaimed: fields.flag()?,
+            number: if request.keys.kind() == Kind::NumberedPermits && fields.len() > 0 {
+                Some(fields.number()?)
+            } else {
+                None
+            },
         },
         "busy" | "full" | "queued" => {
             let contention = Busy::new(fields.remaining()?, fields.holder(at)?);
@@ -51,7 +56,7 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
 
 /// Returns the reply for a lock that was acquired on the fast path, where the token is the server's time.
 pub(crate) fn acquired_at(at: ServerTime, lease: Duration) -> Reply<AcquireReply> {
-    Reply::new(at, AcquireReply::Held { token: at.0, remaining: lease, unclaimed: false })
+    Reply::new(at, AcquireReply::Held { token: at.0, remaining: lease, unclaimed: false, number: None })
 }
 
 pub(crate) fn acquire_all(value: Value, request: &AcquireAll<'_>) -> Result<Reply<AcquireAllReply>> {
@@ -117,8 +122,11 @@ pub(crate) fn renew(
             Err(BackendError::unexpected_reply("wrong number of renewals"))
         }
     };
-    let held =
-        |metadata: &str, hold: &Renew| Ownership::Held { token: token(metadata), remaining: hold.lease };
+    let held = |metadata: &str, hold: &Renew| Ownership::Held {
+        token: token(metadata),
+        remaining: hold.lease,
+        number: None,
+    };
     let Value::Array(results) = value else {
         let lines = string(value)?;
         check_count(lines.split('\n').count())?;
@@ -136,6 +144,36 @@ pub(crate) fn renew(
         }
     };
     Ok(results.into_iter().zip(batch).map(decode).collect())
+}
+
+/// Returns the requests to stop that the reply to a renewal repeats.
+pub(crate) fn stop_requests(value: &Value, batch: &[Renew]) -> Vec<Push> {
+    let request = |metadata: &str, hold: &Renew| {
+        let reason = stop_reason(metadata)?;
+        Some(Push::StopRequested { lock: hold.keys.name().to_owned(), owner: hold.owner, reason })
+    };
+    let in_result = |(result, hold): (&Value, &Renew)| match result {
+        Value::Array(fields) if fields.first()?.as_str()? == "yes" => {
+            request(&fields.get(1)?.as_str()?, hold)
+        }
+        metadata => request(&metadata.as_str()?, hold),
+    };
+    match value {
+        Value::Array(results) => results.iter().zip(batch).filter_map(in_result).collect(),
+        Value::String(lines) if lines.contains('q') => {
+            lines.split('\n').zip(batch).filter_map(|(metadata, hold)| request(metadata, hold)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Decodes whether each of `count` shared holds exists.
+pub(crate) fn check_shares(value: Value, count: usize) -> Result<Vec<bool>> {
+    let letters = string(value)?;
+    if letters.len() != count {
+        return Err(unknown(&letters));
+    }
+    Ok(letters.chars().map(|letter| letter == 'y').collect())
 }
 
 pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> {
@@ -220,10 +258,9 @@ pub(crate) fn observe(value: Value, count: usize, tracked: bool) -> Result<Vec<O
 fn seen(fields: &mut Fields) -> Result<Seen> {
     let (at, remaining, waiters) = (ServerTime(fields.number()?), fields.remaining()?, fields.number()?);
     let (kind, first) = (fields.string()?.to_string(), fields.string()?.to_string());
-    let hold = |holder| SeenHold { holder, remaining, waiters, share: 1 };
     Ok(match &*kind {
-        "ours" => Seen::Held(hold(fields.client_holder(&first, at)?)),
-        "resting" => Seen::Resting(hold(fields.client_holder(&first, at)?)),
+        "ours" => Seen::Held(fields.seen_hold(&first, at, remaining, waiters)?),
+        "resting" => Seen::Resting(fields.seen_hold(&first, at, remaining, waiters)?),
         _ => {
             let (fingerprint, _) = (fields.string()?.to_string(), fields.string()?);
             if matches!(&*kind, "" | "several") {
@@ -239,13 +276,18 @@ pub(crate) fn inspect_shared(value: Value, keys: &Keys) -> Result<SeenShares> {
     if tag == "kind" {
         return Err(wrong_kind(&fields.string()?, keys.kind()));
     }
+    shares(&mut fields, at)
+}
+
+/// Reads the fields that describe the holds of a shared kind.
+pub(super) fn shares(fields: &mut Fields, at: ServerTime) -> Result<SeenShares> {
     let (used, size, waiters) = (fields.number()?, fields.string()?.parse().ok(), fields.number()?);
     let requested_size = metadata_item(&fields.string()?, 'n');
     let mut holds = Vec::new();
     while fields.len() >= 5 {
         let (owner, share, remaining) =
             (fields.string()?, fields.number()?, Remaining::For(fields.duration()?));
-        holds.push(SeenHold { holder: fields.client_holder(&owner, at)?, remaining, waiters, share });
+        holds.push(SeenHold { share, ..fields.seen_hold(&owner, at, remaining, waiters)? });
     }
     Ok(SeenShares { used, size, requested_size, waiters, holds })
 }

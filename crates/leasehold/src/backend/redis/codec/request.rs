@@ -4,13 +4,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use uuid::Uuid;
 
 use super::args::{Arg, Args, millis};
 use super::{channel, cluster};
 use crate::backend::api::{
     Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, LastContact, Mode, Proclaim, RaiseToken, Release,
-    Renew, Target, Vote,
+    Renew, RequestStop, Target, Vote,
 };
 use crate::base::{Keys, Kind, OwnerId};
 use crate::lease::RunId;
@@ -231,6 +232,13 @@ impl Encoder {
         }
     }
 
+    /// `run_id` identifies the server process that will run the request.
+    pub(crate) fn request_stop(&self, request: &RequestStop<'_>, run_id: Option<RunId>) -> Args {
+        let reason = utf8_percent_encode(request.reason, NON_ALPHANUMERIC).to_string();
+        let channel = channel::name(&self.prefix, request.owner.client, run_id);
+        Args::new(1).arg(request.keys.name()).arg(request.owner).args([&*reason, &channel])
+    }
+
     /// Returns the push channel of an owner's client, or an empty string if `owner` is not a valid owner ID.
     fn channel_of(&self, owner: &str, run_id: Option<RunId>) -> String {
         let client = owner.split_once(':').and_then(|(client, _)| Uuid::try_parse(client).ok());
@@ -242,11 +250,13 @@ pub(crate) fn unvote(keys: &Keys, owner: OwnerId) -> Args {
     Args::new(2).arg(keys.name()).arg(keys.queue()).arg(owner)
 }
 
-/// With `one_key`, the claim leaves the record of the grant behind, which the release removes.
+/// With `one_key`, the claim leaves the record of the grant behind, which the release removes, or the order of numbered
+/// permits outdated, which the next acquisition repairs.
 pub(crate) fn claim(request: &Claim<'_>, one_key: bool) -> Args {
     let keys = request.keys;
     let args = match keys.kind() {
         Kind::Lock if !one_key => Args::new(2).arg(keys.name()).arg(keys.waiters()),
+        Kind::NumberedPermits if !one_key => Args::new(2).arg(keys.name()).arg(keys.size()),
         _ => Args::new(1).arg(keys.name()),
     };
     let mode = if request.fixed { "fixed" } else { "renewed" };
@@ -260,6 +270,15 @@ pub(crate) fn renew(batch: &[Renew]) -> Args {
     let leases = if batch.iter().all(|hold| hold.lease == first.lease) { &batch[..1] } else { batch };
     let args = Args::new(batch.len()).args(batch.iter().map(|hold| hold.keys.name()));
     args.arg(first.owner.client).arg(&*numbers).args(leases.iter().map(|hold| hold.lease))
+}
+
+/// Renews numbered permits, and also updates the order in which their numbers become free.
+pub(crate) fn renew_numbered(batch: &[Renew]) -> Args {
+    let Some(first) = batch.first() else { return Args::new(0) };
+    let args = Args::new(2 * batch.len()).args(batch.iter().map(|hold| hold.keys.name()));
+    let args = args.args(batch.iter().map(|hold| hold.keys.size())).arg(first.owner.client);
+    let args = args.arg(&*owner_numbers(batch.iter().map(|hold| hold.owner)));
+    args.args(batch.iter().map(|hold| hold.lease)).arg("numbered")
 }
 
 /// Joins the numbers of one client's owners, because each argument costs the client and the server time.

@@ -13,20 +13,22 @@ use tokio::time::Instant;
 use super::extend::{self, Lookup};
 use super::push_state::PushStatus;
 use super::state::NodeState;
-use super::{acknowledge, batch, observe, tracking};
+use super::{acknowledge, batch, observe, scan, tracking};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, Call, Change, ChangeOp,
     ChangeReply, Claim, Delivery, ExtendedOps, Mode, Observation, Observe, Ownership, Proclaim, RaiseToken,
     Release, ReleaseReply, Renew, Reply, Result, ServerTime, ShardStatus, Share, Target, Timeout, Vote,
     VoteReply, Voter,
 };
-use crate::backend::api::{BackendErrorKind, SlotOp, SlotReply, SlotRequest};
-use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
+use crate::backend::api::{
+    BackendErrorKind, Describe, Page, RequestStop, ScanStep, SlotOp, SlotReply, SlotRequest,
+};
+use crate::backend::redis::codec::{Args, BatchOp, describe, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::{Keys, Kind, OwnerId};
 use crate::types::Topology;
-use crate::types::{Seen, SeenShares};
+use crate::types::{Inspection, Seen, SeenShares};
 use fred::bytes::Bytes;
 
 /// The backend for one server. Dropping it ends its tasks and closes its connections.
@@ -269,6 +271,20 @@ impl Backend for RedisNode {
         value.and_then(reply::inspect).map_err(BackendError::without_effect)
     }
 
+    async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool> {
+        let args = || self.state.encoder.request_stop(&request, self.state.links.run_id());
+        Ok(self.call(&SCRIPTS.stop, timeout, args).await?.as_u64() == Some(1))
+    }
+
+    async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection> {
+        let value = self.call(&SCRIPTS.describe, timeout, || describe::args(&request)).await;
+        value.and_then(describe::reply).map_err(BackendError::without_effect)
+    }
+
+    async fn scan(&self, step: ScanStep<'_>, timeout: Duration) -> Result<Page> {
+        scan::step(&self.state, step, timeout).await.map_err(BackendError::without_effect)
+    }
+
     async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {
         observe::observe(&self.state, request, timeout).await.map_err(BackendError::without_effect)
     }
@@ -385,6 +401,10 @@ impl ExtendedOps for RedisNode {
     async fn inspect_shared(&self, keys: &Keys, timeout: Duration) -> Result<SeenShares> {
         let value = self.call(&SCRIPTS.inspect_shared, timeout, || request::inspect_shared(keys)).await;
         value.and_then(|value| reply::inspect_shared(value, keys)).map_err(BackendError::without_effect)
+    }
+
+    async fn check_shares(&self, batch: &[Renew], timeout: Duration) -> Result<Vec<bool>> {
+        tracking::check_shares(&self.state, batch, timeout).await
     }
 
     async fn slot(&self, request: SlotRequest<'_>, timeout: Duration) -> Result<SlotReply> {

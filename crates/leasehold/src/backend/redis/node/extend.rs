@@ -13,7 +13,7 @@ use crate::backend::api::{
 use crate::backend::redis::codec::{Args, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
-use crate::base::{Keys, metrics};
+use crate::base::{Keys, Kind, metrics};
 use crate::types::Ack;
 
 /// Where a call looks for its keys.
@@ -61,9 +61,13 @@ pub(super) async fn renew(
 ) -> Result<Vec<Result<Ownership>>> {
     let Some(first) = batch.first() else { return Ok(Vec::new()) };
     let script = &SCRIPTS.of(first.keys.kind()).renew;
+    let updates_order = first.keys.kind() == Kind::NumberedPermits && lookup == Lookup::Normal;
+    let args = || if updates_order { request::renew_numbered(batch) } else { request::renew(batch) };
     // Uses the connection that tracks the keys, so that the server does not report the renewal as a change.
-    let (value, acknowledged) =
-        call(state, Link::Background, script, timeout, lookup, || request::renew(batch)).await?;
+    let (value, acknowledged) = call(state, Link::Background, script, timeout, lookup, args).await?;
+    for request in reply::stop_requests(&value, batch) {
+        state.pushes.notify(request);
+    }
     let results = reply::renew(value, batch, |error| {
         state.check_demotion(error);
         state.errors.reply(error).unwrap_or_else(|| BackendError::unexpected_reply(error))

@@ -17,7 +17,7 @@ use super::batch_queue::BatchQueue;
 use super::hazards::Reported;
 use super::push_state::{PushState, PushStatus, TrackingTarget};
 use super::shard_channels::ShardChannels;
-use crate::backend::api::{BackendError, BackendErrorKind, Redirect, Result, Timeout};
+use crate::backend::api::{BackendError, BackendErrorKind, PushHandler, Redirect, Result, Timeout};
 use crate::backend::redis::codec::error::{is_demotion, is_reply};
 use crate::backend::redis::codec::{Args, Encoder, ErrorDecoder};
 use crate::backend::redis::conn::transport::Dialer;
@@ -63,6 +63,7 @@ pub(super) struct NodeState {
     pub(super) tracking: TrackingTarget,
     /// Sends the keys of renewed holds to the tracking task.
     pub(super) keys_to_track: mpsc::Sender<Vec<Bytes>>,
+    pub(super) pushes: PushHandler,
     /// The user may not run `CLIENT KILL`.
     pub(super) kill_denied: AtomicBool,
     /// How long it took to open the latest connection.

@@ -5,10 +5,13 @@
 //! next change of each key to the push connection. `NOLOOP` excludes this connection's own writes, and `OPTIN`
 //! limits tracking to that read.
 //!
+//! Shared holds are tracked by [`check_shares`] instead, because their records change with every other holder.
+//!
 //! An invalidation only prompts a check. A change in the round trip between the renewal and the read may be found
 //! only by the next renewal, as is every change on a server without tracking.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use fred::bytes::Bytes;
 use fred::types::Value;
@@ -18,9 +21,11 @@ use super::acknowledge;
 use super::push_state::PushStatus;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, Ownership, Push, PushHandler, Renew, Result};
+use crate::backend::redis::codec::{reply, request};
 use crate::backend::redis::conn::connection::to_bytes;
 use crate::backend::redis::conn::{Identity, Link};
-use crate::base::Keys;
+use crate::backend::redis::scripts::SCRIPTS;
+use crate::base::{Keys, Kind};
 
 /// The number of renewal batches that can wait for their read. Keys beyond that wait for their next renewal.
 pub(super) const QUEUE_CAPACITY: usize = 1024;
@@ -32,7 +37,10 @@ pub(super) fn track(state: &NodeState, batch: &[Renew], results: &[Result<Owners
     }
     let renewed =
         batch.iter().zip(results).filter(|(_, result)| matches!(result, Ok(Ownership::Held { .. })));
-    let keys: Vec<_> = renewed.filter(|(hold, _)| hold.track).map(|(hold, _)| hold.keys.name()).collect();
+    let keys: Vec<_> = renewed
+        .filter(|(hold, _)| hold.track && hold.keys.kind() == Kind::Lock)
+        .map(|(hold, _)| hold.keys.name())
+        .collect();
     if !keys.is_empty() {
         state.push.note_needed(batch.iter().map(|hold| hold.lease).max().unwrap_or_default());
         let _ = state.keys_to_track.try_send(to_bytes(&keys));
@@ -48,10 +56,9 @@ pub(super) fn track_foreign(state: &NodeState, keys: &Keys) {
 
 /// Reads the queued keys until the node is closed. It is a separate task, so that renewals do not wait for it.
 pub(super) async fn run(state: Arc<NodeState>, handler: PushHandler, mut queue: mpsc::Receiver<Vec<Bytes>>) {
-    let attempted = |status| !matches!(status, PushStatus::Closed | PushStatus::Opening);
     let work = async {
         while let Some(keys) = queue.recv().await
-            && state.open_push(attempted).await.is_ok()
+            && state.open_push(was_attempted).await.is_ok()
         {
             // Without a push connection, these keys are tracked from their next renewal on.
             let Some(target) = state.tracking.get() else { continue };
@@ -72,6 +79,28 @@ pub(super) async fn run(state: Arc<NodeState>, handler: PushHandler, mut queue: 
         }
     };
     state.closed.run_until_cancelled(work).await;
+}
+
+fn was_attempted(status: PushStatus) -> bool {
+    !matches!(status, PushStatus::Closed | PushStatus::Opening)
+}
+
+/// Has the records of shared holds tracked, and then reads whether each hold exists, so that every change is either
+/// read or reported.
+pub(super) async fn check_shares(state: &NodeState, batch: &[Renew], timeout: Duration) -> Result<Vec<bool>> {
+    state.push.note_needed(batch.iter().map(|hold| hold.lease).max().unwrap_or_default());
+    state.open_push(was_attempted).await?;
+    if let Some(target) = state.tracking.get() {
+        let names: Vec<_> = batch.iter().map(|hold| hold.keys.name()).collect();
+        match read(state, &target, to_bytes(&names)).await {
+            Ok(_) => {}
+            Err(error) if error.may_recover() || error.redirect.is_some() => return Err(error),
+            Err(_) => state.tracking.note_refusal(&target),
+        }
+    }
+    let value =
+        state.call(Link::Background, &SCRIPTS.check_shares, timeout, || request::renew(batch)).await?;
+    reply::check_shares(value, batch.len())
 }
 
 /// Enables tracking again with every read, so that the read also works on a new connection. Returns the

@@ -9,16 +9,16 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 
 use super::map::Routes;
-use super::redirect::{Migration, route};
+use super::redirect::{Migration, classify, route};
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
     Change, ChangeReply, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim, Push, RaiseToken,
     Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, Timeout,
 };
-use crate::backend::api::{Capabilities, SlotReply, SlotRequest};
+use crate::backend::api::{Capabilities, Describe, Key, Page, RequestStop, ScanStep, SlotReply, SlotRequest};
 use crate::backend::redis::node::backend::RedisNode;
-use crate::base::{Keys, OwnerId};
-use crate::types::{Seen, SeenShares};
+use crate::base::{Keys, Kind, OwnerId};
+use crate::types::{Inspection, Seen, SeenShares};
 
 /// The backend of a [`Client`](crate::Client). Dropping it ends its tasks and closes its connections.
 pub(crate) struct Router {
@@ -35,7 +35,7 @@ struct ReportWrite<'a>(&'a Router, &'a Keys);
 
 impl Drop for ReportWrite<'_> {
     fn drop(&mut self) {
-        if self.0.has_watched.load(Ordering::SeqCst) {
+        if self.1.kind() != Kind::Lock || self.0.has_watched.load(Ordering::SeqCst) {
             self.0.routes.connector.pushes.notify(Push::Written(self.1.clone()));
         }
     }
@@ -94,13 +94,13 @@ impl Router {
     }
 }
 
-/// Returns the token and the remaining lease of an acquisition that was to be acknowledged.
-fn still_held(ownership: Ownership) -> Result<(u64, Duration)> {
-    let Ownership::Held { token, remaining } = ownership else {
+/// Returns the token, the remaining lease and the number of an acquisition that was to be acknowledged.
+fn still_held(ownership: Ownership) -> Result<(u64, Duration, Option<u16>)> {
+    let Ownership::Held { token, remaining, number } = ownership else {
         let message = "the hold ended before the replicas acknowledged it; try again";
         return Err(BackendError::maybe_applied(BackendErrorKind::Unacknowledged, message));
     };
-    Ok((token, remaining))
+    Ok((token, remaining, number))
 }
 
 impl Drop for Router {
@@ -122,9 +122,9 @@ impl Backend for Router {
             && share.count > 0
             && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. })
         {
-            let (token, remaining) =
+            let (token, remaining, number) =
                 still_held(Box::pin(self.acknowledge_one(&mut reply, (keys, owner), timeout)).await?)?;
-            reply.body = AcquireReply::Held { token, remaining, unclaimed: false };
+            reply.body = AcquireReply::Held { token, remaining, unclaimed: false, number };
         }
         Ok(reply)
     }
@@ -178,6 +178,37 @@ impl Backend for Router {
 
     async fn inspect(&self, keys: &Keys, timeout: Duration) -> Result<Seen> {
         self.call(keys, timeout, |node| async move { node.inspect(keys, timeout).await }).await
+    }
+
+    async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool> {
+        let _report = ReportWrite(self, request.keys);
+        self.call(request.keys, timeout, |node| async move { node.request_stop(request, timeout).await })
+            .await
+    }
+
+    async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection> {
+        let keys = match request.key {
+            Key::Lock(keys) => keys,
+            Key::Raw(key) => &Keys::in_slot(fred::util::redis_keyslot(key)),
+        };
+        self.call(keys, timeout, |node| async move { node.describe(request, timeout).await }).await
+    }
+
+    async fn servers(&self) -> Result<Vec<String>> {
+        Ok(self.current_shards().await?.iter().map(|shard| shard.address.to_string()).collect())
+    }
+
+    async fn scan(&self, step: ScanStep<'_>, timeout: Duration) -> Result<Page> {
+        let primaries = self.routes.map.borrow().primaries();
+        let Some(shard) = primaries.iter().find(|shard| shard.address.to_string() == step.server) else {
+            let message = format!("{} is no longer a primary; try again", step.server);
+            return Err(BackendError::not_applied(BackendErrorKind::Unavailable, message));
+        };
+        self.routes
+            .node(shard)?
+            .scan(step, timeout)
+            .await
+            .map_err(|error| classify(&self.routes, shard, error))
     }
 
     async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {
@@ -273,7 +304,7 @@ impl ExtendedOps for Router {
                 .acknowledge(&request.locks, timeout)
                 .await?
                 .into_iter()
-                .map(still_held)
+                .map(|ownership| still_held(ownership).map(|(token, remaining, _)| (token, remaining)))
                 .collect::<Result<_>>()?;
         }
         Ok(reply)
@@ -294,11 +325,17 @@ impl ExtendedOps for Router {
     }
 
     async fn change(&self, request: Change<'_>, timeout: Duration) -> Result<Reply<ChangeReply>> {
+        let _report = ReportWrite(self, request.keys);
         self.call(request.keys, timeout, |node| async move { node.change(request, timeout).await }).await
     }
 
     async fn inspect_shared(&self, keys: &Keys, timeout: Duration) -> Result<SeenShares> {
         self.call(keys, timeout, |node| async move { node.inspect_shared(keys, timeout).await }).await
+    }
+
+    async fn check_shares(&self, batch: &[Renew], timeout: Duration) -> Result<Vec<bool>> {
+        let Some(first) = batch.first() else { return Ok(Vec::new()) };
+        self.call(&first.keys, timeout, |node| async move { node.check_shares(batch, timeout).await }).await
     }
 
     async fn slot(&self, request: SlotRequest<'_>, timeout: Duration) -> Result<SlotReply> {

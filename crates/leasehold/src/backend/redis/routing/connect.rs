@@ -128,8 +128,12 @@ impl Router {
         }
     }
 
-    /// Returns the current primaries. For a cluster, the map is reloaded first.
     pub(crate) async fn primaries(&self) -> Result<Vec<Endpoint>> {
+        self.current_shards().await?.iter().map(|shard| shard.endpoint.clone()).collect()
+    }
+
+    /// Returns the current primaries. For a cluster, the map is reloaded first.
+    pub(super) async fn current_shards(&self) -> Result<Vec<Arc<Shard>>> {
         let routes = &self.routes;
         if routes.closed.is_cancelled() {
             return Err(BackendError::closed());
@@ -143,7 +147,7 @@ impl Router {
         if cluster::is_cluster(routes) {
             cluster::reload(routes, true).await?;
         }
-        self.shards()?.iter().map(|shard| shard.endpoint.clone()).collect()
+        self.shards()
     }
 
     pub(crate) fn topology(&self) -> Topology {

@@ -89,7 +89,7 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
 }
 
 /// Reports an outage to the task that maintains the map, and turns the closing of a replaced node into an outage.
-fn classify(routes: &Routes, shard: &Shard, error: BackendError) -> BackendError {
+pub(super) fn classify(routes: &Routes, shard: &Shard, error: BackendError) -> BackendError {
     if error.kind == BackendErrorKind::Closed && !routes.closed.is_cancelled() {
         return BackendError {
             kind: BackendErrorKind::Unavailable,

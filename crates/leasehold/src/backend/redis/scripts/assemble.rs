@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 17] = [
+const LIBRARY: [&str; 18] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
@@ -25,6 +25,7 @@ const LIBRARY: [&str; 17] = [
     include_str!("lib/job.lua"),
     include_str!("lib/liveness.lua"),
     include_str!("lib/notify.lua"),
+    include_str!("lib/numbers.lua"),
     include_str!("lib/queue.lua"),
     include_str!("lib/record.lua"),
     include_str!("lib/redisson.lua"),

@@ -1,7 +1,7 @@
 //! The Lua scripts.
 //!
-//! The entry points are in `lock/` (exclusive locks), `shared/` (read-write locks, semaphores, latches and
-//! barriers), `job/` (slots and jobs) and `quorum/`.
+//! The entry points are in `lock/` (exclusive locks), `shared/` (read-write locks, semaphores, numbered
+//! permits, latches and barriers), `job/` (slots and jobs) and `quorum/`.
 //! Each begins with its keys, arguments, replies and first write. The first write
 //! matters because a full or read-only server decides there whether the script may write at all. On
 //! Redis 6, an `HDEL` without effect replaces each `PEXPIRE` that would have none.
@@ -53,6 +53,9 @@ pub(super) struct Scripts {
     pub(super) change: LazyLock<Script>,
     pub(super) inspect: LazyLock<Script>,
     pub(super) inspect_shared: LazyLock<Script>,
+    pub(super) describe: LazyLock<Script>,
+    pub(super) stop: LazyLock<Script>,
+    pub(super) check_shares: LazyLock<Script>,
     pub(super) check_slot: LazyLock<Script>,
     pub(super) start_attempt: LazyLock<Script>,
     pub(super) record_success: LazyLock<Script>,
@@ -104,6 +107,9 @@ pub(super) static SCRIPTS: Scripts = Scripts {
     change: script!("change", "shared/change.lua"),
     inspect: script!("look", "lock/inspect.lua"),
     inspect_shared: script!("look", "shared/inspect.lua"),
+    describe: script!("describe", "lock/describe.lua"),
+    stop: script!("stop", "lock/stop.lua"),
+    check_shares: script!("check_shares", "shared/check.lua"),
     check_slot: script!("check_slot", "job/check_slot.lua"),
     start_attempt: script!("start_attempt", "job/start_attempt.lua"),
     record_success: script!("record_success", "job/record_success.lua"),

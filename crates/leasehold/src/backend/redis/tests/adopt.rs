@@ -13,7 +13,7 @@ async fn replaces_owner_token_and_lease_but_keeps_the_start_time() {
     let (giver, given) = a.hold(&keys).await;
     admin_call(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
     let owner = b.new_owner();
-    let Ok(Ownership::Held { token, remaining }) = b.adopt(&keys, giver, given, owner).await else {
+    let Ok(Ownership::Held { token, remaining, .. }) = b.adopt(&keys, giver, given, owner).await else {
         panic!()
     };
     assert!(token > given);
@@ -35,7 +35,7 @@ async fn replaces_owner_token_and_lease_but_keeps_the_start_time() {
     // A repeated request returns the same hold and extends it again.
     admin_call(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
     let again = b.adopt(&keys, giver, given, owner).await.unwrap();
-    assert_eq!(again, Ownership::Held { token, remaining: LEASE });
+    assert_eq!(again, Ownership::Held { token, remaining: LEASE, number: None });
     // The lease is never shortened.
     admin_call(&mut admin, &["PEXPIRE", keys.name(), "60000"]).await;
     let again = b.adopt(&keys, giver, given, owner).await.unwrap();

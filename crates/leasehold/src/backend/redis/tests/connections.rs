@@ -113,12 +113,15 @@ async fn close_and_drop_end_all_connections() {
             );
             assert_eq!(client.subscribe().unwrap().await.unwrap_err().kind, BackendErrorKind::Closed);
             assert!(started.elapsed() < Duration::from_millis(100));
-            // The tasks drop the push handler, which ends the stream.
-            let ended = async { while client.pushes.recv().await.is_some() {} };
-            tokio::time::timeout(SOON, ended).await.expect("the push handler was not dropped");
+            eventually("closing ends both connections", SOON, async || connections(&mut admin).await == 0)
+                .await;
             client.server.close(TIMEOUT).await;
         }
+        // The tasks share the push handler, so the stream ends once all of them have.
+        let mut pushes = std::mem::replace(&mut client.pushes, tokio::sync::mpsc::unbounded_channel().1);
         drop(client);
+        let ended = async { while pushes.recv().await.is_some() {} };
+        tokio::time::timeout(SOON, ended).await.expect("the push handler was not dropped");
         eventually("both connections are gone", SOON, async || connections(&mut admin).await == 0).await;
     }
 }

@@ -235,7 +235,7 @@ async fn assert_all_expire(server: &TestServer) {
 
 fn expect_held(reply: &Reply<AcquireReply>) -> (u64, Duration, bool) {
     match &reply.body {
-        AcquireReply::Held { token, remaining, unclaimed } => (*token, *remaining, *unclaimed),
+        AcquireReply::Held { token, remaining, unclaimed, .. } => (*token, *remaining, *unclaimed),
         other => panic!("not held: {other:?}"),
     }
 }

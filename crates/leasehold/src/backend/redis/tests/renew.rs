@@ -21,7 +21,7 @@ async fn bad_key_does_not_fail_the_rest_of_the_batch() {
         .collect();
     let replies: Vec<Ownership> =
         client.server.renew(&batch, TIMEOUT.into()).await.unwrap().into_iter().map(Result::unwrap).collect();
-    let renewed = Ownership::Held { token, remaining: lease };
+    let renewed = Ownership::Held { token, remaining: lease, number: None };
     assert_eq!(replies[0], Ownership::NotHeld(Found::Foreign));
     assert_eq!(replies[1], renewed);
     assert_eq!(replies[2], Ownership::NotHeld(Found::Other));

@@ -18,9 +18,14 @@ async fn duplicate_reply_does_not_release_the_hold() {
         AcquireCall::begin(context, acquisition.owner, Purpose::Recheck).is_none(),
         "one request at a time"
     );
-    let held = || Ok(Reply::new(ServerTime(1), AcquireReply::Held { token: 7, remaining, unclaimed: false }));
+    let held = || {
+        Ok(Reply::new(
+            ServerTime(1),
+            AcquireReply::Held { token: 7, remaining, unclaimed: false, number: None },
+        ))
+    };
     call.finish(context, held());
-    let Ok(Accepted::Held(record)) = acquisition.accept(context.now(), 7, remaining) else {
+    let Ok(Accepted::Held(record)) = acquisition.accept(context.now(), 7, remaining, None) else {
         panic!("not accepted")
     };
     call.finish(context, held());

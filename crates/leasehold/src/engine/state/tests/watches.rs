@@ -16,7 +16,14 @@ fn watching(count: usize) -> Watches {
         observed_at: ServerTime(0),
         holder_info: String::new(),
     };
-    let seen = Seen::Held(SeenHold { holder, remaining: Remaining::For(lease), waiters: 0, share: 1 });
+    let seen = Seen::Held(SeenHold {
+        holder,
+        remaining: Remaining::For(lease),
+        waiters: 0,
+        share: 1,
+        number: None,
+        stop_reason: None,
+    });
     let observation = Observation { seen, value: None, wrong_kind: None, tracked: true };
     let mut watches = Watches::default();
     for number in 0..count {

@@ -8,10 +8,11 @@
 local name, last_key, job_key, slot_key, attempts_key = unpack(KEYS)
 local owner, who, slot, force, keep_last = unpack(ARGV)
 
---@include server_time require_writable has_field not_holder_reply short_field format_int format_success
+--@include server_time require_writable worker_metadata not_holder_reply format_int format_success
 --@include read_records records_reply lifetime write_job_record parse_attempt is_earlier_occurrence
 local now, stamp = server_time()
 require_writable(name)
+local metadata = worker_metadata(name, owner, now)
 local records, foreign = read_records(KEYS, now)
 if foreign then
   return foreign
@@ -22,11 +23,11 @@ if records.success and not number then
   -- A repeated request also writes, because WAIT covers only the writes of its own connection.
   redis.call('SET', slot_key, records.success, 'KEEPTTL')
   return records_reply(name, records, now)
-elseif not has_field(name, owner) then
+elseif not metadata then
   return not_holder_reply(name, now)
 end
 
-local value = format_success(slot, stamp, owner, short_field(name, 'f') or '', number or 1, who)
+local value = format_success(slot, stamp, owner, metadata, number or 1, who)
 local ttl = lifetime(ARGV[6], ARGV[7], now)
 if force == '1' then
   -- An occurrence that is rerun by its name must stay closed until the next one.

@@ -8,16 +8,17 @@
 local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
 local owner, who, slot, id, force, limit, delay, deadline, next_run, missed = unpack(ARGV)
 
---@include server_time require_writable has_field not_holder_reply short_field format_int parse_success
+--@include server_time require_writable worker_metadata not_holder_reply format_int parse_success
 --@include read_records records_reply lifetime write_job_record parse_attempt parse_next_run
 local now, stamp = server_time()
 require_writable(name)
+local metadata = worker_metadata(name, owner, now)
 local records, foreign = read_records(KEYS, now)
 if foreign then
   return foreign
 elseif records.success and force == '0' then
   return records_reply(name, records, now)
-elseif not has_field(name, owner) then
+elseif not metadata then
   return not_holder_reply(name, now)
 end
 
@@ -32,7 +33,6 @@ if not is_repeated then
   end
 
   local count = previous and previous.number or records.success and parse_success(records.success) or 0
-  local metadata = short_field(name, 'f') or ''
   local attempt = table.concat({stamp, format_int(count + 1), owner, id, slot, metadata .. '|' .. who}, ' ')
   for _, record in ipairs({attempts, job}) do
     local abandoned = parse_attempt(record.running)

@@ -17,7 +17,7 @@ end
 
 -- Bundles the values that stay the same throughout a script. Library functions take the result as `ctx`.
 --   keys    name, fence, queue, waiters and, for a shared kind, size
---   kind    x (exclusive lock), r (read-write lock), s (semaphore), l (latch) or b (barrier)
+--   kind    x (exclusive lock), r (read-write lock), s (semaphore), n (numbered permits), l (latch) or b (barrier)
 --   client  the UUID of the calling client
 local function new_context(keys, kind, client, fence_ttl, now, stamp)
   return {

@@ -54,12 +54,26 @@ local function read_records(keys, now)
   return {last_success = values[2], job = values[3], success = values[4], attempts = values[5] or {}}, nil
 end
 
+-- Returns t<token> s<since> l<lease> if `owner` holds the lock or the read-write lock at `name`, and nil otherwise.
+local function worker_metadata(name, owner, now)
+  if not has_field(name, owner) then
+    return nil
+  end
+  local hold = parse_hold(short_field(name, owner))
+  if hold then
+    return hold.expires > now and format_metadata(hold.token, hold.since, hold.lease) or nil
+  end
+  return (string.gsub(short_field(name, 'f') or '', ' q%S*', ''))
+end
+
 local function records_reply(name, records, now)
   local holder = has_field(name, 'owner') and short_field(name, 'owner')
-  holder = holder and string.sub(holder, 2)
-  local is_held = holder and has_field(name, holder)
+  -- A read-write lock does not name its writer, so look for the owner of the latest attempt.
+  local running = parse_attempt(records.job.running or records.attempts.running)
+  holder = holder and string.sub(holder, 2) or running and running.owner
+  local metadata = holder and worker_metadata(name, holder, now)
   local reply = {
-    'records', now, is_held and holder or '', is_held and short_field(name, 'f') or '',
+    'records', now, metadata and holder or '', metadata or '',
     records.last_success or '', records.success or '',
   }
   for _, record in ipairs({records.attempts, records.job}) do

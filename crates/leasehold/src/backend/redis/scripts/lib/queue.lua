@@ -5,8 +5,9 @@ local function parse_acquire(args)
   local claim, action, ticket, check_max, max_waiters, client, mode, channel =
     string.match(args[5], '^(%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (%S+) (.*)$')
   return {
-    owner = args[1], lease = args[2], claim = claim, waits = action == 'wait', ticket = ticket ~= '0' and ticket,
-    check_max = check_max, max_waiters = tonumber(max_waiters), client = client, mode = mode, channel = channel,
+    owner = args[1], lease = args[2], who = args[4], claim = claim, waits = action == 'wait',
+    ticket = ticket ~= '0' and ticket, check_max = check_max, max_waiters = tonumber(max_waiters), client = client,
+    mode = mode, channel = channel,
     -- A minute beyond the latest liveness deadline that this request can set.
     side_key_ttl = math.ceil(check_max * 1.125) + 60300,
   }
@@ -108,6 +109,7 @@ local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket
     end
   end
   local entry = request.lease .. ' ' .. request.claim .. ' ' .. ctx.kind .. ' ' .. share .. ' ' .. ctx.client
+    .. ' ' .. request.who
   if entry ~= stored.entry then
     redis.call('HSET', ctx.waiters, 'w:' .. request.owner, entry)
   end

@@ -1,7 +1,7 @@
 -- The record of an exclusive lock, which is a hash with these fields:
 --   <owner>  1, as in Redisson. It is deleted when the hold ends.
 --   owner    o<owner>
---   f        the metadata: t<token> s<since, us> l<lease, ms>
+--   f        the metadata: t<token> s<since, us> l<lease, ms>[ q<reason>], where the last item is a request to stop
 --   who      the holder's process, host and label
 --   mode     leasehold. Redisson's read-write lock would enter any hash that lacks this field.
 --   resting  r<us>, if the lock was released before its minimum hold time and stays taken until then

@@ -58,3 +58,33 @@ local function yield_left(grant, now)
   local left = start and start <= now and time_left(yield_time(), start, now) or 0
   return left > 0 and left or nil
 end
+
+-- Counts Redisson's waiters. A client subscribes once for all its threads, but each thread that waits for a fair lock
+-- is in a list. Whatever the ACL denies counts as absent.
+local function count_redisson_waiters(name)
+  local fair = optional_call('LLEN', redisson_name('redisson_lock_queue:', name))
+  local total = type(fair) == 'number' and fair or 0
+  for _, verb in ipairs({'NUMSUB', redis.REDIS_VERSION_NUM and 'SHARDNUMSUB'}) do
+    local command = {'PUBSUB', verb, redisson_channel(name), redisson_name('redisson_rwlock:', name)}
+    -- On Redis 6, optional_call cannot return a list.
+    local counts = (redis.acl_check_cmd and optional_call or redis.pcall)(unpack(command)) or {}
+    total = total + (counts[2] or 0) + (counts[4] or 0)
+  end
+  return total
+end
+
+-- If a foreign value may be one of Redisson's read-write locks, returns its mode and a list of its other fields.
+-- Otherwise returns '' and an empty list. A hash of more than 2,048 fields or 256 KiB is not read.
+local function redisson_rw_lock(name, key_type)
+  local mode = key_type == 'hash' and short_field(name, 'mode')
+  if mode ~= 'read' and mode ~= 'write' or redis.call('HLEN', name) > 2048 or hash_exceeds(name, 262144) then
+    return '', {}
+  end
+  local all, fields = redis.call('HGETALL', name), {}
+  for i = 1, #all, 2 do
+    if all[i] ~= 'mode' then
+      fields[#fields + 1] = string.sub(all[i], 1, 80)
+    end
+  end
+  return mode, fields
+end

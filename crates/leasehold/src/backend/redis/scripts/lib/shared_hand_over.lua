@@ -7,7 +7,7 @@
 --   blocked    whether the next waiter's share does not fit
 --   truncated  whether the scan stopped before the end of the queue because it reached its limit
 --   more       whether another script may be able to serve more waiters
---   failure    the error reply if no token could be issued. `failed` is the waiter that needed it.
+--   failure    the error reply if no token or number could be issued. `failed` is the waiter that needed it.
 local function new_outcome(channels)
   return {served = {}, channels = channels or {}, blocked = false, truncated = false, more = false}
 end
@@ -31,9 +31,13 @@ local function offer_share(ctx, record, outcome, waiter)
   if waiter.share > capacity then
     -- This waiter needs a resize. It stays queued and does not block the others.
     return true
-  elseif record.used + waiter.share > capacity
-    -- A waiter that is older than the latch waited for an earlier one, which has opened.
-    and not (ctx.kind == 'l' and ticket_of(ctx, waiter) < record.born) then
+  end
+  local fits, failure = has_room(ctx, record, waiter.share, capacity)
+  if failure then
+    outcome.failure, outcome.failed = failure, waiter
+    return false
+  -- A waiter that is older than the latch waited for an earlier one, which has opened.
+  elseif not fits and not (ctx.kind == 'l' and ticket_of(ctx, waiter) < record.born) then
     outcome.blocked = true
     return false
   elseif #outcome.served == 64 then

@@ -1,33 +1,37 @@
--- The record of a read-write lock, semaphore, latch or barrier, which is a hash with these fields:
+-- The record of a read-write lock, semaphore, latch, barrier or set of numbered permits, which is a hash with these
+-- fields:
 --   kind     leasehold:<kind>
 --   mode     leasehold, which keeps Redisson's read-write lock out
 --   used     u<sum of the shares>, or the remaining count of a latch
 --   first    e<us>, before which no hold expires
 --   born     b<us>, when a latch was closed. It distinguishes successive latches with the same name.
 --   size     n<size>, which the latest holder of a semaphore requested. It is only for display.
---   <owner>  <state><share>[/<change number>] e<end, us> t<token> s<since, us> l<lease, ms> <who>
--- The state is h for a hold and g for an unclaimed grant. A latch has no owners and no `first`.
+--   <owner>  <state><share>[/<change number>]<extras> e<end, us> t<token> s<since, us> l<lease, ms> <who>
+--   #<n>     o<owner>, which has the permit with this number
+-- The state is h for a hold and g for an unclaimed grant. A latch has no owners and no `first`. The extras are further
+-- items of the metadata, each after a +: n<number> for a numbered permit, and q<reason> for a request to stop.
 --
 -- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update.
 
 -- Parses an owner's field, or returns nil. `expires` is a number, and the other values are strings. `change` is '' or
 -- '/<change number>'.
 local function parse_hold(value)
-  local state, share, change, expires, token_str, since, lease, who =
-    string.match(value or '', '^(%a)(%d+)(%S*) e(%d+) t(%d+) s(%d+) l(%d+) ?(.*)$')
+  local state, share, change, extras, expires, token_str, since, lease, who =
+    string.match(value or '', '^(%a)(%d+)([^ +]*)(%S*) e(%d+) t(%d+) s(%d+) l(%d+) ?(.*)$')
   return state and {
-    state = state, share = share, change = change, expires = tonumber(expires), token = token_str, since = since,
-    lease = lease, who = who,
+    state = state, share = share, change = change, extras = extras, expires = tonumber(expires), token = token_str,
+    since = since, lease = lease, who = who,
   }
 end
 
 local function format_hold(hold)
-  return string.format('%s%s%s e%.0f t%s s%s l%s %s',
-    hold.state, hold.share, hold.change, hold.expires, hold.token, hold.since, hold.lease, hold.who)
+  return string.format('%s%s%s%s e%.0f t%s s%s l%s %s',
+    hold.state, hold.share, hold.change, hold.extras, hold.expires, hold.token, hold.since, hold.lease, hold.who)
 end
 
 local function hold_metadata(hold)
-  return format_metadata(hold.token, hold.since, hold.lease)
+  local metadata = format_metadata(hold.token, hold.since, hold.lease)
+  return hold.extras == '' and metadata or metadata .. string.gsub(hold.extras, '%+', ' ')
 end
 
 -- Reads the whole record and writes nothing. Returns the unexpired and the expired holds, each with its `owner`.
@@ -54,15 +58,19 @@ local function purge_expired(ctx, record)
     record.used = record.used + hold.share
     record.first = math.min(record.first or hold.expires, hold.expires)
   end
-  local owners, unclaimed = {}, {}
-  for i, hold in ipairs(expired) do
-    owners[i] = hold.owner
+  local fields, unclaimed = {}, {}
+  for _, hold in ipairs(expired) do
+    fields[#fields + 1] = hold.owner
+    if ctx.kind == 'n' then
+      --@include number_of
+      fields[#fields + 1] = '#' .. number_of(hold)
+    end
     if hold.state == 'g' then
       unclaimed[client_of(hold.owner)] = hold.owner
     end
   end
   -- HDEL and DEL come first, because a full server accepts them and then accepts the other writes.
-  call_in_chunks('HDEL', ctx.name, owners)
+  call_in_chunks('HDEL', ctx.name, fields)
   if #holds == 0 then
     redis.call('DEL', ctx.name)
   elseif #expired > 0 then
@@ -82,7 +90,7 @@ end
 
 -- Returns all holds if there are at most `limit`, and an empty list otherwise.
 local function holds_if_few(ctx, record, limit)
-  local fixed_fields = ctx.kind == 's' and 5 or 4
+  local fixed_fields = ctx.kind == 's' and 5 or ctx.kind == 'n' and 5 + limit or 4
   return record.first and redis.call('HLEN', ctx.name) <= limit + fixed_fields and purge_expired(ctx, record) or {}
 end
 
@@ -92,9 +100,9 @@ local function wrong_kind_reply(name, shared_kind, now)
   return {'kind', now, shared_kind or read_lock_record(name).has_prefix and 'x' or redis.call('TYPE', name).ok}
 end
 
--- Reads the totals, and purges expired holds if `first` has passed. Returns `record`, and a `kind` reply if another
--- kind or a foreign value uses the name. `trusted` skips the size checks, and is for a record in which the caller's
--- owner has a field.
+-- Reads the totals, and purges expired holds if `first` has passed. Numbered permits instead expire one at a time, when
+-- their number is needed. Returns `record`, and a `kind` reply if another kind or a foreign value uses the name.
+-- `trusted` skips the size checks, and is for a record in which the caller's owner has a field.
 local function load_record(ctx, trusted)
   local record = {used = 0, first = nil, born = 0}
   local kind = not trusted and read_shared_kind(ctx.name)
@@ -103,7 +111,7 @@ local function load_record(ctx, trusted)
     record.used = tonumber(string.sub(fields[2] or '', 2)) or 0
     record.first = tonumber(string.sub(fields[3] or '', 2))
     record.born = tonumber(string.sub(fields[4] or '', 2)) or 0
-    if record.first and record.first <= ctx.now then
+    if record.first and record.first <= ctx.now and ctx.kind ~= 'n' then
       purge_expired(ctx, record)
     end
     return record, nil
@@ -112,6 +120,29 @@ local function load_record(ctx, trusted)
   end
   local waiter_kind = conflicting_waiter_kind(ctx, redis.pcall)
   return record, waiter_kind and {'kind', ctx.now, waiter_kind}
+end
+
+-- Returns the unexpired hold of `owner` in a loaded record, or nil.
+local function read_hold(ctx, record, owner)
+  local hold = parse_hold(redis.call('HGET', ctx.name, owner))
+  if hold and ctx.kind == 'n' and hold.expires <= ctx.now then
+    --@include expire_numbered_hold
+    expire_numbered_hold(ctx, record, owner, hold)
+    return nil
+  end
+  return hold
+end
+
+-- Returns whether `share` of `capacity` is free, and an error reply if that is unknown. For numbered permits, sets
+-- `record.number` for add_hold.
+local function has_room(ctx, record, share, capacity)
+  if ctx.kind ~= 'n' then
+    return record.used + share <= capacity, nil
+  end
+  --@include find_number
+  local number, failure = find_number(ctx, record, capacity)
+  record.number = number
+  return number ~= nil, failure
 end
 
 -- Returns the size that was set for a semaphore, which applies to all clients, or else the capacity in the request.
@@ -136,24 +167,29 @@ local function add_hold(ctx, record, owner, state, share, lease, ttl, who)
   record.used, record.first = record.used + share, math.min(record.first or expires, expires)
   local value = format_hold({
     state = state, share = format_int(share), change = '', expires = expires, token = format_int(token),
-    since = ctx.stamp, lease = lease, who = who,
+    since = ctx.stamp, lease = lease, who = who, extras = record.number and '+n' .. record.number or '',
   })
   redis.call('HSET', ctx.name, 'kind', 'leasehold:' .. ctx.kind, 'mode', 'leasehold',
     'used', 'u' .. format_int(record.used), 'first', 'e' .. format_int(record.first), owner, value)
   if ctx.kind == 's' then
     redis.call('HSET', ctx.name, 'size', 'n' .. format_int(record.requested))
+  elseif ctx.kind == 'n' then
+    --@include schedule_number
+    redis.call('HSET', ctx.name, 'size', 'n' .. format_int(record.requested), '#' .. record.number, 'o' .. owner)
+    schedule_number(ctx.size, record.number, expires, ttl)
   end
   extend_expiry(ctx.name, ttl)
   return token, nil
 end
 
 -- Extends a hold or grant to `lease` ms from now, or from its start if `fixed`, and marks it as claimed. Never shortens
--- it. `who` replaces the holder's description unless it is nil. Returns one of:
+-- it. `who` replaces the holder's description unless it is nil. `order` is the size key of numbered permits, or nil.
+-- Returns one of:
 --   {'yes', metadata, remaining}
 --   {'no', 'absent' | 'foreign'}
 --   {'err', message}
 -- An expired hold is not revived even if its field still exists, because its share may have been granted again.
-local function extend_hold(name, owner, lease, now, fixed, who)
+local function extend_hold(name, order, owner, lease, now, fixed, who)
   local values = redis.pcall('HMGET', name, owner)
   local hold = parse_hold(values[1])
   if not hold or hold.expires <= now then
@@ -188,5 +224,29 @@ local function extend_hold(name, owner, lease, now, fixed, who)
   if type(written) == 'table' then
     return {'err', written.err}
   end
+  if order then
+    --@include schedule_number number_of
+    schedule_number(order, number_of(hold), hold.expires, remaining)
+  end
   return {'yes', hold_metadata(hold), remaining}
+end
+
+-- Appends these fields to `reply`, and returns it: used, size, queued and requested, then owner, share, remaining,
+-- metadata and who for up to 1,000 holders. size is '' if none was set, and requested is the record's size field or ''.
+-- `kind` is false if there is no record.
+local function describe_shares(reply, name, size_key, kind, queued, now)
+  local start, used = #reply, 0
+  reply[start + 1], reply[start + 2], reply[start + 3] = 0, short_string(size_key) or '', queued
+  reply[start + 4] = kind and short_field(name, 'size') or ''
+  for _, hold in ipairs(kind and read_holds(name, now) or {}) do
+    used = used + hold.share
+    local length = #reply
+    if length < 5000 + start then
+      reply[length + 1], reply[length + 2], reply[length + 3] = hold.owner, hold.share, ms_until(hold.expires, now)
+      reply[length + 4], reply[length + 5] = hold_metadata(hold), hold.who
+    end
+  end
+  -- A latch has a count but no holders.
+  reply[start + 1] = kind == 'l' and tonumber(string.sub(redis.call('HGET', name, 'used'), 2)) or used
+  return reply
 end

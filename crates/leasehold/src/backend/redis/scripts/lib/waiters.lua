@@ -1,5 +1,5 @@
 -- Waiter entries, tombstones and cleanup of the waiters hash. docs/protocol.md lists all its fields.
---   w:<owner>  <lease> <claim time> <kind> <share>[/<capacity>] <client>
+--   w:<owner>  <lease> <claim time> <kind> <share>[/<capacity>] <client> <who>
 --   v:<owner>  a tombstone: [<reply to a change> ]<end, us>
 --   z          when the next sweep is due
 

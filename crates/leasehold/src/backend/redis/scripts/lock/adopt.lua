@@ -31,8 +31,9 @@ if holder == giver and not tombstone and current >= tonumber(giver_token) then
   if not token then
     return counter_failure
   end
-  -- Keep the start time, because the lock was never free.
-  metadata = format_metadata(format_int(token), parse_since(metadata) or stamp, lease)
+  -- Keep the start time and any request to stop, because the hold continues.
+  local stop_request = string.match(metadata, ' q%S*') or ''
+  metadata = format_metadata(format_int(token), parse_since(metadata) or stamp, lease) .. stop_request
   write_holder(name, owner, metadata, who, nil)
   redis.call('HDEL', name, giver)
   -- A late copy of the giver's acquire request must not get the lock after this hold ends.

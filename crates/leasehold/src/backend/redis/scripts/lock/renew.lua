@@ -6,7 +6,7 @@
 --   a string with one line of metadata per lock, if all were extended to the lease
 --   otherwise a list with one of these per lock:
 --     metadata, as a string         extended to the lease
---     yes metadata remaining 0      held for at least the lease. The 0 is reserved for a request to release.
+--     yes metadata remaining        held for at least the lease
 --     no found                      found is absent, other or foreign
 --     err message
 -- First write
@@ -31,7 +31,7 @@ for owner_number in string.gmatch(ARGV[2], '%d+') do
       --@include restore_expiry
       -- A renewal always writes, because WAIT covers only the writes of its own connection.
       redis.call('HSET', name, owner, '1')
-      replies[i] = {'yes', metadata, restore_expiry(name, lease), 0}
+      replies[i] = {'yes', metadata, restore_expiry(name, lease)}
     else
       replies[i] = {'err', extended.err}
     end

@@ -1,4 +1,5 @@
--- Acquires a share of a read-write lock or semaphore, waits at a latch or barrier, or rechecks a wait.
+-- Acquires a share of a read-write lock or semaphore or a numbered permit, waits at a latch or barrier, or rechecks a
+-- wait.
 --
 -- KEYS  name, fence, queue, waiters, size
 -- ARGV  the five arguments of lock/acquire.lua, then kind, share, capacity (as this client knows it)
@@ -10,6 +11,7 @@
 --   The same list replies as lock/acquire.lua. All but `kind` have two more fields after `now`:
 --     more    1 if the client should run a release, because more waiters can be served
 --     grants  the grants to other owners of this client (see lib/shared_grants.lua)
+--   `held` ends with the number of a numbered permit, unless that is an unclaimed grant.
 --   The state in HOLDER is `several` if the holders were not read.
 --   `void` is also the reply to a barrier party that may have passed so long ago that its mark has expired.
 -- First write
@@ -21,7 +23,7 @@ local queued_at = ARGV[9] == 'queued' and tonumber(ARGV[10])
 local unanswered_for = ARGV[9] == 'unanswered' and tonumber(ARGV[10])
 
 --@include server_time parse_acquire new_context key_error require_writable ms_until format_int read_ticket
---@include load_record parse_hold effective_capacity add_hold
+--@include load_record read_hold effective_capacity has_room add_hold
 local now, stamp = server_time()
 local request = parse_acquire(ARGV)
 local ctx = new_context(KEYS, kind, request.client, fence_ttl, now, stamp)
@@ -64,12 +66,13 @@ if kind == 'b' and not queued_ticket and mark_may_have_expired then
   return {'void', now, 0, grants}
 end
 
-local own_hold = parse_hold(redis.call('HGET', name, owner))
+local own_hold = read_hold(ctx, record, owner)
 if own_hold then
-  --@include list_caller_grants new_outcome holds_if_few
+  --@include list_caller_grants new_outcome holds_if_few number_of
   require_writable(name)
   grants = grants .. ' ' .. list_caller_grants(ctx, new_outcome(), holds_if_few(ctx, record, 256), owner)
-  return {'held', now, 0, grants, own_hold.token, ms_until(own_hold.expires, now), own_hold.state == 'g' and 1 or 0}
+  local unclaimed = own_hold.state == 'g' and 1 or 0
+  return {'held', now, 0, grants, own_hold.token, ms_until(own_hold.expires, now), unclaimed, number_of(own_hold)}
 end
 
 local capacity = effective_capacity(ctx, record, requested_capacity)
@@ -80,10 +83,16 @@ local queued = redis.call('ZCARD', queue)
 local estimated_arrival = unanswered_for and now >= record.born and now - unanswered_for * 900
 local arrived = request.ticket and tonumber(request.ticket) or estimated_arrival
 local latch_opened = kind == 'l' and arrived and arrived < record.born
-if latch_opened or (queued == 0 and record.used + share <= capacity and kind ~= 'b') then
+local has_share, room_failure
+if not queued_ticket then
+  has_share, room_failure = has_room(ctx, record, share, capacity)
+end
+if room_failure then
+  return room_failure
+elseif latch_opened or (queued == 0 and has_share and kind ~= 'b') then
   if share > 0 then
     local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
-    return failure or {'held', now, 0, grants, token, lease, 0}
+    return failure or {'held', now, 0, grants, token, lease, 0, record.number}
   end
   require_writable(name)
   if latch_opened then
@@ -108,7 +117,11 @@ local function describe_blocker(holds)
   if first then
     return ms_until(first.expires, now), 'ours', first.owner, hold_metadata(first), first.who
   end
-  local remaining = record.first and ms_until(record.first, now) or request.check_max
+  local next_expiry = record.first
+  if kind == 'n' then
+    next_expiry = record.next_free
+  end
+  local remaining = next_expiry and ms_until(next_expiry, now) or request.check_max
   if kind == 'l' and record.used > 0 then
     -- A latch with a time limit opens without a message when its key expires.
     local ttl = redis.call('PTTL', name)
@@ -141,13 +154,13 @@ for _, waiter in ipairs(outcome.served) do
   end
 end
 
-local fits = record.used + share <= capacity
+local fits = has_room(ctx, record, share, capacity)
 local stopped_early = outcome.blocked or outcome.truncated or outcome.more or outcome.failure
 if not request.waits and share > 0 and fits and not stopped_early then
   -- No remaining waiter can be served, so the caller may go first.
   local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
   publish_grants(ctx, outcome)
-  return failure or {'held', now, 0, grants, token, lease, 0}
+  return failure or {'held', now, 0, grants, token, lease, 0, record.number}
 end
 
 local remaining, state, holder, metadata, holder_who = describe_blocker(holds)

@@ -1,6 +1,6 @@
 -- Extends a shared grant to its full lease. It never acquires, queues or shortens a hold.
 --
--- KEYS  name
+-- KEYS  name and, for numbered permits unless the slot is being migrated, size
 -- ARGV  owner, lease (ms), renewed | fixed (the lease counts from the grant), who
 -- Replies
 --   yes now metadata remaining
@@ -12,7 +12,7 @@ local owner, lease, fixed, who = ARGV[1], ARGV[2], ARGV[3] == 'fixed', ARGV[4]
 
 --@include server_time extend_hold
 local now = server_time()
-local reply = extend_hold(name, owner, lease, now, fixed, who)
+local reply = extend_hold(name, KEYS[2], owner, lease, now, fixed, who)
 if reply[1] == 'err' then
   return redis.error_reply(reply[2])
 end

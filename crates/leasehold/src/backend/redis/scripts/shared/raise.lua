@@ -3,14 +3,14 @@
 -- KEYS  name, fence
 -- ARGV  owner, fence_ttl (ms), least (the token that the store has seen)
 -- Replies
---   yes now t<token> remaining
+--   yes now metadata remaining
 --   no now absent
 -- First write
 --   PEXPIRE, which a full server accepts.
 local name, fence = KEYS[1], KEYS[2]
 local owner, fence_ttl, least = ARGV[1], ARGV[2], ARGV[3]
 
---@include server_time require_writable ms_until format_int parse_hold format_hold issue_token_above
+--@include server_time require_writable ms_until format_int parse_hold format_hold hold_metadata issue_token_above
 local now = server_time()
 local value = redis.pcall('HGET', name, owner)
 local hold = type(value) == 'string' and parse_hold(value)
@@ -26,4 +26,4 @@ if tonumber(hold.token) <= tonumber(least) then
   hold.token = format_int(token)
   redis.call('HSET', name, owner, format_hold(hold))
 end
-return {'yes', now, 't' .. hold.token, ms_until(hold.expires, now)}
+return {'yes', now, hold_metadata(hold), ms_until(hold.expires, now)}

@@ -13,18 +13,25 @@
 local name, queue = KEYS[1], KEYS[3]
 local owner, fence_ttl, client, kind = ARGV[1], ARGV[2], ARGV[3], ARGV[9]
 
---@include server_time new_context format_int parse_release has_field load_record parse_hold notify_evicted
+--@include server_time new_context format_int parse_release has_field load_record read_hold notify_evicted
 local now, stamp = server_time()
 local ctx = new_context(KEYS, kind, client, fence_ttl, now, stamp)
 local request = parse_release(ARGV)
 local record, wrong_kind = load_record(ctx, has_field(name, owner))
-local hold = not wrong_kind and parse_hold(redis.call('HGET', name, owner))
+local hold = not wrong_kind and read_hold(ctx, record, owner)
 local found = wrong_kind and 'foreign' or 'absent'
 
 local has_queue, broken, cancelled, failure
 if hold and (request.target == 'own' or hold.token == request.expected) then
   --@include record_release
-  redis.call('HDEL', name, owner)
+  if kind == 'n' then
+    --@include number_of schedule_number
+    local number = number_of(hold)
+    redis.call('HDEL', name, owner, '#' .. number)
+    schedule_number(ctx.size, number, now, nil)
+  else
+    redis.call('HDEL', name, owner)
+  end
   record.used = record.used - hold.share
   if record.used <= 0 then
     redis.call('DEL', name)

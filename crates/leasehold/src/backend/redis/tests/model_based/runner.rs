@@ -196,7 +196,7 @@ impl Run<'_> {
         let (mut contention, mut new_ticket) = (None, None);
         let actual = match reply.body {
             AcquireReply::OwnerEnded => ModelReply::OwnerEnded,
-            AcquireReply::Held { token, remaining, unclaimed } => {
+            AcquireReply::Held { token, remaining, unclaimed, .. } => {
                 if outcome.granted.contains(&idx) {
                     check_eq("remaining time", &remaining, if unclaimed { &CLAIM_LONG } else { &LONG })?;
                 }

@@ -42,7 +42,7 @@ async fn each_hold_has_its_own_metadata_and_expiry() {
     let gone = client.change(&keys, one, ChangeOp::Share(Share::WRITER, 1)).await.unwrap().body;
     assert_eq!(gone, ChangeReply::NotHeld);
     assert!(
-        matches!(client.renew(&keys, two, LEASE * 2).await, Ok(Ownership::Held { token, remaining }) if token == second && remaining == LEASE * 2)
+        matches!(client.renew(&keys, two, LEASE * 2).await, Ok(Ownership::Held { token, remaining, .. }) if token == second && remaining == LEASE * 2)
     );
     assert!(
         matches!(client.renew(&keys, two, LEASE).await, Ok(Ownership::Held { remaining, .. }) if remaining > LEASE)

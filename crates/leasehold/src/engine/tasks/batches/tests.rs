@@ -1,5 +1,5 @@
 use super::*;
-use crate::base::OwnerId;
+use crate::base::{Keys, OwnerId};
 
 /// Batches holds of these kinds and leases, and returns each batch's timeout and size. Times are in milliseconds.
 fn batch_sizes(holds: impl IntoIterator<Item = (Kind, u64)>) -> Vec<(u128, usize)> {
@@ -8,7 +8,7 @@ fn batch_sizes(holds: impl IntoIterator<Item = (Kind, u64)>) -> Vec<(u128, usize
         let keys = Keys::new("", "a").unwrap().of_kind(kind);
         Renew { keys, owner, lease: Duration::from_millis(lease), track: true }
     };
-    let batches = batches(holds.into_iter().map(request).collect(), command_timeout, true);
+    let batches = split(holds.into_iter().map(request).collect(), command_timeout, true);
     batches.iter().map(|batch| (reply_timeout(&batch[0], command_timeout).as_millis(), batch.len())).collect()
 }
 

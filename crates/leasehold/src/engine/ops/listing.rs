@@ -1,0 +1,43 @@
+//! The requests behind listing locks and jobs.
+
+use super::retry::send_with_retries;
+use crate::backend::api::{BackendError, Describe, Key, Page, ScanStep};
+use crate::base::Moment;
+use crate::engine::context::Context;
+use crate::types::{Error, Inspection, Phase};
+
+/// Reads a key of any kind.
+pub(crate) async fn describe(context: &Context, request: Describe<'_>) -> Result<Inspection, Error> {
+    let send = || context.backend.describe(request, context.settings.command_timeout);
+    if let Key::Lock(keys) = request.key {
+        return send_with_retries(context, keys, Phase::Inspect, send).await;
+    }
+    context.ensure_not_forked()?;
+    let started = context.now();
+    send().await.map_err(|error| annotate(context, error, context.backend.address(), started))
+}
+
+/// Returns the servers that a scan must visit.
+pub(crate) async fn servers(context: &Context) -> Result<Vec<String>, Error> {
+    context.ensure_not_forked()?;
+    let started = context.now();
+    context
+        .backend
+        .servers()
+        .await
+        .map_err(|error| annotate(context, error, context.backend.address(), started))
+}
+
+/// Makes one step of a scan. The address of an error is that of the scanned server.
+pub(crate) async fn scan(context: &Context, step: ScanStep<'_>) -> Result<(Page, Option<Error>), Error> {
+    context.ensure_not_forked()?;
+    let started = context.now();
+    let annotate = |error| annotate(context, error, step.server, started);
+    let mut page = context.backend.scan(step, context.settings.command_timeout).await.map_err(annotate)?;
+    let denied = page.denied.take().map(annotate);
+    Ok((page, denied))
+}
+
+fn annotate(context: &Context, error: BackendError, address: &str, started: Moment) -> Error {
+    Error::from(error.without_effect()).at(Phase::Inspect, address, context.now().since(started))
+}

@@ -1,0 +1,40 @@
+//! Groups the holds that one script call can renew or check.
+
+use std::time::Duration;
+
+use crate::backend::api::Renew;
+use crate::base::Kind;
+use crate::engine::context::Context;
+use crate::engine::state::MAX_BATCH;
+
+/// The shortest time after which a reply is overdue.
+pub(super) const MIN_TIMEOUT: Duration = Duration::from_millis(50);
+
+pub(super) fn batches(context: &Context, holds: Vec<Renew>) -> Vec<Vec<Renew>> {
+    let mix_hash_tags = holds.first().is_some_and(|one| context.backend.status(&one.keys).can_mix_hash_tags);
+    split(holds, context.settings.command_timeout, mix_hash_tags)
+}
+
+/// Returns when a renewal's reply is overdue: after a tenth of the lease, which leaves time for several retries.
+pub(super) fn reply_timeout(request: &Renew, command_timeout: Duration) -> Duration {
+    (request.lease / 10).max(MIN_TIMEOUT).min(command_timeout)
+}
+
+/// Groups renewals that have the same timeout and script and, unless `mix_hash_tags`, the same hash tag. The batches
+/// with the shortest timeout come first, and none is empty.
+fn split(mut renewals: Vec<Renew>, command_timeout: Duration, mix_hash_tags: bool) -> Vec<Vec<Renew>> {
+    let group = |request: &Renew| {
+        let kind = request.keys.kind();
+        (reply_timeout(request, command_timeout), kind == Kind::Lock, kind == Kind::NumberedPermits)
+    };
+    let compare = |a: &Renew, b: &Renew| {
+        let order = group(a).cmp(&group(b));
+        if mix_hash_tags { order } else { order.then_with(|| a.keys.hashed_part().cmp(b.keys.hashed_part())) }
+    };
+    renewals.sort_by(compare);
+    let groups = renewals.chunk_by(|a, b| compare(a, b).is_eq());
+    groups.flat_map(|group| group.chunks(MAX_BATCH)).map(<[Renew]>::to_vec).collect()
+}
+
+#[cfg(test)]
+mod tests;

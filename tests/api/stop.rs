@@ -1,0 +1,142 @@
+//! Requests to stop: their limits, and their effect on leaders and jobs. `all_kinds` tests their delivery.
+
+use std::future::pending;
+
+use leasehold::{Election, ErrorKind, Held, HoldState, Lock, LostReason, Once, Outcome, Slot, StopOutcome};
+use leasehold_testkit::Server;
+use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
+use tokio::sync::mpsc;
+
+use crate::support::{TIMEOUT, key, until_queued, within};
+
+async fn ask(lock: &Lock, reason: &str) -> StopOutcome {
+    lock.request_stop(&lock.inspect().await.unwrap(), reason).await.unwrap()
+}
+
+async fn ask_leader(election: &Election) {
+    let leader = election.leader().await.unwrap().unwrap();
+    assert_eq!(election.request_stop(&leader, "rotate").await.unwrap(), StopOutcome::Requested);
+}
+
+#[tokio::test]
+async fn long_reason_is_rejected_before_anything_is_written() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    assert_eq!(ask(&lock, "").await, StopOutcome::Changed, "the lock is free");
+    let _guard = acquire_free(&lock).await;
+    let seen = lock.inspect().await.unwrap();
+    let error = lock.request_stop(&seen, &"x".repeat(257)).await.unwrap_err();
+    assert!(error.kind() == ErrorKind::Invalid && error.to_string().contains("256"), "{error}");
+    assert_eq!(lock.inspect().await.unwrap().held().unwrap().stop_reason(), None);
+}
+
+#[tokio::test]
+async fn another_library_cannot_be_asked() {
+    redis_only!("it writes a foreign value");
+    let server = Server::start().await;
+    let (mut admin, key) = (server.admin().await, key(&server, "a"));
+    admin.call(&["SET", &key, "theirs"]).await;
+    assert_eq!(ask(&client(&server).await.lock("a").unwrap(), "").await, StopOutcome::Unsupported);
+    assert_eq!(admin.call(&["GET", &key]).await.text(), "theirs");
+}
+
+#[tokio::test]
+async fn holder_without_push_learns_from_its_renewal() {
+    let server = Server::start().await;
+    let lock = client_without_push(&server).await.lock("a").unwrap();
+    let guard = acquire_free(&lock.renewed(leasehold_tests::ms(3_000)).unwrap()).await;
+    assert_eq!(ask(&client(&server).await.lock("a").unwrap(), "why").await, StopOutcome::Requested);
+    assert_eq!(within("the request arrives", TIMEOUT, guard.stop_requested()).await, "why");
+}
+
+#[tokio::test]
+async fn request_follows_a_hand_off() {
+    let server = Server::start().await;
+    let (one, two) = (client(&server).await, client(&server).await);
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
+    let hand_off = guard.hand_off().unwrap();
+    assert_eq!(ask(&two.lock("a").unwrap(), "why").await, StopOutcome::Requested);
+    let adopted = two.adopt(&hand_off).await.unwrap();
+    assert_eq!(within("the request arrives", TIMEOUT, adopted.stop_requested()).await, "why");
+}
+
+#[tokio::test]
+async fn request_affects_one_reader_and_outlasts_an_upgrade() {
+    let server = Server::start().await;
+    let lock = client(&server).await.rw_lock("a").unwrap();
+    let (asked, other) = (lock.read().await.unwrap(), lock.read().await.unwrap());
+    let seen = lock.inspect().await.unwrap();
+    let hold = seen.holds().iter().find(|hold| hold.holder().owner() == asked.owner_id()).unwrap();
+    assert_eq!(lock.request_stop(hold, "why").await.unwrap(), StopOutcome::Requested);
+    asked.confirm().await.unwrap();
+    other.confirm().await.unwrap();
+    assert_eq!((asked.stop_reason(), other.stop_reason()), (Some("why"), None));
+
+    assert_eq!(other.release().await.unwrap(), Outcome::Released);
+    asked.try_upgrade().await.unwrap().unwrap();
+    assert_eq!(lock.inspect().await.unwrap().holds()[0].stop_reason(), Some("why"));
+}
+
+#[tokio::test]
+async fn asked_leader_steps_down_and_campaigns_behind_the_others() {
+    for cleans_up in [false, true] {
+        let server = Server::start().await;
+        let (one, two) = (client(&server).await, client(&server).await);
+        let (election, rival) = (one.election("a").unwrap(), two.election("a").unwrap());
+        let (started, mut terms) = mpsc::unbounded_channel();
+        let leader = tokio::spawn(async move {
+            let lead = async |held: Held| {
+                started.send(held.clone()).unwrap();
+                if cleans_up {
+                    held.stop_requested().await;
+                    held.confirm().await.expect("the term has ended before its work");
+                } else {
+                    pending::<()>().await;
+                }
+            };
+            election.run("one", lead).await
+        });
+        let first = terms.recv().await.unwrap();
+        let candidate = tokio::spawn({
+            let rival = rival.clone();
+            async move { rival.campaign("two").await.unwrap() }
+        });
+        let lock = two.lock("a").unwrap();
+        until_queued(&lock, 1).await;
+
+        ask_leader(&rival).await;
+        let second = within("the other candidate leads", TIMEOUT, candidate).await.unwrap();
+        let lost = first.state() == HoldState::Lost(LostReason::SteppedDown);
+        assert_eq!(lost, !cleans_up, "{:?}", first.state());
+        until_queued(&lock, 1).await;
+        assert_eq!(second.resign().await.unwrap(), Outcome::Released);
+        let third = within("the first leader leads again", TIMEOUT, terms.recv()).await.unwrap();
+        assert!(third.is_held() && !third.is_stop_requested() && !leader.is_finished());
+        leader.abort();
+    }
+}
+
+#[tokio::test]
+async fn stopped_work_does_not_close_its_slot() {
+    let server = Server::start().await;
+    let (lock, slot) = (client(&server).await.lock("report").unwrap(), Slot::named("monday").unwrap());
+    let stops_early = async |held: Held| {
+        assert_eq!(ask(&lock, "maintenance").await, StopOutcome::Requested);
+        held.confirm().await.unwrap();
+        Ok::<_, ()>(held.is_stop_requested())
+    };
+    let Once::Ran(ran) = lock.once(&slot, stops_early).await.unwrap() else { panic!("the work did not run") };
+    assert!(ran.output);
+    assert_eq!(ran.record.unwrap_err().kind(), ErrorKind::Stopped);
+    let job = lock.job_status().await.unwrap().unwrap();
+    assert!(job.is_failed() && job.last_success().is_none());
+    assert!(job.last_failure().unwrap().error().unwrap().contains("maintenance"), "{job:?}");
+
+    // Work that never looks for a request has run to its end, and must not run again.
+    let finishes = async |held: Held| {
+        assert_eq!(ask(&lock, "").await, StopOutcome::Requested);
+        held.confirm().await.map(drop)
+    };
+    let Once::Ran(ran) = lock.once(&slot, finishes).await.unwrap() else { panic!("the slot is closed") };
+    assert_eq!(ran.record.unwrap().attempt(), 2);
+}

@@ -1,0 +1,66 @@
+//! Requests to stop, numbered permits and waiter descriptions, which released clients do not know.
+
+use leasehold::{Outcome, StopOutcome};
+
+use crate::compat::old::{AcquireResult, Resource};
+use crate::compat::{Pair, join, spawn_waiter};
+
+#[tokio::test]
+async fn released_client_cannot_be_asked() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (lock, rw_lock) = (new.lock("a").unwrap(), new.rw_lock("rw").unwrap());
+        let holds = [old.acquire(&Resource::lock("a")).await, old.acquire(&Resource::reader("rw")).await];
+        let outcome = lock.request_stop(&lock.inspect().await.unwrap(), "why").await;
+        assert_eq!(outcome.unwrap(), StopOutcome::Unsupported);
+        let outcome = rw_lock.request_stop(&rw_lock.inspect().await.unwrap().holds()[0], "why").await;
+        assert_eq!(outcome.unwrap(), StopOutcome::Unsupported);
+        for (owner, token) in holds {
+            assert_eq!(old.renew(&owner).await, Some(token));
+        }
+    }
+}
+
+#[tokio::test]
+async fn released_client_inspects_and_waits_for_an_asked_holder() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (lock, rw_lock) = (new.lock("a").unwrap(), new.rw_lock("rw").unwrap());
+        let (exclusive, reader) = (lock.acquire().await.unwrap(), rw_lock.read().await.unwrap());
+        let _ = lock.request_stop(&lock.inspect().await.unwrap(), "a b+c").await.unwrap();
+        let _ = rw_lock.request_stop(&rw_lock.inspect().await.unwrap().holds()[0], "a b+c").await.unwrap();
+        for (guard, resource) in [(exclusive, Resource::lock("a")), (reader, Resource::writer("rw"))] {
+            assert_eq!(old.inspect(&resource).await.holders[0].owner, guard.owner_id());
+            let waiter = old.enqueue(&resource).await;
+            guard.confirm().await.unwrap();
+            assert_eq!(guard.stop_reason(), Some("a b+c"));
+            assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+            assert!(old.claim(&waiter).await.is_some());
+        }
+    }
+}
+
+#[tokio::test]
+async fn waiters_of_both_versions_are_listed() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (resource, lock) = (Resource::lock("a"), new.lock("a").unwrap().label("new one").unwrap());
+        let (holder, _) = old.acquire(&resource).await;
+        let waiter = spawn_waiter(&mut old, &resource, async move { lock.acquire().await.unwrap() }).await;
+        let last = old.enqueue(&resource).await;
+        let seen = new.inspect("a").await.unwrap();
+        let [first, second] = seen.waiters() else { panic!("{seen:?}") };
+        assert_eq!((first.label(), second.label(), second.owner()), (Some("new one"), None, &*last.id));
+        assert!(old.release(&holder).await);
+        join(waiter).await.confirm().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn released_client_does_not_enter_numbered_permits() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let permit = new.numbered_permits("a", 3).unwrap().acquire().await.unwrap();
+        for resource in [Resource::lock("a"), Resource::reader("a"), Resource::permits("a", 1, 3)] {
+            let result = old.try_acquire(&resource).await;
+            assert!(matches!(result, AcquireResult::WrongKind(_) | AcquireResult::Busy), "{result:?}");
+        }
+        permit.confirm().await.unwrap();
+    }
+}

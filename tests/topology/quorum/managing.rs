@@ -1,0 +1,40 @@
+//! Listing the locks of a quorum, and asking their holders to stop.
+
+use leasehold::StopOutcome;
+use leasehold_testkit::{ACL_RULE, Server};
+use leasehold_tests::wait_for_waiters;
+
+use super::support::{LONG_LEASE, SOON, builder};
+
+#[tokio::test]
+async fn holder_is_listed_and_asked_while_a_minority_is_down() {
+    let mut servers = Vec::new();
+    for _ in 0..3 {
+        servers.push(Server::builder().dedicated().acl(&format!("{ACL_RULE} +scan")).start().await);
+    }
+    let connect = async || builder(&servers).lease(LONG_LEASE).connect().await.unwrap();
+    let (holder, operator) = (connect().await, connect().await);
+    let guard = holder.lock("a").unwrap().acquire().await.unwrap();
+    guard.confirm().await.unwrap();
+    let lock = operator.lock("a").unwrap();
+    let waiter = tokio::spawn({
+        let lock = lock.clone().label("next").unwrap();
+        async move { lock.acquire().await }
+    });
+    wait_for_waiters(&lock, 1, SOON).await;
+    assert_eq!(operator.inspect("a").await.unwrap().waiters()[0].label(), Some("next"));
+    waiter.abort();
+
+    servers[2].pause().await;
+    let mut listing = operator.list(None);
+    let seen = listing.next().await.unwrap().unwrap();
+    assert_eq!((seen.name(), seen.holds()[0].holder().owner()), ("a", &*guard.owner_id()));
+    assert!(listing.next().await.is_none());
+    assert_eq!(lock.request_stop(&seen.as_lock().unwrap(), "why").await.unwrap(), StopOutcome::Requested);
+    guard.confirm().await.unwrap();
+    assert_eq!(guard.stop_reason(), Some("why"));
+
+    servers[1].pause().await;
+    let error = lock.request_stop(&seen.as_lock().unwrap(), "why").await.unwrap_err();
+    assert!(error.to_string().contains("of 3 servers"), "{error}");
+}
