@@ -63,6 +63,8 @@ pub(crate) enum Mode {
     Write,
     /// One permit of a semaphore of this size.
     Permit(u32),
+    /// One of this many numbered permits.
+    OneOf(u32),
 }
 
 pub(crate) enum AcquireOutcome {
@@ -147,7 +149,7 @@ impl Request<'_> {
                 Err(error) => error,
             };
             let holder = match (mode, error.other_kind()) {
-                (Mode::Permit(_), _) => return Err(error),
+                (Mode::Permit(_) | Mode::OneOf(_), _) => return Err(error),
                 (Mode::LockOrWrite, Some(kind @ (Kind::Lock | Kind::RwLock))) => {
                     current = if kind == Kind::RwLock { Mode::Write } else { mode };
                     continue;
@@ -181,6 +183,12 @@ impl Request<'_> {
             Mode::Write => Box::pin(self.configure(client.rw_lock(name)?)?.write_within(wait)).await,
             Mode::Permit(size) => {
                 Box::pin(self.configure(client.semaphore(name, size)?)?.acquire_within(wait)).await
+            }
+            Mode::OneOf(size) => {
+                let permit =
+                    Box::pin(self.configure(client.numbered_permits(name, size)?)?.acquire_within(wait))
+                        .await?;
+                Ok(permit.map_or_else(Attempt::Busy, |permit| Attempt::Acquired(permit.into_guard())))
             }
         }
     }

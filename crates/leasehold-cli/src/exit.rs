@@ -19,7 +19,8 @@ pub(crate) const NO: u8 = 1;
 pub(crate) const USAGE: u8 = 64;
 /// The server is unreachable or temporarily rejects commands (`EX_UNAVAILABLE`).
 pub(crate) const UNAVAILABLE: u8 = 69;
-/// The key holds a value that is not a lock (`EX_CANTCREAT`, which `flock` uses for an unusable file).
+/// The key holds a value that is not a lock, or its holder cannot be asked to stop (`EX_CANTCREAT`, which `flock` uses
+/// for an unusable file).
 pub(crate) const FOREIGN: u8 = 73;
 /// The lock was lost, or the caller does not hold it (`EX_IOERR`).
 pub(crate) const LOST: u8 = 74;
@@ -46,7 +47,7 @@ pub(crate) fn signalled(signal: i32) -> u8 {
 }
 
 /// An error that ends the command, with its exit code and message.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Failure {
     pub(crate) code: u8,
     pub(crate) text: String,

@@ -9,6 +9,7 @@ mod clock;
 mod connect;
 mod doctor;
 mod duration;
+mod evict;
 mod exit;
 mod fence;
 mod generate;
@@ -104,7 +105,8 @@ async fn dispatch_async(settings: &Settings, command: &Command) -> ExitResult {
         Command::Watch(watch) => inspect::watch(settings, watch).await,
         Command::Renew(renew) => hold::renew(settings, renew).await,
         Command::Release(release) => hold::release(settings, release).await,
-        Command::ForceRelease(force) => hold::force_release(settings, force).await,
+        Command::Stop(stop) => evict::stop(settings, stop).await,
+        Command::ForceRelease(force) => evict::force_release(settings, force).await,
         Command::Fence(fence) => fence::fence(settings, &fence.command).await,
         Command::Doctor(doctor) => doctor::doctor(settings, doctor).await,
         // Handled in `dispatch`.

@@ -37,6 +37,14 @@ fn escape_with(text: &str, escape: impl Fn(char) -> String) -> Cow<'_, str> {
     }
 }
 
+/// Describes a request to stop, whose reason can be empty.
+pub(crate) fn describe_stop(reason: &str) -> String {
+    match reason {
+        "" => "the job was asked to stop".to_owned(),
+        _ => format!("the job was asked to stop: {reason}"),
+    }
+}
+
 /// Prints a line to standard output, with control characters escaped.
 ///
 /// # Errors

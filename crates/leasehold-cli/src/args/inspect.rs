@@ -7,7 +7,8 @@ use crate::text::parse_duration;
 
 #[derive(clap::Args)]
 pub(crate) struct Values {
-    /// Print the start of values that are not leasehold or Redisson locks. They may be application data
+    /// Print the start of values that are not leasehold or Redisson locks, and in `show` the value of an election's
+    /// leader. They may be application data
     #[arg(long = "values")]
     pub(crate) show: bool,
 }
@@ -91,10 +92,41 @@ pub(crate) struct Top {
     pub(crate) values: Values,
 }
 
+/// Ask the holder of a lock to finish.
+///
+/// `run` and `cron` send their job its --signal, and keep the lock until the job has exited, so the next job never
+/// overlaps with it. The request affects only the current hold. If a lock has several holders, select one with
+/// --if-token or --if-holder.
+///
+/// Exits with 1 if the lock is free or has another holder, with 73 if the holder is another library or a version that
+/// cannot be asked, and with 75 if it still holds the lock after --wait.
+#[derive(clap::Args)]
+pub(crate) struct Stop {
+    /// The lock's name
+    pub(crate) name: String,
+
+    /// Ask only the holder with this owner ID, as printed by `show` [default: the only holder]
+    #[arg(long, value_name = "ID", value_parser = value::word(), conflicts_with = "if_token")]
+    pub(crate) if_holder: Option<String>,
+
+    /// Ask only the holder with this fencing token: $LOCK_FENCE_TOKEN, or its number [default: the only holder]
+    #[arg(long, value_name = "TOKEN", value_parser = value::token)]
+    pub(crate) if_token: Option<TokenArg>,
+
+    /// Text of up to 256 bytes that the holder logs and `show` prints [default: none]
+    #[arg(long, value_name = "TEXT", value_parser = value::stop_reason)]
+    pub(crate) reason: Option<String>,
+
+    /// Wait up to TIME until the hold has ended [default: exit once the request is stored]
+    #[arg(short, long, value_name = "TIME", value_parser = parse_duration)]
+    pub(crate) wait: Option<Duration>,
+}
+
 /// Release a lock that another client holds.
 ///
 /// The lock passes to the next waiter. The previous holder may keep running and writing, unless your data store
-/// checks fencing tokens. One of --if-holder, --if-token and --seen is required.
+/// checks fencing tokens, so try `stop` first. One of --if-holder, --if-token and --seen is required. Of several
+/// readers or permits, only the selected one is released.
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("which").required(true))]
 pub(crate) struct ForceRelease {
@@ -109,7 +141,8 @@ pub(crate) struct ForceRelease {
     #[arg(long, value_name = "TOKEN", value_parser = value::token, group = "which")]
     pub(crate) if_token: Option<TokenArg>,
 
-    /// Release the lock regardless of its holder. If the key contains something other than a lock, delete that
+    /// Release the lock regardless of its holder, unless it has several. If the key contains something other than a
+    /// lock, delete that
     #[arg(long, group = "which")]
     pub(crate) seen: bool,
 

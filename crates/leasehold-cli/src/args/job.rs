@@ -33,7 +33,8 @@ pub(crate) struct JobOptions {
     )]
     pub(crate) on_lost: OnLost,
 
-    /// Signal that asks the job to exit, for example when the lock is lost or --max-hold is reached
+    /// Signal that asks the job to exit, for example when the lock is lost, --max-hold is reached or `leasehold stop`
+    /// asks for it
     #[arg(
         short, long, value_name = "NAME", value_parser = parse_signal, default_value = "TERM",
         help_heading = "Job"
@@ -49,7 +50,7 @@ pub(crate) struct JobOptions {
     pub(crate) kill_after: Option<Duration>,
 
     /// How long processes that outlive the job's main process may keep running under the lock. They are then
-    /// terminated, with a warning
+    /// terminated, with a warning. A job that `leasehold stop` has ended has no such limit
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]
     pub(crate) linger: Duration,
 

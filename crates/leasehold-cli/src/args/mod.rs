@@ -11,12 +11,12 @@ mod server;
 mod value;
 
 pub(crate) use hold::{Acquire, HoldOptions, LockOptions, Release, Renew, UNLIMITED};
-pub(crate) use inspect::{Doctor, Fence, FenceCommand, ForceRelease, List, Show, Top, Wait, Watch};
+pub(crate) use inspect::{Doctor, Fence, FenceCommand, ForceRelease, List, Show, Stop, Top, Wait, Watch};
 pub(crate) use job::{JobOptions, OnLost};
 pub(crate) use run::{Check, Run};
 pub(crate) use schedule::{Cron, Jobs, Retries, SlotOptions};
 pub(crate) use server::Server;
-pub(crate) use value::{expand_path, label};
+pub(crate) use value::{TokenArg, expand_path, label};
 
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
@@ -85,7 +85,7 @@ pub(crate) enum Command {
     Check(Check),
     Jobs(Jobs),
     List(List),
-    /// Show the state of one lock and its job. Exits with 0 if the lock is held and 1 if it is free
+    /// Show the holders and waiters of one lock, and its job. Exits with 0 if the lock is held and 1 if it is free
     Show(Show),
     /// Wait until the current holder and waiters are done
     Wait(Wait),
@@ -94,6 +94,7 @@ pub(crate) enum Command {
     Acquire(Acquire),
     Renew(Renew),
     Release(Release),
+    Stop(Stop),
     ForceRelease(ForceRelease),
     /// Show or raise a lock's fencing token counter
     Fence(Fence),

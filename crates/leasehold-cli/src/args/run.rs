@@ -17,7 +17,10 @@ use crate::text::parse_duration;
 /// With --cron, --slot or --once-per, the job succeeds once per slot on all machines together, and learns its
 /// slot from LOCK_SLOT and LOCK_ATTEMPT. The exit code is 0 if the slot has already succeeded, and 76 if all of its
 /// attempts have failed. Any exit code of the job but 0 is a failure. So is a job that loses the lock, reaches
-/// --max-hold or is asked to stop by a signal, even if it then exits with 0.
+/// --max-hold or is asked to stop by a signal or by `leasehold stop`, even if it then exits with 0.
+///
+/// After `leasehold stop`, the job is sent --signal and may take as long as it needs to exit. If it exits with 0, the
+/// exit code is that of a job which the signal has killed: 143 for TERM.
 #[derive(clap::Args)]
 pub(crate) struct Run {
     /// The lock's name
@@ -42,6 +45,14 @@ pub(crate) struct Run {
         conflicts_with_all = ["min_hold", "exclusive"], help_heading = "Lock"
     )]
     pub(crate) permits: Option<u32>,
+
+    /// Take one of the numbers from 0 to N - 1, such as a GPU or an account, and give it to the job in $LOCK_NUMBER. No
+    /// two jobs have the same number at once. N is at most 4096 [default: an exclusive lock]
+    #[arg(
+        long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4096),
+        conflicts_with_all = ["min_hold", "exclusive", "shared", "write", "permits"], help_heading = "Lock"
+    )]
+    pub(crate) one_of: Option<u32>,
 
     /// Keep the lock unavailable for at least this long, even if the job ends sooner. This keeps a scheduled
     /// job from running again on a machine whose clock is behind
@@ -72,7 +83,7 @@ pub(crate) struct Run {
     #[arg(long, value_name = "CODE", default_value_t = exit::UNAVAILABLE, help_heading = "Exit status")]
     pub(crate) unavailable_exit_code: u8,
 
-    /// Exit with the job's code even if the lock was lost or --max-hold was reached
+    /// Exit with the job's code even if the lock was lost, --max-hold was reached or the job was asked to stop
     #[arg(long, help_heading = "Exit status")]
     pub(crate) preserve_status: bool,
 }

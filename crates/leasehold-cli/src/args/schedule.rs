@@ -15,7 +15,7 @@ const HEADING: &str = "Scheduled jobs";
 /// The options that select the slot of `run`.
 #[derive(clap::Args)]
 #[command(
-    group = clap::ArgGroup::new("occasion").conflicts_with_all(["shared", "write", "permits", "min_hold"]),
+    group = clap::ArgGroup::new("occasion").conflicts_with_all(["shared", "write", "permits", "one_of", "min_hold"]),
     mut_arg("attempts", |arg| arg.requires("occasion")),
     mut_arg("retry_after", |arg| arg.requires("occasion"))
 )]

@@ -12,6 +12,9 @@ use crate::text::{clean, is_padding, is_quoted};
 /// The library's limit for a label.
 const MAX_LABEL_BYTES: usize = 32;
 
+/// The library's limit for the reason of a request to stop.
+const MAX_REASON_BYTES: usize = 256;
+
 /// Parses a lock's name.
 pub(super) fn name(text: &str) -> Result<String, &'static str> {
     if text.is_empty() { Err("the name is empty") } else { key_part(text) }
@@ -34,6 +37,10 @@ pub(super) fn key_part(text: &str) -> Result<String, &'static str> {
     } else {
         Ok(text.to_owned())
     }
+}
+
+pub(super) fn stop_reason(text: &str) -> Result<String, &'static str> {
+    if text.len() > MAX_REASON_BYTES { Err("it is longer than 256 bytes") } else { Ok(text.to_owned()) }
 }
 
 /// Shortens a label to fit. Both ends are kept, because generated names such as a pod's differ at the end.

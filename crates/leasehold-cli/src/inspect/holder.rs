@@ -5,7 +5,8 @@ use std::time::Duration;
 use leasehold::{Remaining, SeenHold};
 use serde::Serialize;
 
-/// The JSON output for one hold of a read-write lock or semaphore. Fields may be added but never removed.
+/// The JSON output for one hold of a read-write lock, semaphore or numbered permit. Fields may be added but never
+/// removed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(crate) struct Holder {
     pub(super) owner: String,
@@ -21,6 +22,10 @@ pub(crate) struct Holder {
     pub(super) renewed_ms_ago: Option<u64>,
     /// The number of semaphore permits, which is 1 for a reader or a writer.
     pub(super) permits: u64,
+    /// The number of a numbered permit.
+    pub(super) number: Option<u32>,
+    /// Set, but possibly empty, if the holder was asked to stop.
+    pub(super) stop_reason: Option<String>,
 }
 
 impl Holder {
@@ -41,6 +46,8 @@ impl Holder {
             },
             renewed_ms_ago: hold.renewed_ago().map(millis),
             permits: if hold.is_writer() { 1 } else { hold.permits() },
+            number: hold.number(),
+            stop_reason: hold.stop_reason().map(str::to_owned),
         }
     }
 

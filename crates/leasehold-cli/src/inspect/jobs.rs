@@ -3,13 +3,11 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, stream};
-use leasehold::{Client, ConnectionInfo, JobStatus, Topology};
+use leasehold::{Client, JobStatus, Topology};
 use tracing::{error, info};
 
-use super::classify;
 use super::job::{self, Job};
 use super::prometheus::{self, Samples};
-use super::scan::{Found, Scan};
 use crate::args::Jobs;
 use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
@@ -23,28 +21,31 @@ pub(crate) async fn jobs(settings: &Settings, options: &Jobs) -> ExitResult {
     if options.forget {
         return forget(&client, &options.names).await;
     }
-    let mut failures = Vec::new();
-    let names = if options.names.is_empty() {
-        find(settings, &client, &mut failures).await?
+    let names: BTreeSet<_> = options.names.iter().cloned().collect();
+    let mut reads = if names.is_empty() {
+        client.list_jobs(None).map(|job| job.map(|(name, status)| (Some(status), name))).left_stream()
     } else {
-        options.names.iter().cloned().collect()
+        let read = async |name: String| Ok((client.lock(&name)?.job_status().await?, name));
+        stream::iter(names).map(read).buffered(CONCURRENT_READS).right_stream()
     };
-    let read =
-        async |name: String| Ok::<_, leasehold::Error>((client.lock(&name)?.job_status().await?, name));
-    let mut reads = stream::iter(names).map(read).buffered(CONCURRENT_READS);
-    let (mut output, mut is_healthy) = (Output::new(options), true);
+    let (mut output, mut is_healthy, mut failures) = (Output::new(options), true, Vec::new());
     while let Some(result) = reads.next().await {
-        match result.map_err(Failure::from) {
-            // The record has expired since the scan.
-            Ok((None, _)) if options.names.is_empty() => {}
+        match result {
             Ok((status, name)) => {
                 is_healthy &= status.as_ref().is_some_and(|job| !job.is_failed() && !job.is_overdue());
                 ignore_closed_pipe(output.add(&name, status.as_ref()))?;
             }
-            Err(failure) => {
+            // The scan of a primary has failed.
+            Err(error) if error.lock().is_none() => {
+                let shard =
+                    error.address().filter(|_| client.topology() == Topology::Cluster).map(str::to_owned);
+                let Some(shard) = shard else { return Err(error.into()) };
+                failures.push(Failure::from(error).on_shard(&shard));
+            }
+            Err(error) => {
                 // Each of the other names would take as long to fail.
-                let is_outage = failure.code == exit::UNAVAILABLE;
-                failures.push(failure);
+                let is_outage = error.is_temporary() && !options.names.is_empty();
+                failures.push(error.into());
                 if is_outage {
                     break;
                 }
@@ -96,42 +97,6 @@ impl Output {
             Self::Prometheus(jobs) => prometheus::print(&jobs, is_complete),
         }
     }
-}
-
-/// Returns the names of all jobs. A shard of a cluster that fails is added to `failures`.
-async fn find(
-    settings: &Settings,
-    client: &Client,
-    failures: &mut Vec<Failure>,
-) -> Result<BTreeSet<String>, Failure> {
-    let mut names = BTreeSet::new();
-    for primary in client.primaries().await? {
-        match scan(settings, &primary).await {
-            Ok(mut found) => names.append(&mut found),
-            Err(failure) if client.topology() == Topology::Cluster => {
-                failures.push(failure.on_shard(primary.address()));
-            }
-            Err(failure) => return Err(failure),
-        }
-    }
-    Ok(names)
-}
-
-/// Returns the names of the jobs on one primary, without the prefix.
-async fn scan(settings: &Settings, primary: &ConnectionInfo) -> Result<BTreeSet<String>, Failure> {
-    let name_of = |key: &[u8]| {
-        let (counter, _) = str::from_utf8(key).ok()?.rsplit_once(':')?;
-        let name = classify::name_of_counter(counter)?.strip_prefix(&settings.prefix)?.to_owned();
-        Some(name).filter(|name| !name.is_empty())
-    };
-    let (connection, mut scan, mut names) =
-        (connect::raw(settings, primary).await?, Scan::jobs(), BTreeSet::new());
-    while !scan.is_complete() {
-        let mut found = Found::default();
-        scan.step(&connection, &mut found).await?;
-        names.extend(found.keys.iter().filter_map(|key| name_of(key)));
-    }
-    Ok(names)
 }
 
 async fn forget(client: &Client, names: &[String]) -> ExitResult {

@@ -1,19 +1,12 @@
 //! The subcommands that observe locks and jobs: `list`, `jobs`, `show`, `wait`, `watch` and `top`.
 
-mod classify;
-mod evaluator;
 mod holder;
 mod job;
 mod jobs;
 mod list;
-mod pattern;
 mod poller;
 mod prometheus;
-mod reader;
-mod redisson;
 mod row;
-mod scan;
-mod shard;
 mod show;
 mod success;
 mod top;

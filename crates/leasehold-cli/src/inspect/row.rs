@@ -2,18 +2,20 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, ErrorKind, Remaining, Seen, SeenHold, SeenShares};
+use leasehold::{Contents, Inspection, Remaining, Seen, SeenHold, SeenRedisson, SeenShares};
 use serde::Serialize;
 
-use super::classify;
 use super::holder::{Holder, describe, millis, summarize};
-use crate::exit::Failure;
 use crate::text::format_duration;
 
+/// The same limit as for leasehold's own holders.
+const MAX_REDISSON_HOLDERS: usize = 1000;
+
 /// What a key contains.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum State {
+    #[default]
     Free,
     /// A held leasehold lock.
     Held,
@@ -21,6 +23,8 @@ pub(crate) enum State {
     Resting,
     RwLock,
     Semaphore,
+    /// A set of numbered permits.
+    Numbered,
     Latch,
     /// A Redisson lock. It is a read-write lock if the row has a mode.
     Redisson,
@@ -34,6 +38,7 @@ impl State {
         match self {
             Self::RwLock => Some("a read-write lock"),
             Self::Semaphore => Some("a semaphore"),
+            Self::Numbered => Some("a set of numbered permits"),
             Self::Latch => Some("a latch"),
             Self::Free | Self::Held | Self::Resting | Self::Redisson | Self::Foreign => None,
         }
@@ -50,7 +55,7 @@ pub(crate) enum Mode {
 
 /// The JSON output for one lock. Fields may be added but never removed. A field that is unknown or does not
 /// apply is null.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(crate) struct Row {
     pub(crate) name: String,
     /// The Redis key, which starts with the prefix and the name.
@@ -76,67 +81,52 @@ pub(crate) struct Row {
     pub(crate) mode: Option<Mode>,
     /// The number of readers or writers, the permits in use, or a latch's remaining count.
     pub(crate) count: Option<u64>,
-    /// The number of permits of a semaphore.
+    /// The number of permits of a semaphore or of a set of numbered permits.
     pub(crate) size: Option<u64>,
-    /// Up to 1,000 holds of a read-write lock or semaphore, oldest first.
+    /// Up to 1,000 holds of a read-write lock, semaphore or set of numbered permits, oldest first.
     pub(crate) holders: Option<Vec<Holder>>,
+    /// Set, but possibly empty, if the holder of an exclusive lock was asked to stop.
+    pub(crate) stop_reason: Option<String>,
     /// The start of a foreign value that is not printed. `watch` compares it to notice a new holder.
     #[serde(skip)]
     pub(crate) hidden_value: Option<String>,
 }
 
 impl Row {
-    pub(crate) fn free(name: &str, key: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            key: key.to_owned(),
-            state: State::Free,
-            owner: None,
-            label: None,
-            host: None,
-            process: None,
-            token: None,
-            since: None,
-            held_ms: None,
-            lease_ms: None,
-            remaining_ms: None,
-            no_expiry: false,
-            renewed_ms_ago: None,
-            waiters: 0,
-            redisson_waiters: 0,
-            mode: None,
-            count: None,
-            size: None,
-            holders: None,
-            hidden_value: None,
-        }
-    }
-
-    /// Builds a row from a lock inspection. For a foreign hash, also checks whether it is another primitive.
-    pub(crate) async fn resolve(
-        client: &Client,
-        name: &str,
-        key: &str,
-        seen: &Seen,
-    ) -> Result<Self, Failure> {
-        let mut row = Self::new(name, key, seen);
-        if row.is_foreign_hash() {
-            row.resolve_shared(client).await?;
-        }
-        Ok(row)
-    }
-
-    fn new(name: &str, key: &str, seen: &Seen) -> Self {
-        let free = Self::free(name, key);
-        match seen {
-            Seen::Held(hold) => free.with_hold(State::Held, hold),
-            Seen::Resting(hold) => free.with_hold(State::Resting, hold),
-            Seen::Foreign(value) => Self {
-                waiters: value.waiters(),
-                ..free.with_value(value.kind(), value.value(), value.remaining())
+    /// Unless `show_values` is set, a foreign value is reduced to its type, because it may be application data.
+    pub(crate) fn new(seen: &Inspection, show_values: bool) -> Self {
+        let row = Self {
+            name: seen.name().to_owned(),
+            key: seen.key().to_owned(),
+            remaining_ms: match seen.remaining() {
+                Remaining::For(duration) if !seen.is_free() => Some(millis(duration)),
+                _ => None,
             },
-            Seen::Free { waiters } => Self { waiters: *waiters, ..free },
-            _ => free,
+            no_expiry: seen.remaining() == Remaining::NoExpiry,
+            waiters: seen.queue_len() + seen.redisson_waiters(),
+            redisson_waiters: seen.redisson_waiters(),
+            ..Self::default()
+        };
+        match seen.contents() {
+            Contents::Lock(Seen::Held(hold)) => row.with_hold(State::Held, hold),
+            Contents::Lock(Seen::Resting(hold)) => row.with_hold(State::Resting, hold),
+            Contents::Lock(Seen::Foreign(value)) if show_values => Self {
+                state: State::Foreign,
+                owner: Some(format!("{}: {}", value.kind(), value.value())),
+                ..row
+            },
+            Contents::Lock(Seen::Foreign(value)) => Self {
+                state: State::Foreign,
+                owner: Some(value.kind().to_owned()),
+                hidden_value: Some(value.value().to_owned()),
+                ..row
+            },
+            Contents::RwLock(shares) => row.with_shares(State::RwLock, shares),
+            Contents::Semaphore(shares) => row.with_shares(State::Semaphore, shares),
+            Contents::NumberedPermits(shares) => row.with_shares(State::Numbered, shares),
+            Contents::Latch { count } => Self { state: State::Latch, count: Some(*count), ..row },
+            Contents::Redisson(lock) => row.with_redisson(lock),
+            _ => row,
         }
     }
 
@@ -153,80 +143,36 @@ impl Row {
             held_ms: holder.held_ms,
             lease_ms: holder.lease_ms,
             renewed_ms_ago: holder.renewed_ms_ago,
-            waiters: hold.waiters(),
-            ..self.with_remaining(hold.remaining())
+            stop_reason: holder.stop_reason,
+            ..self
         }
     }
 
-    /// Describes a value that leasehold did not write, given its Redis type and the start of its content.
-    pub(super) fn with_value(self, kind: &str, preview: &str, remaining: Remaining) -> Self {
-        let (state, owner) = match classify::redisson_owner(kind, preview) {
-            Some(owner) => (State::Redisson, owner.to_owned()),
-            None => (State::Foreign, format!("{kind}: {preview}")),
-        };
-        Self { state, owner: Some(owner), ..self.with_remaining(remaining) }
-    }
-
-    fn with_remaining(self, remaining: Remaining) -> Self {
-        match remaining {
-            Remaining::For(duration) => Self { remaining_ms: Some(millis(duration)), ..self },
-            Remaining::NoExpiry => Self { no_expiry: true, ..self },
-            _ => self,
-        }
-    }
-
-    /// Reads the record of a semaphore, read-write lock or latch, if it is one. Each is tried in turn, because a
-    /// lock inspection returns too little of a large hash to identify it.
-    async fn resolve_shared(&mut self, client: &Client) -> Result<(), Failure> {
-        for state in [State::Semaphore, State::RwLock, State::Latch] {
-            let name = &self.name;
-            let read = match state {
-                State::Semaphore => {
-                    client.semaphore(name, 1)?.inspect().await.map(|seen| self.set_shares(state, &seen))
-                }
-                State::RwLock => {
-                    client.rw_lock(name)?.inspect().await.map(|seen| self.set_shares(state, &seen))
-                }
-                _ => client.latch(name)?.count().await.map(|count| self.count = Some(count)),
-            };
-            match read {
-                // The last hold has ended since the lock inspection.
-                Ok(()) if self.count == Some(0) => *self = Self::free(&self.name, &self.key),
-                Ok(()) => (self.state, self.owner) = (state, None),
-                Err(error) if error.kind() == ErrorKind::WrongKind => continue,
-                // It is not a leasehold primitive.
-                Err(error) if error.kind() == ErrorKind::Foreign => {}
-                Err(error) => return Err(error.into()),
-            }
-            break;
-        }
-        Ok(())
-    }
-
-    fn set_shares(&mut self, state: State, seen: &SeenShares) {
+    fn with_shares(self, state: State, seen: &SeenShares) -> Self {
         let mut holders = seen.holds().iter().map(Holder::new).collect::<Vec<_>>();
         holders.sort_by_key(|holder| holder.token);
-        self.held_ms = holders.iter().filter_map(|holder| holder.held_ms).max();
-        self.holders = Some(holders);
-        self.waiters = seen.waiters();
-        (self.mode, self.count, self.size) = match state {
-            State::RwLock if seen.is_written() => (Some(Mode::Write), Some(1), None),
-            State::RwLock => (Some(Mode::Read), Some(seen.used()), None),
-            _ => (None, Some(seen.used()), seen.size().or(seen.requested_size())),
+        let (mode, count, size) = match state {
+            State::RwLock if seen.is_written() => (Some(Mode::Write), 1, None),
+            State::RwLock => (Some(Mode::Read), seen.used(), None),
+            _ => (None, seen.used(), seen.size().or(seen.requested_size())),
         };
+        let held_ms = holders.iter().filter_map(|holder| holder.held_ms).max();
+        Self { state, held_ms, mode, count: Some(count), size, holders: Some(holders), ..self }
     }
 
-    /// Whether the key is a hash that is not a lock. This is valid until the value is hidden.
-    pub(super) fn is_foreign_hash(&self) -> bool {
-        self.state == State::Foreign && self.owner.as_deref().is_some_and(|owner| owner.starts_with("hash: "))
-    }
-
-    /// Reduces a foreign value to its type, because its content may be application data.
-    pub(crate) fn hide_value(&mut self) {
-        if self.state == State::Foreign
-            && let Some((kind, value)) = self.owner.as_deref().and_then(|owner| owner.split_once(": "))
-        {
-            (self.owner, self.hidden_value) = (Some(kind.to_owned()), Some(value.to_owned()));
+    fn with_redisson(self, lock: &SeenRedisson) -> Self {
+        let (state, owners) = (State::Redisson, lock.owners());
+        let Some(is_written) = lock.is_written() else {
+            return Self { state, owner: owners.first().cloned(), ..self };
+        };
+        Self {
+            state,
+            mode: Some(if is_written { Mode::Write } else { Mode::Read }),
+            count: Some(owners.len() as u64),
+            holders: Some(
+                owners.iter().take(MAX_REDISSON_HOLDERS).cloned().map(Holder::of_redisson).collect(),
+            ),
+            ..self
         }
     }
 
@@ -259,7 +205,9 @@ impl Row {
             State::Redisson => format!("Redisson {owner}"),
             State::Foreign => format!("foreign {owner}"),
             State::Latch => format!("a latch, {}", self.usage()),
-            State::RwLock | State::Semaphore => format!("{}: {}", self.usage(), summarize(self.holders())),
+            State::RwLock | State::Semaphore | State::Numbered => {
+                format!("{}: {}", self.usage(), summarize(self.holders()))
+            }
         }
     }
 

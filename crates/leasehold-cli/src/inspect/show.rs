@@ -2,58 +2,82 @@
 
 use std::time::Duration;
 
-use leasehold::{JobStatus, Seen};
+use leasehold::{Client, JobStatus, Kind, Seen, SeenWaiter};
 use serde::Serialize;
 use tokio::time::timeout;
 use tracing::warn;
 
-use super::holder::Holder;
+use super::holder::{Holder, millis};
 use super::job::{self, Job};
-use super::reader::Reader;
-use super::row::{Row, State};
+use super::row::{Row, State, plural};
 use super::success::Success;
-use crate::acquire;
 use crate::args::{Show, Wait};
 use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
 use crate::signals::{BlockedSignals, next_fatal};
 use crate::text::{format_duration, json, print_line};
+use crate::{acquire, connect};
 
 /// The JSON output of `show`.
 #[derive(Serialize)]
 struct Details<'a> {
     #[serde(flatten)]
     row: &'a Row,
+    /// The first 1,000 of leasehold's waiters.
+    queue: Vec<Waiter<'a>>,
+    /// Set only with `--values`.
+    leader_value: Option<&'a str>,
     last_success: Option<Success>,
     job: Option<Job<'a>>,
 }
 
-pub(crate) async fn show(settings: &Settings, show: &Show) -> ExitResult {
-    let reader = Reader::connect(settings).await?;
-    let keys = super::classify::keys_of(&format!("{}{}", settings.prefix, show.name));
-    let mut row = reader.read(&keys[0], None).await?;
-    if let (State::Free, Some(key)) = (row.state, keys.get(1)) {
-        // A foreign value at this key is most likely a side key of another lock.
-        let other = reader.read(key, None).await?;
-        if !matches!(other.state, State::Free | State::Foreign) {
-            row = other;
+/// The JSON output for one waiter. Fields may be added but never removed.
+#[derive(Serialize)]
+struct Waiter<'a> {
+    owner: &'a str,
+    label: Option<&'a str>,
+    host: Option<&'a str>,
+    process: Option<u32>,
+    waited_ms: u64,
+    permits: u64,
+    writer: bool,
+}
+
+impl<'a> Waiter<'a> {
+    fn new(waiter: &'a SeenWaiter) -> Self {
+        Self {
+            owner: waiter.owner(),
+            label: waiter.label(),
+            host: waiter.host(),
+            process: waiter.process(),
+            waited_ms: millis(waiter.waited()),
+            permits: waiter.permits(),
+            writer: waiter.is_writer(),
         }
     }
-    if row.state == State::Free {
-        // An invalid name is an error, unless another library is using it.
-        reader.client.lock(&show.name)?;
-    }
-    if !show.values.show {
-        row.hide_value();
-    }
-    let status = job_status(&reader, &show.name).await;
+}
+
+pub(crate) async fn show(settings: &Settings, show: &Show) -> ExitResult {
+    let client = connect::client(settings).await?;
+    let seen = client.inspect(&show.name).await?;
+    let row = Row::new(&seen, show.values.show);
+    let leader_value = seen.leader_value().filter(|_| show.values.show);
+    let status = job_status(&client, &show.name).await;
     if show.json {
         let status = status.as_ref().ok().and_then(Option::as_ref);
         let last_success = status.and_then(JobStatus::last_success).map(Success::new);
         let job = status.map(|status| Job::new(&show.name, Some(status)));
-        print_line(&json(&Details { row: &row, last_success, job }))?;
+        let queue = seen.waiters().iter().map(Waiter::new).collect();
+        print_line(&json(&Details { row: &row, queue, leader_value, last_success, job }))?;
     } else {
         print_details(&row)?;
+        if seen.leader_value().is_some() {
+            print_line(&format!(
+                "  leader      {}",
+                leader_value.unwrap_or("yes (--values prints its value)")
+            ))?;
+        }
+        print_waiters(&row, seen.waiters())?;
         match status {
             Ok(Some(status)) => job::details(&status).iter().try_for_each(|line| print_line(line))?,
             Ok(None) if row.state == State::Free => print_line("no job is recorded under this name")?,
@@ -64,8 +88,8 @@ pub(crate) async fn show(settings: &Settings, show: &Show) -> ExitResult {
 }
 
 /// Reads the job's record. A failure is only a warning, because the exit code reports the state of the lock.
-async fn job_status(reader: &Reader<'_>, name: &str) -> Result<Option<JobStatus>, leasehold::Error> {
-    let read = reader.client.lock(name)?.job_status().await;
+async fn job_status(client: &Client, name: &str) -> Result<Option<JobStatus>, leasehold::Error> {
+    let read = client.lock(name)?.job_status().await;
     read.inspect_err(|error| warn!("cannot read the record of the job: {error}"))
 }
 
@@ -79,6 +103,7 @@ fn print_details(row: &Row) -> Result<(), Failure> {
             print_line(&format!("  lease left  {}, renewed {}", row.remaining(), row.renewed()))?;
             print_line(&format!("  token       {}", row.token.unwrap_or_default()))?;
             print_line(&format!("  owner       {}", text(&row.owner)))?;
+            print_stop_request("  ", row.stop_reason.as_deref())?;
         }
         State::Resting => {
             print_line(&format!(
@@ -87,7 +112,7 @@ fn print_details(row: &Row) -> Result<(), Failure> {
             ))?;
             print_line(&format!("  time left   {}", row.remaining()))?;
         }
-        State::RwLock | State::Semaphore | State::Latch => {
+        State::RwLock | State::Semaphore | State::Numbered | State::Latch => {
             let kind = row.state.other_primitive().unwrap_or_default();
             print_line(&format!("{} is {kind}: {}", row.name, row.usage()))?;
             for holder in row.holders() {
@@ -113,6 +138,10 @@ fn print_details(row: &Row) -> Result<(), Failure> {
             print_line(&format!("  expires in  {}", row.remaining()))?;
         }
     }
+    Ok(())
+}
+
+fn print_waiters(row: &Row, waiters: &[SeenWaiter]) -> Result<(), Failure> {
     if row.state != State::Free || row.waiters > 0 {
         let redisson = match row.redisson_waiters {
             0 => String::new(),
@@ -120,7 +149,23 @@ fn print_details(row: &Row) -> Result<(), Failure> {
         };
         print_line(&format!("  waiting     {}{redisson}", row.waiters))?;
     }
+    for waiter in waiters {
+        let share = match waiter.kind() {
+            Kind::RwLock => if waiter.is_writer() { ", to write" } else { ", to read" }.to_owned(),
+            Kind::Semaphore => format!(", wants {}", plural(waiter.permits(), "permit")),
+            _ => String::new(),
+        };
+        print_line(&format!("    {waiter}, for {}{share}", format_duration(waiter.waited())))?;
+    }
     Ok(())
+}
+
+fn print_stop_request(indent: &str, reason: Option<&str>) -> Result<(), Failure> {
+    match reason {
+        None => Ok(()),
+        Some("") => print_line(&format!("{indent}stop        requested")),
+        Some(reason) => print_line(&format!("{indent}stop        requested: {reason}")),
+    }
 }
 
 fn print_holder(holder: &Holder, state: State) -> Result<(), Failure> {
@@ -129,6 +174,8 @@ fn print_holder(holder: &Holder, state: State) -> Result<(), Failure> {
     print_line(&format!("  held by     {}", holder.describe()))?;
     if state == State::Semaphore {
         print_line(&format!("    permits     {}", holder.permits))?;
+    } else if let Some(number) = holder.number {
+        print_line(&format!("    number      {number}"))?;
     }
     print_line(&format!(
         "    since       {}, for {}",
@@ -137,7 +184,8 @@ fn print_holder(holder: &Holder, state: State) -> Result<(), Failure> {
     ))?;
     print_line(&format!("    lease left  {}", time(holder.remaining_ms)))?;
     print_line(&format!("    token       {}", holder.token.unwrap_or_default()))?;
-    print_line(&format!("    owner       {}", holder.owner))
+    print_line(&format!("    owner       {}", holder.owner))?;
+    print_stop_request("    ", holder.stop_reason.as_deref())
 }
 
 /// Waits until the current holder and waiters are done.

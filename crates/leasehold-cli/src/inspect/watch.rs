@@ -137,7 +137,7 @@ mod tests {
 
     fn snapshot(at: u64, rows: &[(&str, u64)]) -> Snapshot {
         let row = |(name, token): &(&str, u64)| {
-            let mut row = Row::free(name, name);
+            let mut row = Row { name: (name).to_string(), key: (name).to_string(), ..Row::default() };
             (row.state, row.token, row.remaining_ms) = (State::Held, Some(*token), Some(10));
             ((*name).to_owned(), (BootTime(at), row))
         };

@@ -22,6 +22,8 @@ pub(super) enum Request {
     Released,
     /// Forward this signal to the job.
     Signal(i32),
+    /// Send the job its termination signal, and let all of its processes take as long as they need.
+    Stop,
     /// Suspend the job and reply with [`Event::Paused`].
     Pause,
     /// Resume the job if the lock is still held.

@@ -115,6 +115,7 @@ pub(super) fn environment(
     ]
     .into_iter()
     .chain(slot.into_iter().flatten())
+    .chain(guard.permit_number().map(|number| ("LOCK_NUMBER", number.to_string())))
     .map(|(name, value)| (name.to_owned(), value))
     .collect()
 }

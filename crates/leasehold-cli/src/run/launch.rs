@@ -30,7 +30,7 @@ pub(super) fn launch<T>(
         drop(supervisor_end);
         in_watchdog();
         match watchdog::run(watchdog_end, plan) {
-            Ok(Some(hold_id)) => orphans::release_hold(settings, &plan.name, plan.mode, &hold_id),
+            Ok(Some(hold_id)) => orphans::release_hold(settings, &plan.name, &hold_id),
             Ok(None) => {}
             Err(error) => {
                 tracing::error!("the watchdog process failed: {error}");

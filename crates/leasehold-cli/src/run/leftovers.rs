@@ -17,7 +17,8 @@ use crate::clock::BootTime;
 const NOTICE_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) struct Leftovers {
-    linger: Duration,
+    /// `None` if there is no limit.
+    linger: Option<Duration>,
     main_has_exited: bool,
     notice_at: BootTime,
     timeout_at: BootTime,
@@ -30,7 +31,7 @@ pub(super) struct Leftovers {
 impl Leftovers {
     pub(super) fn new(linger: Duration) -> Self {
         Self {
-            linger,
+            linger: Some(linger),
             main_has_exited: false,
             notice_at: BootTime::NEVER,
             timeout_at: BootTime::NEVER,
@@ -44,14 +45,22 @@ impl Leftovers {
         self.forwarded.insert(number);
     }
 
+    /// Turns off `--linger`, unless its time has begun. A job that is asked to stop may be cleaning up behind a shell
+    /// that has died of the signal.
+    pub(super) fn remove_limit(&mut self) {
+        self.linger = None;
+    }
+
     /// Starts the `--linger` time. Only the first call has an effect.
     pub(super) fn main_exited(&mut self, status: Status, now: BootTime) {
         if std::mem::replace(&mut self.main_has_exited, true) {
             return;
         }
-        self.timeout_at = now + self.linger;
-        if self.linger > NOTICE_DELAY {
-            self.notice_at = now + NOTICE_DELAY;
+        if let Some(linger) = self.linger {
+            self.timeout_at = now + linger;
+            if linger > NOTICE_DELAY {
+                self.notice_at = now + NOTICE_DELAY;
+            }
         }
         let number = match status {
             Status::Signal(number) => number,

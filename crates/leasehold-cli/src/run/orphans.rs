@@ -8,11 +8,10 @@ use tracing::warn;
 
 use super::ipc::HoldId;
 use super::process_tree;
-use crate::acquire::Mode;
-use crate::connect;
 use crate::exit::Failure;
 use crate::settings::Settings;
 use crate::signals::Signals;
+use crate::{connect, evict};
 
 /// Reaps the supervisor's children other than the watchdog. As PID 1 it inherits every orphan that is not part
 /// of the job, such as those of `docker exec`.
@@ -31,33 +30,16 @@ pub(super) async fn reap(watchdog: Pid) -> Infallible {
 
 /// Releases the hold of a supervisor that was killed. The watchdog calls this after the job has exited, so
 /// that waiters need not wait for the lease to expire.
-pub(super) fn release_hold(settings: &Settings, name: &str, mode: Mode, hold_id: &HoldId) {
+pub(super) fn release_hold(settings: &Settings, name: &str, hold_id: &HoldId) {
     let same = |hold: &&SeenHold| {
         (hold.holder().owner(), hold.holder().token()) == (hold_id.owner.as_str(), hold_id.token)
     };
     // If the result is `Changed`, the hold has already ended.
     let release = async {
         let client = connect::client(settings).await?;
-        if let Mode::Permit(size) = mode {
-            let semaphore = client.semaphore(name, size)?;
-            if let Some(hold) = semaphore.inspect().await?.holds().iter().find(same) {
-                let _ = semaphore.force_release(hold).await?;
-            }
-            return Ok(());
-        }
-        let lock = client.lock(name)?;
-        let seen = lock.inspect().await?;
-        match seen.held() {
-            Some(hold) if same(&hold) => {
-                let _ = lock.force_release(&seen).await?;
-            }
-            None if matches!(seen, leasehold::Seen::Foreign(_)) => {
-                let lock = client.rw_lock(name)?;
-                if let Some(hold) = lock.inspect().await?.holds().iter().find(same) {
-                    let _ = lock.force_release(hold).await?;
-                }
-            }
-            _ => {}
+        let seen = client.inspect(name).await?;
+        if let Some(hold) = seen.holds().iter().find(same) {
+            let _ = evict::release_hold(&client, &seen, hold).await?;
         }
         Ok::<_, Failure>(())
     };

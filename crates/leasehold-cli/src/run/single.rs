@@ -26,12 +26,13 @@ pub(crate) fn run(settings: &Settings, run: &Run) -> ExitResult {
     });
     let mut summary_fd = summary_fd.transpose()?;
     let slot = slot::from_options(&run.slot)?;
-    let mode = match run.permits {
-        Some(size) => Mode::Permit(size),
-        None if run.shared => Mode::Read,
-        None if run.write => Mode::Write,
-        None if run.min_hold.is_zero() && slot.is_none() => Mode::LockOrWrite,
-        None => Mode::Lock { min_hold: run.min_hold },
+    let mode = match (run.permits, run.one_of) {
+        (Some(size), _) => Mode::Permit(size),
+        (_, Some(size)) => Mode::OneOf(size),
+        _ if run.shared => Mode::Read,
+        _ if run.write => Mode::Write,
+        _ if run.min_hold.is_zero() => Mode::LockOrWrite,
+        _ => Mode::Lock { min_hold: run.min_hold },
     };
     let blocked = BlockedSignals::block_for_job()?;
     let plan = Plan::new(settings, &run.name, mode, &run.lock_options.hold, &run.job, blocked.previous_mask)?;
@@ -96,5 +97,5 @@ async fn supervise(
         Err(failure) => return Err(failure),
     };
     let ended = supervisor::run_job(plan, hold, signals, watchdog, summary).await?;
-    Ok(summary::exit_code(run, ended))
+    Ok(summary::exit_code(run, ended, summary.stop_reason.is_some()))
 }

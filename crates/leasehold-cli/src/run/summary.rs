@@ -11,7 +11,7 @@ use super::ipc::Status;
 use crate::args::Run;
 use crate::exit;
 use crate::inspect::Success;
-use crate::text::json;
+use crate::text::{describe_stop, json};
 
 /// The JSON output of `--summary-fd`. Fields may be added but never removed.
 #[derive(Debug, Default, Serialize)]
@@ -26,6 +26,10 @@ pub(super) struct Summary {
     pub(super) renewals: u32,
     /// Why the lock was lost, if it was.
     pub(super) lost: Option<String>,
+    /// Set, but possibly empty, if `leasehold stop` asked the job to stop.
+    pub(super) stop_reason: Option<String>,
+    /// The number of a numbered permit.
+    pub(super) number: Option<u32>,
     /// The exit status of the job's main process.
     pub(super) job: Option<Status>,
     /// Whether processes that outlived the main process were terminated.
@@ -65,23 +69,31 @@ pub(super) enum Ended {
     Unkillable,
 }
 
-/// Returns the exit code after the job has run. A lost lock or `--max-hold` overrides the job's own code.
-pub(super) fn exit_code(run: &Run, ended: Ended) -> u8 {
+/// Returns the exit code after the job has run. A lost lock or `--max-hold` overrides the job's own code, and a job
+/// that `leasehold stop` has ended does not succeed.
+pub(super) fn exit_code(run: &Run, ended: Ended, was_stopped: bool) -> u8 {
     let Ended::Exited { status, lost, cause } = ended else { return exit::INTERNAL };
     match status {
         _ if run.preserve_status => job_exit_code(status),
         _ if lost => run.lost_exit_code,
         _ if cause == Some(Cause::MaxHold) => exit::TIMED_OUT,
+        Status::Code(0) if was_stopped => exit::signalled(run.job.signal as i32),
         _ => job_exit_code(status),
     }
 }
 
 /// Returns why an attempt has failed, or `None` if it has succeeded. A job that was told to stop may exit with 0
 /// without having finished.
-pub(super) fn failure_reason(status: Status, cause: Option<Cause>, asked_to_stop: bool) -> Option<String> {
+pub(super) fn failure_reason(
+    status: Status,
+    cause: Option<Cause>,
+    asked_to_stop: bool,
+    stop_reason: Option<&str>,
+) -> Option<String> {
     Some(match (cause, status) {
         (Some(Cause::MaxHold), _) => "the job reached --max-hold".to_owned(),
         (Some(_), _) => "the lock was lost".to_owned(),
+        (None, _) if stop_reason.is_some() => describe_stop(stop_reason.unwrap_or_default()),
         (None, Status::Code(0)) if asked_to_stop => {
             "the job exited with 0 after a signal asked it to stop".to_owned()
         }

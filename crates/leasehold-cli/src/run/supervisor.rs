@@ -26,7 +26,7 @@ use crate::exit::{self, Failure};
 use crate::signals::{
     ReceivedSignal, Signals, lacks_job_control, next_fatal, note_interrupt, resume_group, suspend,
 };
-use crate::text::format_duration;
+use crate::text::{describe_stop, format_duration};
 
 /// How long a release is retried while the server is unreachable, unless the lease is shorter.
 const RELEASE_RETRY_LIMIT: Duration = Duration::from_secs(30);
@@ -46,7 +46,7 @@ pub(super) async fn run_job(
     watchdog: UnixStream,
     summary: &mut Summary,
 ) -> Result<Ended, Failure> {
-    summary.obtained = true;
+    (summary.obtained, summary.number) = (true, guard.permit_number());
     summary.token = Some(guard.token().to_string());
     (summary.slot, summary.attempt) =
         attempt.as_ref().map(|own| (own.attempt.slot(), own.attempt.number())).unzip();
@@ -157,7 +157,9 @@ impl Supervisor<'_> {
             note_interrupt();
         }
         let cause = self.cause;
-        if let Some(reason) = summary::failure_reason(status, cause, self.asked_to_stop) {
+        if let Some(reason) =
+            summary::failure_reason(status, cause, self.asked_to_stop, self.summary.stop_reason.as_deref())
+        {
             self.record_failure(&reason, Some(summary::job_exit_code(status))).await;
         } else if let Some(attempt) = &self.attempt {
             let recorded = attempt.succeed(&self.plan.name, &self.guard, &self.signals).await;
@@ -190,7 +192,7 @@ impl Supervisor<'_> {
     async fn monitor(&mut self, mut valid_until: BootTime) -> Result<JobOutcome, Failure> {
         let poll_interval = (self.plan.lease / 20).clamp(Duration::from_millis(10), Duration::from_secs(2));
         let mut max_hold_at = self.plan.max_hold.map(|limit| self.acquired_at + limit);
-        let mut loss_reported = false;
+        let (mut loss_reported, mut stop_forwarded) = (false, false);
         let mut last_poll = clock::now();
         loop {
             let held = self.guard.held();
@@ -236,6 +238,10 @@ impl Supervisor<'_> {
                     loss_reported = true;
                     warn!(lock = self.plan.name, "{} was lost: {reason}", self.plan.name);
                     self.watchdog.send(&Request::Terminate(Cause::Lost)).await;
+                }
+                reason = held.stop_requested(), if !stop_forwarded => {
+                    stop_forwarded = true;
+                    self.forward_stop(reason).await;
                 }
                 () = sleep(max_hold_at.map_or(Duration::MAX, |end| end.since(now))), if max_hold_at.is_some() => {
                     max_hold_at = None;
@@ -293,6 +299,14 @@ impl Supervisor<'_> {
         if cause != Cause::LeftoverProcesses {
             self.cause.get_or_insert(cause);
         }
+    }
+
+    /// Passes a request from `leasehold stop` on to the job, which is not killed however long it takes.
+    async fn forward_stop(&mut self, reason: String) {
+        warn!(lock = self.plan.name, "{}; sending it {}", describe_stop(&reason), self.plan.signal);
+        // As for a signal, the result of a main process that has already exited stands.
+        self.summary.stop_reason = Some(reason).filter(|_| !self.lingering);
+        self.watchdog.send(&Request::Stop).await;
     }
 
     async fn handle_signal(&mut self, received: ReceivedSignal) {

@@ -220,6 +220,10 @@ impl Watchdog<'_> {
             Request::Terminate(cause) => self.terminate(cause),
             Request::Released => self.hold_id = None,
             Request::Signal(number) => self.forward(number),
+            Request::Stop => {
+                self.leftovers.remove_limit();
+                self.forward(self.plan.signal as i32);
+            }
             Request::Pause => {
                 self.signal(Signal::SIGSTOP);
                 self.send(&Event::Paused);

@@ -62,6 +62,23 @@ async fn subcommands_reach_every_shard_from_one_seed() {
 }
 
 #[tokio::test]
+async fn nine_jobs_take_turns_on_three_numbers() {
+    let Some((cluster, _client)) = start(0).await else { return };
+    // Creating the directory fails if another job has the same number.
+    let job = "mkdir $LOCK_NUMBER && echo $LOCK_NUMBER && sleep 0.5 && rmdir $LOCK_NUMBER";
+    let mut run =
+        leasehold_at(&cluster.url(), cluster.prefix(), &["run", "gpus", "--one-of", "3", "-c", job]);
+    run.current_dir(temp_dir("one-of"));
+    let mut numbers = std::collections::BTreeSet::new();
+    for child in [(); 9].map(|()| run.spawn().unwrap()) {
+        let output = wait_for_exit(child).await;
+        assert_eq!(output.code, Some(0), "{output:?}");
+        numbers.insert(output.out);
+    }
+    assert_eq!(Vec::from_iter(numbers), ["0\n", "1\n", "2\n"]);
+}
+
+#[tokio::test]
 async fn list_merges_the_shards_and_names_an_unreachable_one() {
     let Some((cluster, client)) = start(0).await else { return };
     let names = names(&cluster).await;

@@ -127,7 +127,7 @@ async fn show_describes_each_kind_of_lock() {
 
 /// A lock inspection reports these as foreign hashes, without details if they have many holds.
 #[tokio::test]
-async fn other_primitives_are_identified_and_not_force_released() {
+async fn other_primitives_are_identified_and_never_deleted_whole() {
     let server = Server::start().await;
     let client = client(&server).await;
     let (pool, table) = (client.semaphore("pool", 99).unwrap(), client.rw_lock("table").unwrap());
@@ -144,8 +144,10 @@ async fn other_primitives_are_identified_and_not_force_released() {
     for (name, kind) in [("gate", "a latch"), ("pool", "a semaphore"), ("table", "a read-write lock")] {
         let shown = execute(&mut leasehold(&server, &["show", name])).await;
         assert_eq!((shown.code, shown.out.contains(kind)), (Some(0), true), "{shown:?}");
+    }
+    for (name, cause) in [("gate", "a latch"), ("pool", "20 holders")] {
         let forced = execute(&mut leasehold(&server, &["force-release", name, "--seen"])).await;
-        assert_eq!((forced.code, forced.err.contains(kind)), (Some(1), true), "{forced:?}");
+        assert_eq!((forced.code, forced.err.contains(cause)), (Some(1), true), "{forced:?}");
     }
     assert_eq!((pool.inspect().await.unwrap().used(), gate.count().await.unwrap()), (20, 3));
     assert_eq!(table.inspect().await.unwrap().used(), 1);

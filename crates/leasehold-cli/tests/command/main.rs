@@ -31,6 +31,7 @@ mod settings;
 mod shared;
 mod signals;
 mod slow_server;
+mod stop;
 mod support;
 mod terminal;
 mod url;

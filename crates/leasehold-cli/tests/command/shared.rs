@@ -60,6 +60,31 @@ async fn readers_run_together_and_a_plain_run_queues_as_their_writer() {
 }
 
 #[tokio::test]
+async fn run_with_a_slot_queues_behind_readers() {
+    let server = Server::start().await;
+    let reader = running(&server, &["--shared"]).await;
+    let mut job = waiting(&server, &["--slot", "monday"]).await;
+    let mut late_reader = waiting(&server, &["--shared"]).await;
+    finish(reader).await;
+    read_until(&mut job.stdout, "started").await;
+    assert!(execute(&mut leasehold(&server, &["show", "a"])).await.out.contains("running"));
+    finish(job).await;
+    read_until(&mut late_reader.stdout, "started").await;
+    let again = execute(&mut leasehold(&server, &["run", "a", "--slot", "monday", "echo", "again"])).await;
+    assert_eq!((again.code, again.out.as_str()), (Some(0), ""));
+    finish(late_reader).await;
+}
+
+#[tokio::test]
+async fn reader_is_stopped_long_before_its_renewal_when_its_record_is_deleted() {
+    let server = Server::start().await;
+    let mut reader = running(&server, &["--shared"]).await;
+    let _input = reader.stdin.take();
+    assert_eq!(server.admin().await.call(&["DEL", &format!("{}a", server.prefix())]).await.int(), 1);
+    assert_eq!(wait_for_exit(reader).await.code, Some(74));
+}
+
+#[tokio::test]
 async fn each_kind_of_lock_waits_for_the_other() {
     let server = Server::start().await;
     let lock = client(&server).await.lock("a").unwrap();
@@ -92,9 +117,14 @@ async fn permits_limit_the_number_of_jobs() {
     read_until(&mut third.stdout, "started").await;
     finish(second).await;
     finish(third).await;
-    for options in
-        [&["--permits", "0"][..], &["--permits", "2", "--shared"], &["--shared", "--min-hold", "1s"]]
-    {
+    for options in [
+        &["--permits", "0"][..],
+        &["--permits", "2", "--shared"],
+        &["--shared", "--min-hold", "1s"],
+        &["--one-of", "0"],
+        &["--one-of", "4097"],
+        &["--one-of", "2", "--permits", "2"],
+    ] {
         assert_eq!(exit_code(&server, options).await, Some(64), "{options:?}");
     }
 }

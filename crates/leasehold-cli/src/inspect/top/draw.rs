@@ -95,7 +95,8 @@ mod tests {
 
     #[test]
     fn escapes_control_characters_in_names() {
-        let mut row = Row::free("x\u{1b}[2J\u{202e}y", "k");
+        let mut row =
+            Row { name: ("x\u{1b}[2J\u{202e}y").to_string(), key: ("k").to_string(), ..Row::default() };
         row.waiters = 7;
         let mut table = Table::default();
         table.set_rows([&row].into_iter());

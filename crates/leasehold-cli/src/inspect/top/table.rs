@@ -174,7 +174,7 @@ mod tests {
     #[test]
     fn keys_sort_reverse_filter_and_quit() {
         let rows = [("b", 1), ("a", 3), ("c", 2)].map(|(name, waiters)| {
-            let mut row = Row::free(name, name);
+            let mut row = Row { name: (name).to_string(), key: (name).to_string(), ..Row::default() };
             row.waiters = waiters;
             row
         });
