@@ -10,7 +10,7 @@ use leasehold_testkit::{Replicated, Sentinel, Server};
 
 use super::probe::time_each;
 use crate::measure::Better::Lower;
-use crate::measure::{Failure, NO_BINARY, Results, Table, percentile, start_server};
+use crate::measure::{Failure, NO_BINARY, Results, Table, Target, percentile, start_server};
 
 const ROUNDS: usize = 15;
 const PAIRS: usize = 100;
@@ -25,6 +25,12 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         ("Lock", lock_pair(client.lock("lock")?)),
         ("Read-write lock", pair(rw_lock, |lock| async move { lock.write().await?.release().await })),
         ("Semaphore", pair(semaphore, |semaphore| async move { semaphore.acquire().await?.release().await })),
+        (
+            "Numbered permit",
+            pair(client.numbered_permits("gpus", 10)?, |gpus| async move {
+                gpus.acquire().await?.release().await
+            }),
+        ),
         (
             "Multi-lock of two",
             pair(client.all(["a", "b"])?, |all| async move { all.acquire().await?.release().await }),
@@ -61,7 +67,9 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     for ((label, _), times) in pairs.iter().zip(&times) {
         table.push(label, [50, 99].map(|percent| percentile(times, percent) * 1e3));
     }
+    let ratio = table.number("Numbered permit", 0) / table.number("Semaphore", 0);
     results.table("costs", table);
+    results.target("Numbered permit, p50, vs a semaphore's permit", ratio, "×", Target::AtMost(1.2), "");
     Ok(())
 }
 

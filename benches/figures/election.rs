@@ -16,7 +16,7 @@ const HAND_OVERS: usize = 20;
 const CRASHES: usize = 5;
 const LEASE: Duration = Duration::from_secs(1);
 /// Long enough for the next candidate to join the queue.
-const HOLD: Duration = Duration::from_millis(5);
+pub(super) const HOLD: Duration = Duration::from_millis(5);
 
 const VALUE_CAUSE: &str = "The leader stores its value before it starts, which is one more round trip.";
 
@@ -47,7 +47,7 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
 }
 
 /// Returns the median time in seconds from the start of `leave` until the other side's `enter` returns.
-async fn gap<G, O>(
+pub(super) async fn gap<G, O>(
     enter: impl AsyncFn(usize) -> Result<G, leasehold::Error>,
     leave: impl AsyncFn(G) -> Result<O, leasehold::Error>,
 ) -> Result<f64, Failure> {

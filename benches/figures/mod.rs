@@ -13,6 +13,7 @@ mod loss;
 mod message;
 mod peers;
 mod probe;
+mod stop;
 mod suite;
 mod waiting;
 
@@ -45,7 +46,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 10] = [
+pub(crate) const BENCHMARKS: [Benchmark; 11] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
@@ -56,4 +57,5 @@ pub(crate) const BENCHMARKS: [Benchmark; 10] = [
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
     Benchmark::new("failover", 30, |results| Box::pin(failover::measure(results))),
     Benchmark::new("election", 15, |results| Box::pin(election::measure(results))),
+    Benchmark::new("stop", 5, |results| Box::pin(stop::measure(results))),
 ];
