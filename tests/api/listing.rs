@@ -3,7 +3,7 @@
 use leasehold::{Client, Contents, ErrorKind, Kind, Listing, SeenWaiter, Slot};
 use leasehold_testkit::{ACL_RULE, Server, TestTopology};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::topology::skip_on;
+use leasehold_tests::topology::{is_memory, skip_on};
 use leasehold_tests::{acquire_free, client, ms, redis_only};
 
 use crate::support::key;
@@ -12,6 +12,8 @@ use crate::support::key;
 async fn scannable() -> Option<Server> {
     if skip_on(&[TestTopology::Proxy], "the proxy refuses SCAN") {
         return None;
+    } else if is_memory() {
+        return Some(Server::start().await);
     }
     Some(Server::builder().acl(&format!("{ACL_RULE} +scan")).start().await)
 }

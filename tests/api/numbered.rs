@@ -1,11 +1,11 @@
 //! Numbered permits. `all_kinds` tests what they have in common with the other primitives.
 
 use leasehold::{Client, ErrorKind, Evicted, NumberedPermits, Outcome, Permit};
-use leasehold_testkit::{Recorder, Server};
+use leasehold_testkit::{Recorder, Server, TestTopology};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
-use leasehold_tests::topology::until_quiet;
+use leasehold_tests::topology::{skip_on, until_quiet};
 use leasehold_tests::{client, ms, redis_only};
 
 use crate::support::{TIMEOUT, idle_client, key, side_key, within};
@@ -95,7 +95,9 @@ async fn expiry_and_a_forced_release_free_only_their_number() {
 
 #[tokio::test]
 async fn each_number_fences_its_own_resource() {
-    redis_only!("it uses a fenced Redis store");
+    if skip_on(&[TestTopology::Memory, TestTopology::Cluster], "the store needs a single server") {
+        return;
+    }
     let server = Server::start().await;
     let gpus = permits(&client(&server).await, 2);
     let (zero, one) = (take(&gpus).await, take(&gpus).await);
