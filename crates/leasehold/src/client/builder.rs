@@ -131,8 +131,9 @@ impl<C> ClientBuilder<C> {
 
     /// Trusts the certificate authorities in `pem` instead of those of the system.
     ///
-    /// `pem` may also hold the server's own self-signed certificate. That certificate must not have expired, and must
-    /// list the server's host name unless it has no subject alternative names.
+    /// `pem` may also hold the server's own self-signed certificate. The server must then present exactly that
+    /// certificate, within its validity period. It must list the server's host name unless it has no subject
+    /// alternative names.
     #[cfg(feature = "tls")]
     #[cfg_attr(docsrs, doc(cfg(feature = "tls")))]
     pub fn authorities(self, pem: &[u8]) -> Self {
@@ -141,8 +142,21 @@ impl<C> ClientBuilder<C> {
 
     /// Sets the prefix of every key and of the push channel. Default: none.
     ///
-    /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`. They cover every name,
-    /// unless the prefix has a `{` that starts no hash tag.
+    /// # ACL
+    ///
+    /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`. A
+    /// [`Denied`](crate::ErrorKind::Denied) error prints all the rules for your prefix and server version. To adapt
+    /// those in `docs/operations.md` by hand:
+    ///
+    /// | Case | Change |
+    /// |---|---|
+    /// | No prefix | The patterns are `~* &push:*`. |
+    /// | Special characters in the prefix | Put `\` before `*`, `?`, `[`, `]` and `\`. Write a space as `[^!-~]`. |
+    /// | A `{` that starts no hash tag | Also allow keys that start with the text before it and `{`, as in `~app:{*`. |
+    /// | Redis 7.2 or later, Valkey | Add `+waitaof` if you use [`Ack::fsync`]. |
+    /// | Redis 6.2 | Omit the last line, and put `resetchannels` first. |
+    /// | Redis 6.0 | Omit the last line and `&app:push:*`. Every user can use every channel. |
+    /// | `acl-pubsub-default allchannels` | Put `resetchannels` first. |
     pub fn prefix(mut self, prefix: &str) -> Self {
         prefix.clone_into(&mut self.options.defaults.prefix);
         self
@@ -233,13 +247,41 @@ impl<C> ClientBuilder<C> {
     /// Tokens then come from Redisson's counter, `redisson_lock_token:{name}`, which never expires. An ACL user also
     /// needs `~redisson_lock_token:* ~redisson_lock_queue:* &redisson_lock__channel:* +lindex`. Calls are not
     /// batched, and a quorum client refuses the option.
+    ///
+    /// In a cluster, the option cannot be used with a name that has braces but no hash tag, because the counter is in
+    /// another slot.
+    ///
+    /// # Performance
+    ///
+    /// The libraries have no common queue. A release that wakes Redisson leaves the lock free for 50 ms, so that Java
+    /// gets a turn. After an unlock in Java, leasehold's first waiter races with Java's threads. If it keeps losing, it
+    /// sends requests without a pause for 100 ms in every 300 ms.
+    ///
+    /// | Wait | Measured |
+    /// |---|--:|
+    /// | A leasehold waiter acquires after Java's unlock | 11 ms, at most 21 ms |
+    /// | A Java waiter acquires after leasehold's release | 11 ms, at most 26 ms |
+    /// | Longest wait of one leasehold client against three of Redisson | 1.0 s |
+    /// | Longest wait of one Redisson client against three of leasehold | 1.1 s |
+    ///
+    /// Each figure is the worst of Redisson 3.45.1 and 4.7.0, on a standalone server and on a cluster: the median and
+    /// maximum of 21 wake-ups, and 15 s of contention with 20 ms holds. They are from a debug build and Redis 7.0.15 on
+    /// loopback, on two 2 GHz Xeon cores that were busy with other work
+    /// (`cargo test --workspace --test system -- --ignored --nocapture wake_up_times_and_turns`).
+    ///
+    /// Support for Redisson has a cost even without Java clients or this option. It adds no round trip, but each
+    /// release counts Redisson's subscribers and each record has one more field. Acquiring and releasing a free lock
+    /// takes 116,000 server instructions instead of 101,000. Callgrind counted them inside `EVALSHA` on Redis 7.0.15,
+    /// over 2,000 pairs of the two scripts with and without that support.
     pub fn redisson(mut self) -> Self {
         self.options.node.redisson = true;
         self
     }
 
-    /// Disables pub/sub, for proxies and servers that lack it. A client whose subscription is refused logs a warning
-    /// and falls back to this mode.
+    /// Disables pub/sub, for proxies and servers that lack it.
+    ///
+    /// A client whose subscription is refused, or is not visible to scripts, logs a warning, falls back to this mode,
+    /// and tries again every five minutes. Set this option for a proxy that disconnects instead of refusing.
     ///
     /// Waiters are served in the same order, but later: the client polls each lock every 1.3 to 1.7 s with the default
     /// lease, and down to every 50 ms with short leases. A deleted lock is only noticed at its next renewal.

@@ -22,6 +22,20 @@ impl ClientBuilder {
     /// The client opens one connection on that runtime and one on the background thread, and works as long as
     /// either is open. It can be used from any runtime, also after this one has shut down.
     ///
+    /// Blocking clients, and lazy clients created outside a runtime, have only one command connection. If the server
+    /// refuses the background connection, the client logs a warning, keeps trying, and renews over the other one. Until
+    /// then, renewals depend on this runtime.
+    ///
+    /// # Reconnection
+    ///
+    /// The client pings command connections every 30 s and replaces one that stops replying.
+    ///
+    /// After a restart of the server, each client first opens one connection, which is enough to work. In a test, 500
+    /// clients with one hold each all worked again 3.9 s after the restart of a TLS server, and kept their holds. They
+    /// opened 1,507 connections for the 1,500 that they need, the last after 22 s. The server was down for 2 s and had
+    /// a 4,096-bit RSA key (one run, Redis 7.0.15, debug build, two shared AMD EPYC cores,
+    /// `cargo test --workspace --test system -- --ignored --nocapture five_hundred`).
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL or an option is invalid. It also fails if the

@@ -23,6 +23,12 @@ impl<C> ClientBuilder<C> {
     ///
     /// The provider's error appears in errors and logs, so it must not contain a secret.
     ///
+    /// The push connection cannot log in again, so it is replaced, and a release in that moment can skip a waiter.
+    ///
+    /// If the server refuses the login, calls and waiters fail with [`Denied`](crate::ErrorKind::Denied) and the
+    /// server's reason. Holds become [`AtRisk`](crate::HoldState::AtRisk), and recover if the login works again in
+    /// time.
+    ///
     /// ```no_run
     /// use std::time::Duration;
     ///

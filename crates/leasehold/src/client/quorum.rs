@@ -15,8 +15,28 @@ use crate::types::{Error, Health, Inspection};
 /// and fencing tokens. Cheap to clone.
 ///
 /// A lock survives the failure or data loss of any minority of the servers, at the cost of a command to each of them.
-/// It offers exclusive locks only, without [`hand_off`](crate::Guard::hand_off). `docs/quorum.md` explains when to
-/// use it and what it guarantees. [`AnyClient`](crate::AnyClient) lets one code path serve both kinds of client.
+/// `docs/quorum.md` explains when to use it and what it guarantees. [`AnyClient`](crate::AnyClient) lets one code path
+/// serve both kinds of client.
+///
+/// It offers exclusive locks only. It supports `stall_after`, `health`, `list`, `watch`, which polls, and
+/// `request_stop`, which arrives with the next renewal. It does not support [`hand_off`](crate::Guard::hand_off),
+/// elections, `once`, or forced release of foreign values.
+///
+/// An unresponsive server is skipped for 5 s if enough others remain. If refusals leave no majority, calls return that
+/// error instead of retrying.
+///
+/// # Costs
+///
+/// On N servers, acquire and release cost 2N script calls, and a hand-over at least 2N + 2.
+///
+/// The client requests votes from all servers. A bare majority would need fewer requests, but the hold would then end
+/// as soon as one server lost its record.
+///
+/// Each vote reads the server's run ID with `INFO`. That is a large part of its cost, but without it a restart from an
+/// old snapshot could produce two holders. Each server keeps a permanent key, `<prefix>leasehold:born`, with its run ID
+/// and the time of the first vote request since it started.
+///
+/// # Examples
 ///
 /// ```no_run
 /// # async fn doc() -> Result<(), leasehold::Error> {
@@ -49,7 +69,8 @@ impl QuorumClient {
 
     /// Returns a builder for a client of three or more servers, preferably an odd number.
     ///
-    /// No server may be a replica of another, and all clients of a lock must use the same servers.
+    /// An even number tolerates no more failures than the odd number below it. No server may be a replica of another,
+    /// and all clients of a lock must use the same servers.
     pub fn builder<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> ClientBuilder<Self> {
         ClientBuilder::from_urls(urls)
     }

@@ -5,6 +5,30 @@ use std::time::Duration;
 
 /// The kind of deployment behind a client's URL.
 ///
+/// # Failover
+///
+/// Without [acknowledgement](Ack), a failover can give two holders. Once the client has followed a failover, it renews
+/// the affected holds at once and reports those that are gone.
+///
+/// - The client warns once if a renewed lease is too short for the servers' failure detection. In a cluster it can do
+///   so only as the default user, with access to `CONFIG GET`.
+/// - A frozen primary keeps its connections open, so a call that was sent to it can wait for the whole
+///   [command timeout](crate::ClientBuilder::command_timeout) before the client switches to the new primary.
+/// - After a failover or a slot move, a release can skip a waiter that has not resubscribed yet. The waiter keeps its
+///   place in the queue.
+///
+/// # Redis 6
+///
+/// The same scripts and stored data work on Redis 6.0 and 6.2, with these limits:
+///
+/// - A deleted lock is noticed only at the next renewal, because the server would report the client's own renewals as
+///   changes.
+/// - The server does not apply `min-replicas-to-write` to scripts (checked on 6.0.16 and 6.2.6).
+/// - A cluster has no shard channels, so its waiters poll.
+/// - If an ACL user lacks optional commands, the scripts still try them, which fills the server's ACL log.
+///
+/// # Examples
+///
 /// ```no_run
 /// # async fn doc() -> Result<(), leasehold::Error> {
 /// let client = leasehold::Client::connect("redis://10.0.0.1:7000").await?;
@@ -21,10 +45,50 @@ pub enum Topology {
     /// can give two holders.
     Standalone,
     /// The primary that a group of Sentinels reports.
+    ///
+    /// The client subscribes to failover events on every listed Sentinel, and also queries each of them every 5 s and
+    /// during an outage. It uses no other Sentinels, and keeps its primary if none replies.
+    ///
+    /// A failover raises the epoch, whereas `SENTINEL REMOVE` and `SENTINEL MONITOR` reset it to 0. When the client
+    /// follows a report of another primary depends on the report's epoch:
+    ///
+    /// - **Higher:** at once. After a reset, it first checks that the report is not left over from before.
+    /// - **The same:** when a majority of the listed Sentinels agrees.
+    /// - **Lower:** when a majority agrees, no Sentinel objects with a higher epoch, and its own primary refuses writes
+    ///   or is unreachable.
+    ///
+    /// If its primary is unusable, fewer Sentinels suffice, provided that all that reply agree and one of them has
+    /// reported that primary before. The client warns with the reason if it has not followed a report after 3 s, and
+    /// when no Sentinel replies.
     Sentinel,
     /// A Redis or Valkey cluster.
+    ///
+    /// A lock and its side keys share one slot. The client connects to a primary when it first needs it. It reloads the
+    /// slot map after `MOVED`, during an outage, and every 10 s. Calls to a failed shard do not delay calls to the
+    /// others, unless the client waits for over 1,024 locks on it, which delays rechecks on other shards.
+    ///
+    /// - While a slot is migrated key by key, its holds are renewed, `try_acquire` fails with
+    ///   [`Unavailable`](crate::ErrorKind::Unavailable), `acquire` keeps waiting, and a release continues in the
+    ///   background. Atomic slot migration has no such pause.
+    /// - Calls are not batched, and renewals take one call per hash tag.
+    /// - A multi-lock with several hash tags is acquired in name order, which cannot deadlock.
+    /// - A hand-over takes one more round trip than on a standalone server, because the waiter confirms it first.
+    /// - A forced release is often reported to the holder as `Gone` instead of `Taken`.
+    /// - Every announced node receives the login.
+    /// - A node's certificate must list the address that the client connects to, or the first host name in the URL.
+    ///   With the TLS settings of a fred client, a node that is announced by IP address must list that host name.
     Cluster,
     /// One address that may lead to several shards. No request mixes hash tags.
+    ///
+    /// The client treats a server as a proxy unless `INFO server` reports a standalone server with a run ID,
+    /// `CLIENT ID` works, and the server has never replied `CROSSSLOT`. Setting this topology skips the detection. Set
+    /// it if a proxy poses as one server and shards silently, or can move an open connection to another server.
+    ///
+    /// The limits on renewals, multi-locks and hand-overs are those of a [cluster](Self::Cluster).
+    ///
+    /// A name with braces but no hash tag, such as `sync:{}`, gets side keys in the same Cluster slot. A proxy with
+    /// another hash function must route a script by its first key. It can send the calls of an `Issuer` for such a name
+    /// to a different shard than the lock's.
     Proxy,
 }
 
@@ -45,8 +109,24 @@ impl fmt::Display for Topology {
 ///   replicas of the target.
 /// - The nodes' clocks differ by well under a tenth of the lease.
 ///
-/// After a failover, nothing is acquired or renewed until the old primary has become a replica. `docs/deployments.md`
-/// says how long that takes.
+/// The client never accepts a smaller count, unlike Redisson. `min-replicas-to-write` is no substitute, because it
+/// reacts only after seconds.
+///
+/// Releases, latch counts and semaphore sizes are not acknowledged. The exception is a release that starts a
+/// `min_hold`, whose outcome is `Unknown` until the replicas have it.
+///
+/// # Availability
+///
+/// While a replica is missing, `try_acquire` fails with [`Unavailable`](crate::ErrorKind::Unavailable) ("1 of 2
+/// replicas acknowledged"), `acquire` keeps trying, and holds become [`AtRisk`](crate::HoldState::AtRisk) and then
+/// expire.
+///
+/// Every failover causes such a pause, until the old primary has become a replica. A hold needs a lease of twice the
+/// pause. It lasted 16 s after `SENTINEL FAILOVER`, and 22 s after a crash with `down-after-milliseconds 5000` and a
+/// restart right after the promotion (one run each of `leasehold run -n --replicas 1` in a loop; Redis 7.0.15 with
+/// default settings, one replica and three Sentinels on loopback).
+///
+/// # Examples
 ///
 /// ```no_run
 /// # async fn doc() -> Result<(), leasehold::Error> {
