@@ -66,13 +66,17 @@ pub struct Issuer {
 
 impl Issuer {
     /// Creates an issuer. The client must be connected to a primary or to a cluster. For a cluster, configure it
-    /// with `max_redirections = 0`, or a slot migration can stop it permanently.
+    /// with `max_redirections = 0`, or a slot migration can stop it permanently. `RedisFence` lists the other limits of
+    /// fred's cluster mode.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client, timeout: Duration::from_secs(1), keep: Some(KEEP_COUNTERS), redisson: false }
     }
 
     /// Selects plain numbering: 1, 2, 3, ... with a counter that never expires.
+    ///
+    /// Use it for all clients of a resource. Any other client gives the counter an expiry when it issues a token, and
+    /// numbering restarts at 1 unless a plain token is issued before then.
     ///
     /// # Examples
     ///
@@ -102,6 +106,26 @@ impl Issuer {
     ///
     /// Tokens keep increasing as long as that clock is never set back by more than `keep`. The default is
     /// 1 minute and the minimum 1 second. Has no effect with plain numbering.
+    ///
+    /// These cases and the memory figures also apply to the lock client's option of the same name:
+    ///
+    /// | Situation | Counter |
+    /// |---|---|
+    /// | A hold lasts longer than `keep` | Expires during the hold. The hold keeps its token, and the next one is larger. |
+    /// | The counter is ahead of the clock: it was raised, the clock was set back, or a quorum agreed on a faster server's time | Kept until the clock has passed it, plus `keep`. |
+    /// | The clock is set back by more than `keep` | If it has expired, the next token can be lower, and stores reject it. |
+    /// | Clients of one resource use different periods | The client that issued the last token decides. |
+    /// | The [`redisson`](Self::redisson) option | Never expires. |
+    ///
+    /// # Memory
+    ///
+    /// A counter takes about 170 bytes: on Redis 7.0.15, setting 100,000 counters with an expiry raised `used_memory`
+    /// by 164 bytes each for 37-byte names, and by 132 bytes each for 13-byte names. Memory therefore levels off near
+    /// 170 bytes × new names per second × `keep`, plus up to a third for expired keys that Redis has not removed yet.
+    /// That is about 13 MB for 1,000 new names per second and the default period.
+    ///
+    /// A lock that had waiters also keeps its waiters hash for about two minutes. By default, the lock client's only
+    /// permanent key is the size set by `Semaphore::resize`, until `unset_size` removes it.
     #[must_use]
     pub fn keep_counters(mut self, keep: Duration) -> Self {
         self.keep = self.keep.map(|_| keep.max(Duration::from_secs(1)));

@@ -23,6 +23,12 @@ use crate::token::Token;
 /// Other readers must skip the first line or use [`content_of`](crate::content_of). An existing unfenced
 /// object keeps its content when it is first claimed.
 ///
+/// The mark cannot be in the metadata, because S3's `ETag` is a digest of the body alone (for a single-part put without
+/// KMS). A claim that changed only metadata would keep the `ETag`, and the previous holder's conditional put would
+/// succeed.
+///
+/// Requests use the timeouts of the store's client.
+///
 /// # Examples
 ///
 /// ```
@@ -53,7 +59,8 @@ use crate::token::Token;
 /// A stale holder that puts without a pause can win every race against a claim. If the previous holder has
 /// made eight puts or more, a claim therefore watches the object with up to four HEAD requests. If the object
 /// is still changing, the claim announces itself in the temporary object `<path>.leasehold-claim`. A holder
-/// reads that object before every eighth put, and fails with `Stale` if a newer token is waiting.
+/// reads that object before every eighth put, and fails with `Stale` if a newer token is waiting. Holders on an older
+/// release of this crate do not read it. If nothing stops the stale holder, the claim fails after 64 conflicts.
 ///
 /// # Stores that ignore conditions
 ///
@@ -65,7 +72,9 @@ use crate::token::Token;
 /// [`Error::NotSupported`]. Like any put to such a store, the accepted one can overwrite a concurrent write.
 ///
 /// The probe cannot show that a store checks the condition and writes in one atomic step. Run
-/// [`conformance`](crate::conformance()) against a store that does not guarantee this.
+/// [`conformance`](crate::conformance()) against a store that does not guarantee this. `SeaweedFS` 4.18 passes, whereas
+/// 4.09 passes the probe but loses overlapping claims. This crate is tested with `SeaweedFS` and an in-memory store
+/// that loses replies, not with Amazon S3.
 ///
 /// # Cost and permissions
 ///

@@ -54,6 +54,20 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 /// Give the fence a clustered client of its own, with `max_redirections = 0` in its connection configuration.
 /// The fence then follows slot moves and failovers itself. With any other value, fred stops permanently at the
 /// first `ASK` redirection of a slot migration.
+///
+/// - The mark and the command's keys need the same hash tag. Otherwise the call fails with `CROSSSLOT` and nothing
+///   runs.
+/// - A command is sent again only if the cluster certainly redirected it. The first one after a failover may fail,
+///   because fred does not tell whether it has run.
+/// - While a slot is migrated key by key, a call fails if one of its keys has moved or does not exist. Nothing has run,
+///   so try again.
+/// - A failover can lose the latest marks and data together, because the fence does not wait for replicas.
+///
+/// The cluster mode of fred 10.1 has further limits, which the lock client avoids by doing its own routing:
+///
+/// - `ASK` can give your own commands on the same client each other's replies.
+/// - While one primary is down, calls to all shards time out until its replica is promoted.
+/// - A plain `redis://` URL is not detected as a cluster. Use `redis-cluster://`.
 #[doc(alias = "ValkeyFence")]
 #[derive(Clone)]
 pub struct RedisFence {

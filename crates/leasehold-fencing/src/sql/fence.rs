@@ -62,6 +62,72 @@ const MAX_NAME_BYTES: usize = 1024;
 ///    was committed. Transactions that begin later wait for the claim.
 ///
 /// Statements outside a `FencedTx` are not fenced, and neither are effects outside the database.
+///
+/// The mark check takes a shared lock, so the transactions of one hold can run concurrently. A claim first reads the
+/// mark without a lock, so it never waits for a transaction of its own hold. Neither applies to SQLite, which has one
+/// writer at a time.
+///
+/// Every isolation level is safe, because no snapshot is older than the claim. At REPEATABLE READ and SERIALIZABLE,
+/// PostgreSQL reports a mark that changed after the snapshot as a serialization failure (40001). The mark check turns
+/// that into [`Stale`](FenceError::Stale). If one of your own statements gets it, roll back and retry as usual.
+///
+/// # Waiting for a claim
+///
+/// Transactions that begin while a claim is waiting queue behind it, and then fail with `Stale`.
+///
+/// | Database | Mechanism |
+/// |---|---|
+/// | PostgreSQL | A shared row lock overtakes a waiting update, so each transaction also takes a shared advisory lock, and a claim the exclusive one. The key is `hashtextextended(resource, <the table's OID>)`, which needs PostgreSQL 11. |
+/// | MySQL, MariaDB | The server grants row locks in order. |
+/// | SQLite | Writers poll for the write lock. A claim therefore locks a temporary file, `<database>-claim-<hash>`, and transactions for that resource wait for it, at most 5 s. |
+///
+/// In PostgreSQL, a transaction waits behind a claim for at most 5 s, and then fails with SQLSTATE 55P03 instead. This
+/// breaks a deadlock that the server cannot see: a stale holder begins a second transaction while it keeps the first
+/// open, so the second waits for the claim and the claim for the first. A `sequential` fence has no such limit, and
+/// MySQL applies `innodb_lock_wait_timeout`.
+///
+/// Services on older releases of this crate and upgraded ones fence each other, but this ordering applies only between
+/// upgraded services.
+///
+/// # Lost claims
+///
+/// A database can lose a claim in a crash or failover. The fence remembers its claims, so the next mark check returns
+/// [`NoClaim`](FenceError::NoClaim). Another process that uses the same token may not notice the loss.
+///
+/// PostgreSQL does not flush the claim to disk (`synchronous_commit = off` for that statement). This is safe because
+/// its log is written in order. The tests crash a server in each case:
+///
+/// | The crash comes | Result |
+/// |---|---|
+/// | after a commit under the claim | That commit flushed the claim too. |
+/// | between the claim and the commit | Both may be lost. The commit fails, so nothing depends on it. |
+/// | after reads only | The claim may be lost, and the previous holder can write again. The next transaction gets `NoClaim`. |
+///
+/// # Poolers and autocommit
+///
+/// `PgBouncer` in transaction mode needs no setting. The fence prepares statements only on a connection where the
+/// application has prepared some of its own, and its locks and settings end with the transaction. On other connections,
+/// each statement is planned again.
+///
+/// On MySQL with `autocommit = 0`, a claim commits itself. Like `BEGIN`, it also commits whatever the connection's
+/// previous user left open.
+///
+/// # Galera
+///
+/// Row locks stay on one node, and the cluster rejects a commit only if another node has changed one of its rows. The
+/// fence asks each pool's server once whether it is such a node. If so, a transaction does not lock the mark, but
+/// rewrites it when it commits:
+///
+/// - A claim does not wait for open transactions. Their commits fail, with error 1213 or `InvalidArgument`, and the
+///   next `begin` returns `Stale`.
+/// - The transactions of one hold can overlap. If two commit on different nodes at once, one fails with 1213. Repeat
+///   that transaction.
+/// - A claim that loses to a commit on another node is repeated. After 16 attempts, it returns error 1213.
+/// - Claims and `begin` wait until their node has caught up. A transaction takes three more round trips, and each
+///   commit is a replicated write.
+///
+/// Group Replication in multi-primary mode gets the same check at the commit, but does not wait for the node to catch
+/// up, and is not tested.
 #[doc(alias = "DatabaseFence")]
 pub struct SqlFence<DB: Dialect> {
     scope: Scope,
@@ -90,7 +156,9 @@ impl<DB: Dialect> SqlFence<DB> {
     /// database, and in SQLite an attached one. The name is quoted, so pass it as the catalog spells it.
     ///
     /// Services fence each other only if they use the same table. By default, PostgreSQL finds the table
-    /// through `search_path`, which can differ between roles. The fence logs a warning if it may.
+    /// through `search_path`, which can differ between roles. The fence then logs a warning if the schema comes from
+    /// `$user` or the role's settings, or if the database has a second `fence_mark`. When you first set a schema, name
+    /// the one that has the marks.
     ///
     /// # Examples
     ///
@@ -164,6 +232,9 @@ impl<DB: Dialect> SqlFence<DB> {
     /// [`Stale`](FenceError::Stale). That includes a hold that is still valid, so choose an `age` well above
     /// your longest hold. Releases without this method ignore that record, so upgrade every service that uses
     /// the table first.
+    ///
+    /// The record is a floor above the highest deleted sequence, in the row whose `resource` is empty. It does not
+    /// reject plain tokens (below 10^15), so do not mix both kinds for one lock.
     ///
     /// It works in transactions of 500 marks, and needs MySQL 8.0 or MariaDB 10.6 on those databases.
     ///
@@ -365,13 +436,22 @@ impl SqlFence<sqlx::Postgres> {
     ///
     /// Use this only if all transactions of a hold go through this fence or its clones, one at a time.
     /// Otherwise a second transaction waits for the first to end, which deadlocks if the first is waiting
-    /// for it.
+    /// for it. PostgreSQL cannot detect that deadlock, and the fence cannot prevent it: no row lock is shared within
+    /// one holder but excludes other holders, and a timeout would fail valid programs whose transactions overlap.
     ///
     /// Rolling back or dropping the first transaction keeps the claim. The claim is lost if the connection
     /// breaks, or if you commit after a failed statement. Reads made in that transaction are then invalid,
-    /// and the next transaction returns [`NoClaim`](FenceError::NoClaim).
+    /// and the next transaction returns [`NoClaim`](FenceError::NoClaim), unless another process or task has claimed
+    /// with the same token in between. A write by the previous holder can then go unnoticed.
     ///
-    /// At REPEATABLE READ and SERIALIZABLE, the claim still uses a separate transaction.
+    /// `BEGIN`, the claim and a savepoint are sent as one message, and a rollback returns to the savepoint and commits.
+    /// Call [`FencedTx::limit`] before the first query, because a failed statement undoes later settings while the mark
+    /// stays locked. The claim is usually a prepared statement, and a session that lacks it logs one error on the
+    /// server before it is prepared.
+    ///
+    /// At REPEATABLE READ and SERIALIZABLE, the claim still uses a separate transaction, because a snapshot taken
+    /// before the claim's wait would miss the previous holder's last commit. The other databases have no such option: a
+    /// claim takes several statements in MySQL and MariaDB, and needs no round trip in SQLite.
     ///
     /// # Examples
     ///

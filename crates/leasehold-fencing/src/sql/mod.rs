@@ -1,4 +1,17 @@
 //! Fencing for PostgreSQL, MySQL, MariaDB and SQLite.
+//!
+//! # Cost in PostgreSQL
+//!
+//! `docs/sql.md` has the measurements and their method. The mark check is one more statement, which locks a row and
+//! takes an advisory lock, in a measured transaction of only four statements. A claim also writes the mark and looks up
+//! the floor. The separate claim adds 0.2 to 0.5 ms per hold, and the cost is the second transaction rather than its
+//! round trip. These alternatives were no faster:
+//!
+//! - Sending the claim, `COMMIT`, `BEGIN` and the mark check as one message.
+//! - Sending the mark check with `BEGIN`: `EXECUTE` costs as much as the round trip that it saves.
+//! - Claiming in a stored function, which would also need a migration.
+//!
+//! `fence_mark` has no `CHECK` constraint, because PostgreSQL would parse it again for every insert.
 
 mod aliases;
 mod claim_cache;

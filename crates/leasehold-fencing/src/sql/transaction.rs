@@ -248,6 +248,9 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 /// **Later statements are not fenced**, and some servers commit them immediately. [`commit`](Self::commit)
 /// reports this, but cannot undo them. Drop the transaction after an error unless you know that it is
 /// still open. PostgreSQL rejects all statements after an error.
+///
+/// On MySQL and MariaDB, `commit` detects an ended transaction with a savepoint that is sent with `BEGIN` and `COMMIT`.
+/// This costs the pool one round trip when the connection is returned.
 #[doc(alias("FencedTransaction", "Transaction"))]
 #[must_use = "a transaction that is dropped is rolled back"]
 pub struct FencedTx<DB: Dialect> {

@@ -47,6 +47,15 @@ use crate::token::Token;
 ///
 /// On MySQL and MariaDB with `MySqlConnectOptions::found_rows(false)`, an update that changes nothing also
 /// fails with `NoClaim`.
+///
+/// # Deployment
+///
+/// - The fence takes only the row's exclusive lock. In PostgreSQL, a few later writes can overtake its claim.
+/// - Behind `PgBouncer` in transaction mode, run it in a transaction, like your own queries. It takes one more round
+///   trip on a PostgreSQL connection where the application has prepared no statement.
+/// - On MySQL with `autocommit = 0`, it runs in your transaction, which you must commit.
+/// - Galera needs no further check, because the fence changes its row anyway. A stale write can fail with error 1213
+///   instead of `Stale`.
 #[doc(alias = "RowLevelFence")]
 pub struct RowFence<DB: Dialect> {
     table: Table,
