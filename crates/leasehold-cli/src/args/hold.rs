@@ -11,6 +11,9 @@ pub(crate) struct LockOptions {
     /// Wait up to TIME for the lock, as in -w 10m, and keep retrying if the server is unreachable. A bare
     /// --wait does the same without a time limit [default: wait for the lock without a limit, but fail at once
     /// if the server is unreachable, is a replica or lacks replicas]
+    ///
+    /// The next argument is the limit if it looks like a time, so `run job -w make` waits without a limit. Retries
+    /// count towards the limit, but the connection attempt that succeeds does not.
     #[arg(
         short, long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "",
         value_parser = parse_wait,
@@ -18,7 +21,7 @@ pub(crate) struct LockOptions {
     )]
     pub(crate) wait: Option<Duration>,
 
-    /// Fail at once if another client holds the lock
+    /// Fail at once if another client holds the lock or the server is unavailable
     #[arg(
         short, long, visible_alias = "nonblock", aliases = ["nb", "nonblocking"], conflicts_with = "wait",
         help_heading = "Lock"
@@ -44,8 +47,8 @@ pub(crate) struct HoldOptions {
     )]
     pub(crate) ttl: Option<Duration>,
 
-    /// Description that other clients see while the lock is held. The middle of a text longer than 32 bytes is
-    /// left out [default: none]
+    /// Description that other clients see while the lock is held. The middle of a text longer than 32 bytes is replaced
+    /// with two dots [default: none]
     #[arg(
         long, value_name = "TEXT", value_parser = value::text(value::label), env = "LEASEHOLD_LABEL",
         hide_env_values = true, help_heading = "Lock"

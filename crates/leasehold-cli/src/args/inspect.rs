@@ -28,14 +28,33 @@ pub(crate) struct Show {
 
 /// List locks.
 ///
-/// Without a pattern, lists the locks of leasehold and Redisson, and string keys with "lock" in their name.
-/// Keys are scanned in small batches, so the server is not blocked. In a cluster, every primary is scanned. If
-/// one is unreachable, the locks of the others are printed and the exit code is 69. If some keys may not be
-/// read, it is 77.
+/// Without a pattern, lists the locks of leasehold and Redisson, and string keys with "lock" in their name, other than
+/// in a word that starts with "block", "clock" or "unlock". Locks are shown even under names that leasehold cannot
+/// lock.
+///
+/// Keys are scanned in small batches, and only the size of a large foreign value is read, so the server is not blocked.
+/// A proxy must support SCAN. In a cluster, every primary is scanned and the locks are merged by name, but a key that
+/// is being migrated can be missed. If a shard is unavailable, it is named on standard error, the locks of the others
+/// are printed and the exit code is 69. If some keys may not be read, it is 77.
+///
+/// In JSON, read-write locks, semaphores, numbered permits and latches have these fields. `mode` is read or write.
+/// `count` is the number of readers or writers, the permits in use, or a latch's remaining count. `size` is a
+/// semaphore's size: the one set by Semaphore::resize, or else its latest holder's. `holders` has up to 1,000 holds,
+/// oldest first, each with the holder fields of a lock, `permits` and `number`.
+///
+/// A read-write lock of Redisson has the state `redisson` and the same fields, but only the `owner` of each holder is
+/// known. Above about 2,000 readers it counts as a foreign value.
+///
+/// `waiters` includes Redisson's waiters, which `redisson_waiters` counts separately. A Redisson client counts once,
+/// however many of its threads wait. For a fair lock, each entry of its queue counts, if the ACL allows reading it.
+/// Waiters of a spin lock, and subscribers on another node of a cluster, are not counted.
 #[derive(clap::Args)]
 pub(crate) struct List {
     /// A lock's name, which needs no scan, or a glob pattern with *, ? and [..]. Every matching key is listed,
     /// even if it is not a lock [default: all keys that look like locks]
+    ///
+    /// The side keys of leasehold and Redisson are left out. In a name, put a backslash before `*`, `?`, `[` and a
+    /// backslash.
     pub(crate) pattern: Option<String>,
 
     /// Print one line of JSON per lock
@@ -60,7 +79,13 @@ pub(crate) struct Wait {
 /// Print a line of JSON whenever a lock is acquired, is released, expires or changes its holders.
 ///
 /// The server is polled, so a hold that begins and ends between two polls is missed. With a single name, a change also
-/// starts a poll at once if the server can report it.
+/// starts a poll if the server can report it, up to ten times a second. If such a watch ends while the lock is free, it
+/// may write and delete the absent key to end the server's tracking of it. This affects no holder, and a refusal is
+/// ignored.
+///
+/// A change of `mode`, `count`, `size` or `holders` is reported as `changed`. An unavailable shard is reported, and its
+/// last known locks are kept until it returns. If some keys may not be read, the other locks are printed and the exit
+/// code is 77.
 #[derive(clap::Args)]
 pub(crate) struct Watch {
     /// A lock's name, or a glob pattern as for `list`
@@ -76,7 +101,9 @@ pub(crate) struct Watch {
 
 /// Show a live table of locks.
 ///
-/// In a narrow terminal, the less important columns are shown only while the table is sorted by them.
+/// Locks appear as the scan finds them. A narrow terminal shows the name and holder first, and a column that does not
+/// fit appears when you sort by it. An unavailable shard is reported, and its last known locks are kept until it
+/// returns. An error is shown if some keys may not be read.
 ///
 /// Keys: s sorts by the next column, r reverses the order, / filters, arrows scroll, q quits.
 #[derive(clap::Args)]
@@ -109,7 +136,8 @@ pub(crate) struct Stop {
     #[arg(long, value_name = "ID", value_parser = value::word(), conflicts_with = "if_token")]
     pub(crate) if_holder: Option<String>,
 
-    /// Ask only the holder with this fencing token: $LOCK_FENCE_TOKEN, or its number [default: the only holder]
+    /// Ask only the holder with this fencing token: $LOCK_FENCE_TOKEN, its number or a hand-off string [default: the
+    /// only holder]
     #[arg(long, value_name = "TOKEN", value_parser = value::token)]
     pub(crate) if_token: Option<TokenArg>,
 
@@ -127,6 +155,8 @@ pub(crate) struct Stop {
 /// The lock passes to the next waiter. The previous holder may keep running and writing, unless your data store
 /// checks fencing tokens, so try `stop` first. One of --if-holder, --if-token and --seen is required. Of several
 /// readers or permits, only the selected one is released.
+///
+/// A read-write lock of Redisson is treated as a foreign value.
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("which").required(true))]
 pub(crate) struct ForceRelease {
@@ -137,7 +167,7 @@ pub(crate) struct ForceRelease {
     #[arg(long, value_name = "ID", value_parser = value::word(), group = "which")]
     pub(crate) if_holder: Option<String>,
 
-    /// Release only if the current holder has this fencing token: $LOCK_FENCE_TOKEN, or its number
+    /// Release only if the current holder has this fencing token: $LOCK_FENCE_TOKEN, its number or a hand-off string
     #[arg(long, value_name = "TOKEN", value_parser = value::token, group = "which")]
     pub(crate) if_token: Option<TokenArg>,
 
@@ -159,16 +189,22 @@ pub(crate) struct Fence {
 
 #[derive(clap::Subcommand)]
 pub(crate) enum FenceCommand {
-    /// Print the lock's latest fencing token, or exit with 1 if the server no longer has it
+    /// Print the lock's latest fencing token, or exit with 1 if the server no longer has it.
+    ///
+    /// Prints the token counter or, once that has expired, the token of the current holder. The server has neither for
+    /// a lock that has been unused for over a minute.
     Show {
         /// The lock's name
         name: String,
     },
-    /// Raise the token counter, for example when a data store rejects new tokens as too old
+    /// Raise the token counter, for example when a data store rejects new tokens as too old.
+    ///
+    /// The raised counter is kept for a day, or until the next token is issued.
     Raise {
         /// The lock's name
         name: String,
-        /// Make the next token greater than N, a number or a token. A counter that is already higher is not changed
+        /// Make the next token greater than N: a number, a token or a hand-off string. A counter that is already higher
+        /// is not changed
         #[arg(long, value_name = "N", value_parser = value::sequence)]
         at_least: u64,
     },
@@ -176,8 +212,17 @@ pub(crate) enum FenceCommand {
 
 /// Check the server for settings that can break locks, and suggest fixes.
 ///
-/// Names the server and the configuration file in use. In a cluster, every shard is checked.
-/// Exits with 1 if a check fails, and with 0 otherwise.
+/// Names the server and the configuration file in use, even if it cannot connect. Checks the server's version, role,
+/// eviction policy, persistence, failed disk writes (MISCONF), replicas, clocks and Pub/Sub buffer limit, and acquires
+/// a test lock. Redis 6.0 and 6.2 pass with a warning, because their scripts can write despite min-replicas-to-write.
+///
+/// Reports the topology, and compares the number of replicas with --replicas and the time to detect a failure with
+/// --ttl. With --replicas, it also checks that restarts and replica lag cannot lose a lock, and estimates the pause
+/// after a crash. In a cluster, it checks every shard, also for open slot migrations, and --json gives the shard's
+/// address in `shard`.
+///
+/// Without the ACL permissions `+config|get +cluster|nodes`, some results are unknown. Exits with 1 if a check fails,
+/// and with 0 otherwise.
 #[derive(clap::Args)]
 pub(crate) struct Doctor {
     /// The lease to compare with the time that a failover takes [default: 30s]

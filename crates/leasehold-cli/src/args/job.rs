@@ -43,6 +43,8 @@ pub(crate) struct JobOptions {
 
     /// How long the job has to exit after it is sent --signal, before it is killed with SIGKILL. Must not exceed
     /// a quarter of --ttl [default: 5s, or a sixth of --ttl if that is less]
+    ///
+    /// With a longer time, one failed renewal would terminate the job.
     #[arg(
         short, long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_KILL_AFTER",
         hide_env_values = true, help_heading = "Job"
@@ -50,12 +52,18 @@ pub(crate) struct JobOptions {
     pub(crate) kill_after: Option<Duration>,
 
     /// How long processes that outlive the job's main process may keep running under the lock. They are then
-    /// terminated, with a warning. A job that `leasehold stop` has ended has no such limit
+    /// terminated, with a warning. A job that `leasehold stop` has ended has no such limit.
+    ///
+    /// The exit code stays that of the main process, and --summary-fd reports `"leftovers_terminated": true`. Ctrl-C
+    /// ends this wait with exit code 130. Use 0s for a job that leaves a helper such as ssh-agent behind.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]
     pub(crate) linger: Duration,
 
     /// Forward signals to the job's whole process group instead of its main process. Has no effect in a
-    /// terminal, where the job has no group of its own
+    /// terminal, where the job has no group of its own.
+    ///
+    /// By default only the main process receives a forwarded signal. If it dies of signal N, or exits with 128 + N,
+    /// each process that it leaves behind receives the signal once.
     #[arg(long, help_heading = "Job")]
     pub(crate) signal_group: bool,
 

@@ -45,8 +45,22 @@ fn with_common_rules(command: clap::Command) -> clap::Command {
 /// Run jobs under a distributed lock on Redis or Valkey, and inspect locks.
 ///
 /// The server URL comes from --url, LEASEHOLD_URL, REDIS_URL or the configuration file, in that order. An empty
-/// REDIS_URL is an error, and other empty variables count as not set. A TIME is written as 30s, 1h30m, PT30S or a
-/// number of seconds.
+/// variable counts as not set, except that an empty URL usually means a missing secret: an empty REDIS_URL is an error
+/// unless --url or LEASEHOLD_URL is given, and an empty LEASEHOLD_URL is an error if nothing else gives a URL.
+///
+/// A TIME is written as 30s, 500ms, 1h30m, 1H, PT30S (ISO 8601) or a number of seconds. 5M is refused, because it can
+/// mean minutes or months. A path that begins with ~/ starts at the home directory. White space, a byte order mark and
+/// a pair of quotes are ignored around a URL, user, path, time, token or hand-off string. A lock name, pattern or
+/// prefix is refused if it begins or ends with white space, such as the carriage return of a CRLF file, or with a byte
+/// order mark.
+///
+/// Password files and the configuration file are UTF-8. Certificates and keys are PEM with real line breaks, and may be
+/// indented. Each of these files may have a byte order mark, and is limited to 4 MiB. Certificates and keys are not
+/// reloaded while a job runs.
+///
+/// Errors and logs do not quote URLs, the content of these files or rejected values, even with -vv. They name the
+/// option, parameter or line instead. The name of a file that cannot be opened is shown only if one of its directories
+/// exists or it has an extension such as .pem or .toml.
 #[derive(Parser)]
 #[command(name = "leasehold", version, max_term_width = 100, propagate_version = true)]
 pub(crate) struct Cli {
@@ -85,9 +99,14 @@ pub(crate) enum Command {
     Check(Check),
     Jobs(Jobs),
     List(List),
-    /// Show the holders and waiters of one lock, and its job. Exits with 0 if the lock is held and 1 if it is free
+    /// Show the holders and waiters of one lock, and its job. Exits with 0 if the lock is held and 1 if it is free.
+    ///
+    /// Lists the first 1,000 waiters (`queue` in JSON) and any request to stop (`stop_reason`). `leasehold help list`
+    /// describes the other fields.
     Show(Show),
-    /// Wait until the current holder and waiters are done
+    /// Wait until the current holder and waiters are done.
+    ///
+    /// Refuses a name that is in use as a read-write lock.
     Wait(Wait),
     Watch(Watch),
     Top(Top),

@@ -11,9 +11,18 @@ use crate::text::parse_duration;
 #[derive(clap::Args)]
 #[command(next_help_heading = "Server")]
 pub(crate) struct Server {
-    /// URL of a server or a cluster node, or redis-sentinel://HOST,HOST?sentinelServiceName=NAME. A URL with a
-    /// password is refused on the command line; put it in the environment or the configuration file
-    /// [default: redis://127.0.0.1]
+    /// URL of a server, a cluster node or the Sentinels. A URL with a password is refused on the command line; put it
+    /// in the environment or the configuration file [default: redis://127.0.0.1]
+    ///
+    /// The forms are `redis://[user:password@]host[:port][/database]` or just `host[:port]`,
+    /// `redis-cluster://host,host`, `redis-sentinel://host,host[/database]?sentinelServiceName=NAME`, and `/path` or
+    /// `unix:///path` for a Unix socket. Write rediss in place of redis for TLS, which always verifies the server. The
+    /// default port is 6379, or 26379 for a Sentinel. Percent-encode /, ?, # and % in a user name or password.
+    ///
+    /// The main parameters are db=N, replicas=N, topology=proxy, and sentinelUsername and sentinelPassword for the
+    /// Sentinels' own login. An unknown or contradictory parameter is an error with exit code 78. If REDIS_URL has
+    /// parameters for another client, give the same server and database in LEASEHOLD_URL. The library's documentation
+    /// of ConnectionInfo has the full syntax.
     #[arg(long, short, global = true, value_name = "URL", env = "LEASEHOLD_URL", hide_env_values = true)]
     pub(crate) url: Option<OsString>,
 
@@ -26,6 +35,10 @@ pub(crate) struct Server {
 
     /// File that contains the password. It is read again for every new connection [default: use
     /// $LEASEHOLD_PASSWORD, or the password in the URL]
+    ///
+    /// The password is the file's first line. It is used as it is, but white space or quotes around it cause a warning.
+    /// Another process can replace the file while a job runs. If the file is missing or empty when a connection opens,
+    /// the previous password is used. Open connections do not log in again.
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_PASSWORD_FILE", hide_env_values = true
@@ -33,6 +46,8 @@ pub(crate) struct Server {
     pub(crate) password_file: Option<PathBuf>,
 
     /// File that contains the password of the Sentinels [default: sentinelPassword in the URL]
+    ///
+    /// Unlike --password-file, it is not read again while a job runs.
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_SENTINEL_PASSWORD_FILE", hide_env_values = true
@@ -41,6 +56,9 @@ pub(crate) struct Server {
 
     /// Number of replicas that must acknowledge each acquisition and renewal. A lock is certain to survive a
     /// failover only if N counts every replica of its primary [default: replicas in the URL, or 0]
+    ///
+    /// While a replica is missing, as it is after every failover, no job starts and running jobs are terminated when
+    /// their lease ends. The URL's replicas parameter overrides the configuration file.
     #[arg(
         long, global = true, value_name = "N", value_parser = value::count, env = "LEASEHOLD_REPLICAS",
         hide_env_values = true
@@ -48,7 +66,10 @@ pub(crate) struct Server {
     pub(crate) replicas: Option<u32>,
 
     /// Share fencing tokens with Redisson's fenced locks, and wake the waiters of its fair locks. All leasehold
-    /// clients of a lock must use the same setting
+    /// clients of a lock must use the same setting.
+    ///
+    /// `fence show` and `fence raise` then use Redisson's counter, which never expires. LEASEHOLD_REDISSON=false
+    /// overrides the configuration file.
     #[arg(
         long, global = true, value_parser = value::switch, env = "LEASEHOLD_REDISSON", hide_env_values = true
     )]
@@ -69,7 +90,7 @@ pub(crate) struct Server {
     )]
     pub(crate) cert: Option<PathBuf>,
 
-    /// PEM file of the client certificate's private key [default: none]
+    /// PEM file of the client certificate's unencrypted private key [default: none]
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_KEY", hide_env_values = true
@@ -77,6 +98,8 @@ pub(crate) struct Server {
     pub(crate) key: Option<PathBuf>,
 
     /// Prefix of all lock keys [default: none]
+    ///
+    /// A prefix in literal quotes is refused. Only in the configuration file may it begin or end with a space.
     #[arg(
         long, global = true, value_name = "TEXT", value_parser = value::prefix,
         env = "LEASEHOLD_PREFIX", hide_env_values = true
@@ -92,6 +115,11 @@ pub(crate) struct Server {
     pub(crate) timeout: Option<Duration>,
 
     /// Configuration file [default: ~/.config/leasehold.toml, then /etc/leasehold.toml]
+    ///
+    /// Its keys are url, user, password, password-file, sentinel-password-file, ca, cert, key, replicas, redisson,
+    /// prefix, timeout, ttl, kill-after and label, and can be written with _ in place of -. A relative path starts at
+    /// the file's directory, unless it exists only in the working directory. The file's credentials and certificates
+    /// apply only to its own url, or to redis://127.0.0.1 if it has none.
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_CONFIG", hide_env_values = true
