@@ -43,6 +43,14 @@ macro_rules! behaves_like {
     };
 }
 
+// The first definition of a link applies. These replace the links to other pages, which rustdoc does not have.
+/// [ACL]: ErrorKind::Denied
+/// [Deployments]: ConnectionInfo
+/// [Fencing]: leasehold_fencing
+/// [quorum lock]: QuorumClient
+/// [Recipes]: Client::health
+/// [Scheduled jobs]: Slot
+///
 #[doc = include_str!("../guide.md")]
 pub mod guide {}
 
@@ -106,8 +114,11 @@ mod pages {
     #[doc = include_str!("../../../docs/quorum.md")]
     mod quorum {}
 
-    #[doc = include_str!("../../../docs/recipes.md")]
-    mod recipes {}
+    /// ```
+    #[doc = include_str!("../../../docs/examples/axum_service.rs")]
+    #[doc = include_str!("../../../tests/pages/axum_service.rs")]
+    /// ```
+    mod axum_service {}
 
     #[doc = include_str!("../../../docs/scheduled-jobs.md")]
     mod scheduled_jobs {}

@@ -1,4 +1,4 @@
-//! Prints the figures of `docs/redisson.md`.
+//! Prints the figures of the rustdoc of `ClientBuilder::redisson`.
 
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};

@@ -290,7 +290,9 @@ impl Election {
 
     /// Reads the current leader, if there is one. Sends one command.
     ///
-    /// A leader that has crashed is reported until its lease expires.
+    /// A leader that has crashed is reported until its lease expires. Without [acknowledgement](crate::Ack), a failover
+    /// just after the election can keep the hold but lose the value. There is then no leader to report until the leader
+    /// restores it, within one lease.
     ///
     /// # Errors
     ///
@@ -317,7 +319,8 @@ impl Election {
     /// of [`leader`](Self::leader).
     ///
     /// A stream never reports an older term after a newer one. If a failover brings back an earlier leader's record,
-    /// it reports `None` until there is a newer term.
+    /// it reports `None` until there is a newer term. If [plain tokens](crate::ClientBuilder::plain_tokens) restart
+    /// after data loss, create a new stream.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

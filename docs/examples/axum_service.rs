@@ -1,0 +1,81 @@
+// An axum service with a lock per order, background work on one elected replica, and a readiness probe.
+
+use std::error::Error;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::routing::{get, post};
+use leasehold::{Client, Held, Token};
+use tokio::net::TcpListener;
+
+/// Call this from `main`.
+#[cfg(unix)]
+async fn start() -> Result<(), Box<dyn Error>> {
+    use tokio::signal::unix::{SignalKind, signal};
+
+    let client = Client::builder(&std::env::var("REDIS_URL")?).connect_lazy()?;
+    let address = format!("{}:8080", std::env::var("POD_IP")?);
+    let mut terminate = signal(SignalKind::terminate())?;
+    let shutdown = async move { terminate.recv().await.unwrap_or_default() };
+    serve(client, TcpListener::bind("0.0.0.0:8080").await?, &address, shutdown).await
+}
+
+/// `address` is where other replicas reach this one.
+async fn serve(
+    client: Client,
+    listener: TcpListener,
+    address: &str,
+    shutdown: impl Future<Output = ()> + Send + 'static,
+) -> Result<(), Box<dyn Error>> {
+    let app = Router::new()
+        .route("/orders/{id}/ship", post(ship))
+        .route("/readyz", get(ready))
+        .with_state(client.clone());
+    let election = client.election("outbox")?;
+    let lead = async {
+        // `run` outlasts outages and lost terms. It fails if the server refuses, for example because it is full.
+        while let Err(error) = election.run(address, send_outbox).await {
+            eprintln!("{error}");
+            tokio::time::sleep(Duration::from_secs(5)).await;
+        }
+    };
+    tokio::select! {
+        served = axum::serve(listener, app).with_graceful_shutdown(shutdown) => served?,
+        () = lead => {}
+    }
+    // `select!` has dropped the leader's work. This waits until the next replica can take over.
+    client.close_within(Duration::from_secs(5)).await;
+    Ok(())
+}
+
+async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<StatusCode, StatusCode> {
+    let lock = client.lock(&format!("order:{id}")).map_err(status)?;
+    // If the caller disconnects, axum drops this future, which releases the lock.
+    let shipped = lock.run_within(Duration::from_secs(2), |held| mark_shipped(id, held.token())).await;
+    shipped.map_err(status)?.map_err(|_busy| StatusCode::CONFLICT)?.into_output().map_err(status)?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn ready(State(client): State<Client>) -> (StatusCode, String) {
+    let health = client.health().await;
+    (if health.is_ready() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, health.to_string())
+}
+
+fn status(error: leasehold::Error) -> StatusCode {
+    eprintln!("{error}");
+    if error.is_temporary() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::INTERNAL_SERVER_ERROR }
+}
+
+/// Runs on the leader until it loses its term.
+async fn send_outbox(held: Held) {
+    loop {
+        println!("sending the outbox with token {}", held.token());
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+}
+
+async fn mark_shipped(id: u64, token: Token) {
+    println!("shipping order {id} with token {token}");
+}
