@@ -140,6 +140,8 @@ impl ConnectionInfo {
     /// Sentinel URL it uses fred's cluster or Sentinel mode, and omits the Sentinels' own login. Without
     /// its `sentinel-auth` feature, fred sends the primary's login to the Sentinels instead.
     ///
+    /// Prefer this to fred's own URL parser, which ignores the parameters `db` and `ssl`.
+    ///
     /// Do not log the result: fred's `Debug` output includes the password.
     ///
     /// # Errors

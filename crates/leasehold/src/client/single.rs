@@ -80,6 +80,8 @@ impl Client {
 
     /// Returns a handle to the lock `name`, with the prefix prepended. Sends nothing.
     ///
+    /// That is also its Redis key, unless it could be a key of another lock, such as `order:{42}:queue`.
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the name is empty or exceeds 4,096 bytes with its prefix.
