@@ -6,7 +6,7 @@ use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::kinds::{KINDS, Kind};
+use leasehold_tests::kinds::KINDS;
 
 use crate::long_jobs::{SOON, with_timeout};
 
@@ -15,7 +15,6 @@ async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
     let server = Server::dedicated().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let mut inspector = Inspector::on(&server).await;
-    let mut added = 0;
     for kind in KINDS {
         let name = format!("{kind:?}");
         let hold = kind
@@ -25,12 +24,11 @@ async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
             .unwrap()
             .expect("a free lock is busy");
         assert_eq!(hold.release().await.unwrap(), Outcome::Released);
-        let _rival = kind.rival(&two, &name).acquire_free().await;
-        // Numbered permits also keep their order in a sorted set.
-        let before = if kind == Kind::Numbered { inspector.stats().await.of("zadd") } else { added };
+        let rival = kind.rival(&two, &name).acquire_free().await;
+        let before = inspector.stats().await.of("zadd");
         assert!(kind.handle(&one, &name).acquire_within(Duration::ZERO).await.unwrap().is_none(), "{kind:?}");
-        added = inspector.stats().await.of("zadd");
-        assert_eq!(added, before, "{kind:?}");
+        assert_eq!(inspector.stats().await.of("zadd"), before, "{kind:?}");
+        assert_eq!(rival.release().await.unwrap(), Outcome::Released);
     }
 }
 

@@ -42,8 +42,9 @@ async fn late_reply_never_yields_an_expired_guard() {
     let mut inspector = Inspector::on(&server).await;
     let (relay, client) = client_with_relay(&server, TIMEOUT * 2).await;
     let lock = client.lock("a").unwrap().fixed(Duration::from_secs(3)).unwrap();
-    let _ = acquire_free(&lock).await.release().await.unwrap();
     for waits in [false, true] {
+        // Loads the scripts, and waits for the previous round's release, whose paused reply would block the next call.
+        let _ = acquire_free(&lock).await.release().await.unwrap();
         relay.pause(Direction::ToClient);
         let lock = lock.clone();
         let acquire = tokio::spawn(async move {
