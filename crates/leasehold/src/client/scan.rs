@@ -154,6 +154,8 @@ impl FoundKey {
     /// Reads the key from its current primary. Returns `None` if it is gone, or if
     /// [`Client::list`](crate::Client::list) would not list its value.
     #[doc = behaves_like!("Lock::inspect")]
+    ///
+    /// [`Lock::inspect`]: crate::Lock::inspect
     pub async fn read(&self) -> Result<Option<Inspection>, Error> {
         let inspection = describe(&self.handles, &self.key, 0).await?;
         let is_listed = match inspection.contents() {
