@@ -11,8 +11,8 @@ local function order_retention()
 end
 
 -- Returns the number of a hold as a string, or nil if it has none.
-local function number_of(hold)
-  return string.match(hold.extras, '^%+n(%d+)')
+local function number_of(permit)
+  return string.match(permit.extras, '^%+n(%d+)')
 end
 
 -- Records when a number is or was free, and extends the set's life if `ttl` is given. A missing set is rebuilt by the

@@ -17,7 +17,8 @@ if not has_field(name, owner) then
   return 0
 end
 
-local hold, earlier = parse_hold(redis.call('HGET', name, owner)), nil
+local hold = parse_hold(redis.call('HGET', name, owner))
+local earlier
 if hold and hold.expires <= now then
   return 0
 elseif hold then
