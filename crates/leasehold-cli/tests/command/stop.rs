@@ -79,7 +79,7 @@ async fn job_behind_a_shell_cleans_up_for_longer_than_linger() {
 #[tokio::test]
 async fn success_stands_if_only_leftover_processes_are_stopped() {
     let server = Server::start().await;
-    let (mut run, _) = start(&server, &["--slot", "monday"], "echo; sleep 600 &").await;
+    let (mut run, _) = start(&server, &["--slot", "monday", "--linger", "10m"], "echo; sleep 600 &").await;
     read_until(&mut run.stderr, "the job has exited").await;
     expect(&server, &["stop", "a"], 0).await;
     assert_eq!(wait_for_exit(run).await.code, Some(0));

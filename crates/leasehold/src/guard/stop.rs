@@ -10,7 +10,7 @@ impl Held {
     /// Waits until another client [asks this holder to stop](crate::Lock::request_stop), and returns the reason, which
     /// can be empty. Never completes if the hold ends first.
     ///
-    /// The request ends nothing by itself: the lease is renewed until the guard is released, so the work can take its
+    /// The request does not end the hold: the lease is renewed until the guard is released, so the work can take its
     /// time to clean up.
     ///
     /// Work that uses this method or one of the next three is expected to return early after a request. In

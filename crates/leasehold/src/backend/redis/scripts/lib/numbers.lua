@@ -1,6 +1,6 @@
 -- Numbered permits. Only the record decides who has a number: its field #<number> is o<owner>. The size key is a sorted
 -- set that finds the number which has been free longest. Its members are, in order:
---   <number>  scored by itself: a free number that a client with a lower count has passed over
+--   <number>  scored by its value: a free number that a client with a smaller size has skipped
 --   next      scored by the lowest number that has never been used
 --   <number>  scored by the time (us) at which it became free, or at which its hold expires
 -- The set may be lost or outdated, so each number that it suggests is checked against the record.
