@@ -54,7 +54,7 @@ enum Task {
         #[arg(long)]
         quick: bool,
     },
-    /// Regenerate the report from the saved results
+    /// Regenerate the report from the saved results, and print them beside the project's targets
     Page,
     /// Install the other libraries and check that their drivers work
     Peers {

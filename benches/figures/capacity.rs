@@ -1,5 +1,6 @@
 //! Measures the CPU time that each kind of load costs the server, and extrapolates what one server carries.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use leasehold::{Client, Lock};
@@ -7,14 +8,24 @@ use leasehold_testkit::{Cluster, Server};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use super::floor::BarePair;
 use super::held::acquire_range;
 use crate::measure::Better::{Higher, Lower};
-use crate::measure::{Failure, NO_BINARY, Results, Table, cpu_time, format_number, info, start_server};
+use crate::measure::{
+    Failure, NO_BINARY, Results, Table, Target, cpu_time, format_number, info, median, start_server,
+};
 
-const DURATION: Duration = Duration::from_secs(3);
+const LEASE: Duration = Duration::from_secs(3);
 const RENEWED_LOCKS: u32 = 10_000;
-/// The column of the extrapolated limit.
+const ROUNDS: usize = 5;
+const ROUND: Duration = Duration::from_millis(1_500);
+
+// The columns of the table.
+const CLIENT: usize = 1;
+const SERVER: usize = 2;
 const LIMIT: usize = 3;
+
+const SHARD_CAUSE: &str = "In a cluster, only locks with one hash tag share a script call.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let mut table = Table::new(
@@ -26,20 +37,34 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
             ("Extrapolated limit per server", "/s", Higher),
         ],
     );
-    let server = [start_server(results).await];
-    add_loads(&mut table, &server, "").await?;
+    let (server, rounds) = ([start_server(results).await], results.rounds(ROUNDS));
+    add_loads(&mut table, &server, "", rounds).await?;
     let cluster = Cluster::start(3, 0).await.ok_or(NO_BINARY)?;
-    add_loads(&mut table, cluster.nodes(), ", three shards").await?;
+    add_loads(&mut table, cluster.nodes(), ", three shards", rounds).await?;
 
     // A lock with the default lease is renewed every 10 s.
     for (phrase, row) in [("held per server", "Renewals"), ("held per shard", "Renewals, three shards")] {
         results.phrase(phrase, format_number(table.number(row, LIMIT) * 10.0));
     }
-    results.table("capacity", table);
+    results.table("capacity", table.clone());
+
+    let over_floor = table.number("Pairs, 4 tasks", CLIENT) / table.number("Bare fred, 4 tasks", CLIENT);
+    results.target("Client CPU per pair, 4 tasks, vs bare fred", over_floor, "×", Target::AtMost(1.25), "");
+    let total = |row: &str| table.number(row, CLIENT) + table.number(row, SERVER);
+    for (row, limit) in [("Renewals", 4.0), ("Pairs, 256 tasks", 2.5)] {
+        let ratio = total(&format!("{row}, three shards")) / total(row);
+        let label = format!("{row}: CPU on three shards vs one server");
+        results.target(&label, ratio, "×", Target::AtMost(limit), SHARD_CAUSE);
+    }
     Ok(())
 }
 
-async fn add_loads(table: &mut Table, servers: &[Server], suffix: &str) -> Result<(), Failure> {
+async fn add_loads(
+    table: &mut Table,
+    servers: &[Server],
+    suffix: &str,
+    rounds: usize,
+) -> Result<(), Failure> {
     let builder = || Client::builder(&servers[0].url()).prefix(servers[0].prefix());
     let clients = [builder().connect().await?, builder().connect().await?, builder().connect().await?];
     let locks = |clients: &[Client], name: &str, count: u32| -> Result<Vec<Lock>, leasehold::Error> {
@@ -48,22 +73,38 @@ async fn add_loads(table: &mut Table, servers: &[Server], suffix: &str) -> Resul
             .flat_map(|client| (0..count).map(move |n| client.lock(&format!("{name}:{n}"))))
             .collect()
     };
-    for (label, locks) in [
-        ("Pairs, 4 tasks", locks(&clients[..1], "few", 4)?),
-        ("Pairs, 256 tasks", locks(&clients[..1], "many", 256)?),
-        ("Hand-overs, 64 locks with 3 contenders", locks(&clients, "contended", 64)?),
-    ] {
-        table.push(&format!("{label}{suffix}"), cost(servers, take_turns(locks)).await?);
+    let (few, many) = (locks(&clients[..1], "few", 4)?, locks(&clients[..1], "many", 256)?);
+    let bare = async |locks| {
+        let pairs = BarePair::record(servers, locks).await?;
+        Ok::<_, Failure>(pairs.into_iter().map(|pair| Pair::Bare(Arc::new(pair))).collect::<Vec<_>>())
+    };
+    let library = |locks: &[Lock]| locks.iter().cloned().map(Pair::Library).collect::<Vec<_>>();
+    let loads = [
+        ("Pairs, 4 tasks", library(&few)),
+        ("Bare fred, 4 tasks", bare(&few).await?),
+        ("Pairs, 256 tasks", library(&many)),
+        ("Bare fred, 256 tasks", bare(&many).await?),
+        ("Hand-overs, 64 locks with 3 contenders", library(&locks(&clients, "contended", 64)?)),
+    ];
+    let mut samples = vec![Vec::new(); loads.len()];
+    for _ in 0..rounds {
+        for ((_, pairs), samples) in loads.iter().zip(&mut samples) {
+            samples.push(cost(servers, take_turns(pairs.clone())).await?);
+        }
+    }
+    for ((label, _), samples) in loads.iter().zip(samples) {
+        let column = |index: usize| median(&samples.iter().map(|cells| cells[index]).collect::<Vec<_>>());
+        table.push(&format!("{label}{suffix}"), (0..=LIMIT).map(column));
     }
 
-    let client = builder().lease(DURATION).connect().await?;
+    let client = builder().lease(LEASE).connect().await?;
     let mut guards = Vec::new();
     for from in (0..RENEWED_LOCKS).step_by(500) {
         guards.extend(acquire_range(&client, "renewed", from..from + 500).await?);
     }
-    sleep(DURATION / 2).await;
+    sleep(LEASE / 2).await;
     let renewals = async {
-        sleep(DURATION).await;
+        sleep(LEASE).await;
         // Any window of one lease has three renewals of each lock.
         if guards.iter().all(|guard| guard.is_held()) {
             Ok(3 * RENEWED_LOCKS)
@@ -72,7 +113,7 @@ async fn add_loads(table: &mut Table, servers: &[Server], suffix: &str) -> Resul
         }
     };
     table.push(&format!("Renewals{suffix}"), cost(servers, renewals).await?);
-    client.close_within(DURATION * 10).await;
+    client.close_within(LEASE * 10).await;
     Ok(())
 }
 
@@ -95,14 +136,24 @@ async fn cost(
     Ok([count / seconds, client / count * 1e6, server / count * 1e6, count / server])
 }
 
-/// Acquires and releases each lock in its own task for a while, and returns the number of acquisitions.
-async fn take_turns(locks: Vec<Lock>) -> Result<u32, Failure> {
-    let (mut tasks, end) = (JoinSet::new(), Instant::now() + DURATION);
-    for lock in locks {
+/// A way to acquire and release one lock.
+#[derive(Clone)]
+enum Pair {
+    Library(Lock),
+    Bare(Arc<BarePair>),
+}
+
+/// Repeats each pair in its own task for one round, and returns the number of acquisitions.
+async fn take_turns(pairs: Vec<Pair>) -> Result<u32, Failure> {
+    let (mut tasks, end) = (JoinSet::new(), Instant::now() + ROUND);
+    for pair in pairs {
         tasks.spawn(async move {
             let mut count = 0;
             while Instant::now() < end {
-                let _ = lock.acquire().await?.release().await?;
+                match &pair {
+                    Pair::Library(lock) => drop(lock.acquire().await?.release().await?),
+                    Pair::Bare(calls) => calls.run().await?,
+                }
                 count += 1;
             }
             Ok::<u32, Failure>(count)

@@ -63,9 +63,11 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         }
     }
     let mut table =
-        Table::new("Primitive or deployment", &[("Pair, p50", "ms", Lower), ("Pair, p99", "ms", Lower)]);
-    for ((label, _), times) in pairs.iter().zip(&times) {
-        table.push(label, [50, 99].map(|percent| percentile(times, percent) * 1e3));
+        Table::new("Primitive or deployment", &[("Pair, p50", "×", Lower), ("Pair, p99", "×", Lower)]);
+    // The first pair is that of the lock.
+    for ((label, _), other) in pairs.iter().zip(&times).skip(1) {
+        table
+            .push(label, [50, 99].map(|percent| percentile(other, percent) / percentile(&times[0], percent)));
     }
     let ratio = table.number("Numbered permit", 0) / table.number("Semaphore", 0);
     results.table("costs", table);

@@ -4,11 +4,13 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
+use futures_util::future::try_join_all;
 use futures_util::stream::FuturesUnordered;
 use leasehold::{Client, Guard};
+use leasehold_testkit::Server;
 use tokio::time::sleep;
 
-use super::probe::{counts, growth, typical_pair};
+use super::probe::{counts, growth, slowdown, typical_pair};
 use crate::measure::Better::Lower;
 use crate::measure::{Failure, Results, Table, Target, cpu_time, float, info, resident_bytes, start_server};
 
@@ -16,29 +18,33 @@ use crate::measure::{Failure, Results, Table, Target, cpu_time, float, info, res
 const LEASE: Duration = Duration::from_secs(60);
 const BATCH: u32 = 1_000;
 
-const OPERATION_CAUSE: &str =
-    "The machine's noise, and probably the server's hash table resizing. See [Growth](#growth).";
-const RENEWAL_CAUSE: &str = "The tables of client and server outgrow the processor's cache.";
+const CACHE_CAUSE: &str = "The tables of client and server outgrow the processor's cache.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
     let mut admin = server.admin().await;
     let lease = if results.quick { LEASE / 20 } else { LEASE };
     // No token counter expires during the run, so every size includes one per lock.
-    let builder =
-        Client::builder(&server.url()).prefix(server.prefix()).keep_counters(Duration::from_secs(3_600));
-    let client = builder.lease(lease).command_timeout(Duration::from_secs(10)).connect().await?;
-    let another = client.lock("another")?;
+    let connect = |server: &Server| {
+        let builder =
+            Client::builder(&server.url()).prefix(server.prefix()).keep_counters(Duration::from_secs(3_600));
+        builder.lease(lease).command_timeout(Duration::from_secs(10)).connect()
+    };
+    let empty_server = Server::dedicated().await;
+    let (client, empty) = (connect(&server).await?, connect(&empty_server).await?);
+    let another_pair = async |client: &Client| typical_pair(&client.lock("another")?).await;
     // Warm up, so that fixed allocations are not counted as memory per lock.
-    drop(acquire_range(&client, "warm", 0..BATCH).await?);
-    typical_pair(&another).await?;
+    for client in [&client, &empty] {
+        time_batch(client).await?;
+        another_pair(client).await?;
+    }
     let (resident, memory) = (resident_bytes(), info(&mut admin).await.memory);
 
     let mut table = Table::new(
         "Held locks",
         &[
-            ("Acquire in bulk", "µs", Lower),
-            ("Another pair", "µs", Lower),
+            ("Acquire in bulk", "×", Lower),
+            ("Another pair", "×", Lower),
             ("Client memory", "B", Lower),
             ("Server memory", "B", Lower),
             ("Renewal, client", "µs", Lower),
@@ -47,11 +53,9 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     );
     let mut guards = Vec::new();
     for (count, label) in counts(results) {
-        let (before, started) = (u32::try_from(guards.len())?, Instant::now());
-        for from in (before..count).step_by(BATCH as usize) {
+        for from in (u32::try_from(guards.len())?..count).step_by(BATCH as usize) {
             guards.extend(acquire_range(&client, "order", from..from + BATCH).await?);
         }
-        let acquire = started.elapsed().as_secs_f64() / f64::from(count - before);
         // After the early first renewals, each lock is renewed once in any third of the lease.
         sleep(Duration::from_secs(2)).await;
         let (client_cpu, server_before) = (cpu_time(), info(&mut admin).await);
@@ -60,25 +64,24 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         if !guards.iter().all(|guard| guard.is_held()) {
             return Err(format!("some of {label} locks were lost").into());
         }
-        let pair = typical_pair(&another).await?;
         let totals = [
             resident_bytes() - resident,
             server_after.memory - memory,
             client_cpu * 1e6,
             (server_after.script_time - server_before.script_time) * 1e6,
         ];
-        table.push(
-            &label,
-            [acquire * 1e6, pair * 1e6].into_iter().chain(totals.map(|total| total / float(guards.len()))),
-        );
+        let acquire = slowdown(results, [&client, &empty], time_batch).await?;
+        let pair = slowdown(results, [&client, &empty], another_pair).await?;
+        table
+            .push(&label, [acquire, pair].into_iter().chain(totals.map(|total| total / float(guards.len()))));
         // Saved after each size, in case the next one fails.
         results.table("held", table.clone());
     }
 
     for (label, columns, cause) in [
-        ("time per operation", [0, 1], OPERATION_CAUSE),
+        ("time per operation", [0, 1], CACHE_CAUSE),
         ("memory per lock", [2, 3], ""),
-        ("time per renewal", [4, 5], RENEWAL_CAUSE),
+        ("time per renewal", [4, 5], CACHE_CAUSE),
     ] {
         results.target(
             &format!("Growth with held locks: {label}"),
@@ -91,6 +94,15 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     // Releasing them would only prolong the run. The server ends with this process.
     std::mem::forget(guards);
     Ok(())
+}
+
+/// Returns the time in seconds to acquire one more batch of locks, and releases them.
+async fn time_batch(client: &Client) -> Result<f64, Failure> {
+    let started = Instant::now();
+    let guards = acquire_range(client, "batch", 0..BATCH).await?;
+    let elapsed = started.elapsed();
+    try_join_all(guards.into_iter().map(Guard::release)).await?;
+    Ok(elapsed.as_secs_f64())
 }
 
 /// Acquires a range of locks without spawning tasks. tokio aligns tasks to 128 bytes and glibc does not reuse

@@ -40,7 +40,7 @@ pub(super) async fn latencies(url: &str, idle: Duration) -> Result<Vec<f64>, Fai
 }
 
 /// Connects a client of fred, the Redis client that the library uses.
-async fn raw_client(url: &str) -> Result<Client, Failure> {
+pub(super) async fn raw_client(url: &str) -> Result<Client, Failure> {
     let client = Builder::from_config(Config::from_url(url)?)
         .with_connection_config(|connection| connection.tcp.nodelay = Some(true))
         .build()?;

@@ -8,6 +8,7 @@ mod drivers;
 mod election;
 mod failover;
 mod failures;
+mod floor;
 mod held;
 mod loss;
 mod message;
@@ -53,7 +54,7 @@ pub(crate) const BENCHMARKS: [Benchmark; 11] = [
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
-    Benchmark::new("capacity", 30, |results| Box::pin(capacity::measure(results))),
+    Benchmark::new("capacity", 100, |results| Box::pin(capacity::measure(results))),
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
     Benchmark::new("failover", 30, |results| Box::pin(failover::measure(results))),
     Benchmark::new("election", 15, |results| Box::pin(election::measure(results))),

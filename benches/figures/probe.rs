@@ -1,4 +1,4 @@
-//! Times the acquire and release of one free lock, to show whether other locks or waiters slow it down.
+//! Times an operation beside an empty server, to show whether many locks or waiters slow it down.
 
 use std::time::Instant;
 
@@ -6,7 +6,8 @@ use leasehold::Lock;
 
 use crate::measure::{Failure, Results, Table, format_number, median};
 
-const PAIRS: usize = 10_000;
+const PAIRS: usize = 500;
+const ROUNDS: usize = 21;
 
 /// Returns the time in seconds of each of `count` pairs, which run in a task of the runtime.
 pub(super) async fn time_pairs(lock: &Lock, count: usize) -> Result<Vec<f64>, Failure> {
@@ -41,6 +42,20 @@ where
 /// Returns the median time of a pair in seconds.
 pub(super) async fn typical_pair(lock: &Lock) -> Result<f64, Failure> {
     Ok(median(&time_pairs(lock, PAIRS).await?))
+}
+
+/// Returns how many times longer `time` reports for `loaded` than for `empty`, as the median of alternating rounds. A
+/// change in the machine's speed affects both sides of a round.
+pub(super) async fn slowdown<T>(
+    results: &Results,
+    [loaded, empty]: [&T; 2],
+    time: impl AsyncFn(&T) -> Result<f64, Failure>,
+) -> Result<f64, Failure> {
+    let mut ratios = Vec::new();
+    for _ in 0..results.rounds(ROUNDS) {
+        ratios.push(time(loaded).await? / time(empty).await?);
+    }
+    Ok(median(&ratios))
 }
 
 /// Returns the numbers of locks or waiters to measure, each with its label.

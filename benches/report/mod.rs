@@ -29,7 +29,7 @@ impl Report {
         self.root.join("benches/measured").join(benchmark).with_extension("json")
     }
 
-    /// Writes the report from all saved results, and returns the path of the page.
+    /// Writes the report from all saved results, prints the targets, and returns the path of the page.
     pub(crate) fn write(&self) -> Result<PathBuf, Failure> {
         let mut sections = Vec::new();
         for benchmark in &BENCHMARKS {
@@ -50,6 +50,7 @@ impl Report {
         if let Ok(text) = fs::read_to_string(&readme) {
             fs::write(&readme, readme::update(&text, &sections)?)?;
         }
+        println!("\n{}", page::targets(&sections));
         Ok(file)
     }
 }

@@ -1,4 +1,5 @@
-//! Fills in the template `benches/page.md`, where `{name}` stands for a table, a plot or a phrase.
+//! Fills in the template `benches/page.md`, where `{name}` stands for a table, a plot or a phrase, and formats the
+//! targets.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +20,6 @@ pub(super) fn page(template: &str, sections: &[Results]) -> String {
 fn expand(name: &str, sections: &[Results]) -> Option<String> {
     match name {
         "run" => run(sections),
-        "targets" => Some(targets(sections)),
         _ => sections.iter().find_map(|results| {
             let table = || Some(results.tables.get(name)?.markdown());
             let plot = results.plots.iter().find(|plot| plot.name == name);
@@ -52,7 +52,8 @@ fn run(sections: &[Results]) -> Option<String> {
     Some(lines.join("\n"))
 }
 
-fn targets(sections: &[Results]) -> String {
+/// Returns the table of targets, in which a miss is bold.
+pub(super) fn targets(sections: &[Results]) -> String {
     let mut lines =
         vec!["| Figure | Result | Target | Cause of a miss |".to_owned(), "|---|--:|--:|---|".to_owned()];
     for verdict in sections.iter().flat_map(|results| &results.targets) {

@@ -36,9 +36,6 @@ pub(super) fn update(readme: &str, sections: &[Results]) -> Result<String, Failu
         let table = sections.iter().find_map(|results| results.tables.get(table));
         lines.extend(table.and_then(|table| row(label, table, column)));
     }
-    let verdicts = || sections.iter().flat_map(|results| &results.targets);
-    let (missed, total) = (verdicts().filter(|verdict| verdict.miss.is_some()).count(), verdicts().count());
-    lines.push(format!("\nleasehold misses {missed} of the project's {total} [performance targets](docs/benchmarks.md#targets)."));
     Ok(format!("{before}{begin}\n{}\n\n{end}{after}", lines.join("\n")))
 }
 
