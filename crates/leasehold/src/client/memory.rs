@@ -1,4 +1,7 @@
 //! The public handle of an in-memory store.
+//!
+//! Its clients run their tasks on the runtime that created them, because paused time advances only when that runtime is
+//! idle.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,8 +1,25 @@
 //! Decides whether a granted lock may be used before the grant is claimed, and computes its deadline.
 //!
 //! A pushed grant carries the time at which it was written, but on the server's clock. To translate that to the
-//! client's clock, the client needs an [`Anchor`]: a reply from the same server process that named an *earlier*
-//! holder.
+//! client's clock, the client needs an [`Anchor`]: the last reply from the same server process that named a holder with
+//! a lower token. The lower token proves that this script ran before the hand-over. A timestamp could not, because the
+//! server's clock can be set back. The grant's lease counts from:
+//!
+//! ```text
+//! anchor.sent + 0.9 * (stamp.at - anchor.server_time)
+//! ```
+//!
+//! A forward clock step shorter than the message's delay goes unnoticed, and makes the deadline late by at most that
+//! delay.
+//!
+//! The client claims before it starts work if:
+//!
+//! - less than half of the claim time is left, or the claim would have less than three round trips;
+//! - it has no anchor from that process since messages were last missed, or the message's origin is uncertain;
+//! - the timestamps show a clock step, or a larger token has been seen;
+//! - the hold is fixed, shared or on a quorum, uses `confirm_first`, or needs acknowledgement;
+//! - the server is a proxy or a cluster. A shard channel names no process, and a demoted primary also delivers the
+//!   messages of its successor, so the client cannot tell whose clock a timestamp is from.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! The results of work that runs once per slot.
+//!
+//! `Once` and `SlotState` are exhaustive enums of a released API, so used-up attempts are an error and not a variant.
 
 use std::fmt;
 use std::ops::Range;

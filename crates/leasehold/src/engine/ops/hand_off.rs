@@ -1,4 +1,8 @@
 //! Transfers a hold to another process: one client hands it off, and another adopts it.
+//!
+//! A hand-off sends nothing, since the adoption checks the hold anyway. The giver stops renewing, and sends a release
+//! only after its lease has ended. The adoption leaves a tombstone for the giver, and sets the full lease at once to
+//! save a renewal.
 
 use std::sync::Arc;
 

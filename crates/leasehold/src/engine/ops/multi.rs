@@ -1,4 +1,7 @@
 //! Acquires several locks with one script, or starts their terms together after separate acquisitions.
+//!
+//! Locks that are acquired one by one are renewed meanwhile, even if their lease is fixed. Once all are held, a fixed
+//! lease is renewed for the last time, and `max_hold` starts.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,9 @@
 //! The watched locks: when each is read next, and the latest result for its watchers.
 //!
 //! The server reports a renewal like any other change, and only a read tells them apart. A change that is reported
-//! just when a renewal is expected therefore waits briefly, to share its read with those of other locks. Any other
-//! change is read at once.
+//! within a thirtieth of the lease of an expected renewal therefore waits briefly, to share its read with those of
+//! other locks. Any other change is read at once. A lock that cannot share its reads costs three reads per lease,
+//! whereas a waiter sends 1 to 1.5 rechecks.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;

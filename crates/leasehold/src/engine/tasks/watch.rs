@@ -1,6 +1,12 @@
 //! The watch task, which reads the watched locks when they are due.
 //!
-//! Locks that are due together share a request.
+//! Locks that are due together share a request. A lock is due when it changes, when its holder's lease ends, after a
+//! reconnect or failover, and every 30 s, which keeps the push connection open.
+//!
+//! The server forgets a tracked key only when the key is written. When the last watch of a free lock ends, the task
+//! therefore writes and deletes the key in one script, if it may, and other watchers read it again. If the client
+//! closes or stays disconnected first, the entry remains until the next write. `tracking-table-max-keys` limits these
+//! entries.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

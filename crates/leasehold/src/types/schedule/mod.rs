@@ -1,4 +1,7 @@
 //! A cron expression in a time zone. Nothing here reads a clock or contacts a server.
+//!
+//! croner parses the fields and jiff supplies the zones. Two spellings of one schedule must share their slots, also at
+//! a clock change.
 
 mod expression;
 mod field;

@@ -1,4 +1,13 @@
 //! The minimal ACL rule for this library.
+//!
+//! Some commands only bound the work that a large foreign value causes:
+//!
+//! | Missing | Cost |
+//! |---|---|
+//! | `STRLEN`, `GETRANGE` | Foreign strings are copied. |
+//! | `MEMORY USAGE` | Hashes up to 256 fields (about 4,096 in a sweep) are copied, whatever their size in bytes. |
+//! | `HSTRLEN` | Fields of a foreign hash that have leasehold's names are copied. |
+//! | `UNLINK` | `DEL` frees the value on the main thread, unless `lazyfree-lazy-user-del` is on. |
 
 /// The commands that the connections send, followed by those that the scripts run, which Redis also checks.
 /// `HELLO`, `AUTH` and `QUIT` need no permission.

@@ -1,4 +1,7 @@
 //! The name of a client's push channel.
+//!
+//! The name identifies the server process. Putting its run ID in each message instead would add a slow `INFO` call to
+//! every hand-over.
 
 use uuid::Uuid;
 

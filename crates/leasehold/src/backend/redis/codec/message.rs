@@ -9,7 +9,7 @@
 //! | `e` | forced release | |
 //! | `s` | request to stop | ` q<reason>`, percent-encoded |
 //! | `c` | unusable fencing counter | |
-//! | `r` | release within the minimum hold time | |
+//! | `r` | release within the minimum hold time, or a yield to Redisson | |
 //!
 //! Later versions may append to the suffix.
 

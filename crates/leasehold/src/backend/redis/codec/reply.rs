@@ -2,6 +2,9 @@
 //!
 //! Extra fields at the end are ignored, so that later versions can add some. Any other deviation is an error.
 //! The fast path of a script replies with a single string, and its slow path with an array.
+//!
+//! In case a message was lost, a shared `acquire` reply also lists the client's unclaimed grants while there are at
+//! most 16 holds (256 for a repeated request).
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
 //! Opens, identifies and closes one connection.
 //!
-//! Commands and push messages never share a connection, because fred mixes up their replies.
+//! Commands and push messages never share a connection, because after a resubscription fred would match replies to the
+//! wrong requests.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! The address and credentials of a server, taken from a URL or from the user's fred client.
+//!
+//! That client's connection is not shared, because its traffic and retry settings would interfere with renewals.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,12 @@
 //! Real connections, through fred.
+//!
+//! fred's retries and reconnection are disabled. It would resend a script even after the future was dropped, and only
+//! the engine knows when a request was first sent.
+//!
+//! fred closes a connection at `CLUSTERDOWN`, `NOAUTH` or `WRONGPASS`, and gives that error to every call in flight.
+//! Such calls count as possibly run.
+//!
+//! Connections use RESP2. With RESP3, fred drops the invalidation for a flush and does not quote credentials.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,6 +4,13 @@
 //! separately. Under load, first acquisition attempts and plain releases are therefore queued, and a task sends
 //! those that arrive together as a batch. The script skips any lock that turns out to be contended. Its caller then
 //! sends the operation individually, and the lock is excluded from further batches.
+//!
+//! Three alternatives were rejected:
+//!
+//! - Sending the batch from the first caller's task. Another caller would have to take over if that future were
+//!   dropped.
+//! - Waiting for the previous batch's reply before sending the next. That would double the latency to a distant server.
+//! - Handling hand-overs in the batch script. That would duplicate the whole release script for rare cases.
 
 use std::sync::Arc;
 use std::time::Duration;

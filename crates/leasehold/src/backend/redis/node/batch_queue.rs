@@ -1,4 +1,7 @@
 //! The operations that are waiting for the next batch on one link.
+//!
+//! A batch is sent as soon as an eighth of the operations in flight are queued, clamped to between 32 and 128. With
+//! larger batches, the client and the server would take turns instead of working at the same time.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -1,4 +1,6 @@
 //! The shard channels that this client uses on one cluster node. There is one per hash tag with waiters.
+//!
+//! A waiter tries the lock, subscribes and then queues, so a free lock costs no subscription.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

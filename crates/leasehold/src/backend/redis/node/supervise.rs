@@ -1,9 +1,15 @@
 //! The task that keeps one link connected.
 //!
-//! A slow server and a dead connection look the same, so a stalled connection is not closed. The supervisor
-//! pings it and opens a replacement at the same time, and keeps whichever responds first.
+//! A slow server and a dead connection look the same, so a stalled connection is not closed. The supervisor pings it
+//! and opens a replacement at the same time, and keeps whichever responds first. A replaced connection stays open for
+//! outstanding replies. After a stall that ended by itself, the next one must last longer.
 //!
-//! New connections are often what makes a server slow. Every reason to open one therefore has its own backoff.
+//! New connections are often what makes a server slow. Every reason to open one therefore has its own backoff:
+//!
+//! - During an outage only the background link retries. The other connections follow once it is open, spread over up to
+//!   20 s if its handshake was slow.
+//! - At most three attempts run in parallel. The next starts after 2 to 3 s if a connection has stalled, and otherwise
+//!   after 6 to 9 s. After a refused attempt, which suggests a restart, it starts after 10 to 15 s.
 
 use std::future::pending;
 use std::sync::Arc;

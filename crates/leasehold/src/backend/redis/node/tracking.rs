@@ -9,6 +9,15 @@
 //!
 //! An invalidation only prompts a check. A change in the round trip between the renewal and the read may be found
 //! only by the next renewal, as is every change on a server without tracking.
+//!
+//! Any write ends the tracking of a key, so the read, an `EXISTS`, follows every renewal. It is not part of the renewal
+//! script because Redis 7.0 tracks all of a script's keys on every read, which is slow for batches.
+//!
+//! Keyspace events were rejected because they need a server setting and go to every client. `BCAST` would report every
+//! lock, and tracking without `OPTIN` would notify every waiter of every release.
+//!
+//! Tracking is off on Redis 6. The design was checked on Redis 7.0.15 and Valkey 9.1.2, but not on Redis 8 or on
+//! versions before 7.0.5.
 
 use std::sync::Arc;
 use std::time::Duration;

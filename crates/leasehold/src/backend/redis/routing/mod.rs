@@ -6,6 +6,12 @@
 //!
 //! fred's own cluster mode mixes up replies after `ASK` and lets one dead primary block the others. Its Sentinel mode
 //! stays on a replaced primary until the connection breaks.
+//!
+//! Every `Client` goes through the router, because a client may detect a cluster late, if it connects lazily or `INFO`
+//! is hidden.
+//!
+//! The router follows a failover without checking the new primary's role. Every reply about ownership follows a write,
+//! which a replica refuses. Servers are tested only when the epoch of a Sentinel's report is in doubt.
 
 mod backend;
 mod cluster;

@@ -1,6 +1,9 @@
 //! Sends a call to the primary of its lock, and follows redirections.
 //!
 //! A redirected call has not run, so sending it again keeps the backend's contract.
+//!
+//! A redirected acquisition can run after its owner's release. The release leaves a tombstone whenever a request is
+//! outstanding, so the router needs no ordering of its own.
 
 use std::sync::Arc;
 use std::time::Duration;
