@@ -1,4 +1,7 @@
 //! Tests fenced objects on a real S3 server.
+//!
+//! The conformance test sends one put at a time, because `SeaweedFS` 4.18 delays overlapping puts by a second.
+//! `cargo test --workspace --test stores -- --ignored s3::` runs it without that limit.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};

@@ -1,8 +1,9 @@
-//! Checks rule C1 of `docs/testing.md`: the holds of a lock that are valid at the same time never exceed its
-//! capacity.
+//! Checks rule C1: the holds of a lock that are valid at the same time never exceed its capacity.
 //!
 //! A lock with a lease is not a linearizable mutex, because a hold can end by expiring. This checker therefore compares
 //! the intervals of holds instead of ordering calls.
+//!
+//! A hold lasts from `acquired` to the first of `until`, `release` and `lost`.
 
 use std::collections::BTreeMap;
 

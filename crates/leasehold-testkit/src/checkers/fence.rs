@@ -1,5 +1,5 @@
-//! Checks rule C3 of `docs/testing.md`: the tokens of a fenced store's accepted writes never decrease, and the
-//! store accepts no write that an older holder sent after a newer holder's claim.
+//! Checks rule C3: the tokens of a fenced store's accepted writes never decrease, and the store accepts no write that
+//! an older holder sent after a newer holder's claim.
 
 use std::collections::{BTreeMap, BTreeSet};
 

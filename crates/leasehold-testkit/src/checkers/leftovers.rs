@@ -1,4 +1,4 @@
-//! Checks rule C6 of `docs/testing.md`: no state is left behind at the end of a test.
+//! Checks rule C6: no state is left behind at the end of a test.
 
 use crate::history::{Event, History};
 

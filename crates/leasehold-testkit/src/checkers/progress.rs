@@ -1,5 +1,4 @@
-//! Checks rule C5 of `docs/testing.md`: every acquisition returns in time, every loss is reported in time, and a
-//! lost hold stays lost.
+//! Checks rule C5: every acquisition returns in time, every loss is reported in time, and a lost hold stays lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Checks rule C4 of `docs/testing.md`: at the end of a test, the store contains each accepted write exactly once,
-//! and no rejected write.
+//! Checks rule C4: at the end of a test, the store contains each accepted write exactly once, and no rejected write.
 //!
 //! Each write reads the stored list, appends its own ID and writes the list back, so a lost update shows as a missing ID.
 

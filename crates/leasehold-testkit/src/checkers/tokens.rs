@@ -1,5 +1,5 @@
-//! Checks rule C2 of `docs/testing.md`: an acquisition that starts after another has succeeded gets a larger token,
-//! and no token has two holders.
+//! Checks rule C2: an acquisition that starts after another has succeeded gets a larger token, and no token has two
+//! holders.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
-//! Histories: timestamped logs of lock operations, which the checkers read. `docs/testing.md` describes the file format.
+//! Histories: timestamped logs of lock operations, which the checkers read.
+//!
+//! A saved history has one `Line` per line, as JSON. Times are read so that a recorded hold is never longer than the
+//! real one. In the simulation, they are simulated time.
 
 mod hold;
 mod line;

@@ -1,6 +1,16 @@
 //! Runs the real client and its scripts on a model of the servers, in simulated time and with seeded faults.
 //!
 //! `docs/testing.md` describes what this covers, and how to replay a seed.
+//!
+//! A run prints a `digest` of its history, and `LEASEHOLD_TEST_TRACE=1` writes its trace even if it passes. If two runs
+//! of one seed differ, compare their traces. The usual causes are an unbiased `select!`, the order of a hash map, and a
+//! `watch` channel with several receivers in one task.
+//!
+//! - `random` runs a random workload. An ordinary run has one seed for each severity on each deployment.
+//! - `scenarios` has each message fault at each position of ten exchanges, server and quorum outages, slow links, and
+//!   recovery.
+//! - `engine` checks which requests the client sends when single requests, replies and push messages fail or are
+//!   replaced.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
