@@ -3,7 +3,7 @@
 //! The first use of a store pauses the test's clock. tokio cannot pause a multi-threaded runtime, so a test of races
 //! between threads runs in real time.
 //!
-//! Tests therefore measure time with `tokio::time::Instant`. A test that blocks its thread or uses several runtimes
+//! All tests measure time with `tokio::time::Instant`. A test that blocks its thread or uses several runtimes
 //! calls `keep_real_time()`. A test about Redis itself starts with `redis_only!`, and a load test with
 //! `slow_on_memory!`.
 
