@@ -186,8 +186,9 @@ fn on_sorted_set(keys: &mut Keyspace, name: &str, key: &[u8], arguments: &[Bytes
             }
             count(removed)
         }
-        ("ZADD", [option, rest @ ..]) if rest.len() == 2 && upper(option) == "XX" => {
-            if rank(&rest[1]).is_some() { on_sorted_set(keys, name, key, rest)? } else { count(0) }
+        ("ZADD", [option, rest @ ..]) if rest.len() == 2 && matches!(&*upper(option), "NX" | "XX") => {
+            let applies = rank(&rest[1]).is_some() == (upper(option) == "XX");
+            if applies { on_sorted_set(keys, name, key, rest)? } else { count(0) }
         }
         ("ZADD", [score, member]) => {
             let score = float(score)?;

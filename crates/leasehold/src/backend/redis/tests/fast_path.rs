@@ -73,6 +73,66 @@ async fn acquire_paths_leave_equivalent_state() {
 }
 
 #[tokio::test]
+async fn queueing_paths_leave_equivalent_state() {
+    let server = TestServer::dedicated().await;
+    let mut admin = server.admin().await;
+    let mut client = Client::new(&server).await;
+    client.ensure_subscribed().await;
+    let (holder, earlier, waiter) = (client.new_owner(), client.new_owner(), client.new_owner());
+    for scenario in ["first waiter", "second waiter", "cancelled waiter", "lost waiters hash"] {
+        let mut run = async |slow: bool| {
+            let keys = keys(&server, &format!("{scenario} {slow}"));
+            expect_held(&client.acquire(&keys, holder, Mode::Try).await.unwrap());
+            if scenario != "first waiter" {
+                client.acquire(&keys, earlier, Mode::Wait(None)).await.unwrap();
+            }
+            if scenario == "cancelled waiter" {
+                client.release(&keys, earlier).await;
+            } else if scenario == "lost waiters hash" {
+                admin_call(&mut admin, &["DEL", &keys.waiters().concat()]).await;
+            }
+            let before = stats(&mut admin).await;
+            // A limit forces the slow path, and has no other effect on a short queue.
+            let max_waiters = if slow { 100 } else { 0 };
+            let request = Acquire { max_waiters, ..acquire_request(&keys, waiter, Mode::Wait(None)) };
+            let reply = client.server.acquire(request, TIMEOUT).await.unwrap();
+            assert_eq!(
+                (stats(&mut admin).await - before).of("zscore") > 0,
+                slow,
+                "{scenario}: the wrong path"
+            );
+            let AcquireReply::Queued { ticket, position, requeued, subscribers, .. } = reply.body else {
+                panic!("{scenario}: {reply:?}")
+            };
+            let score =
+                admin_call(&mut admin, &["ZSCORE", &keys.queue().concat(), &waiter.to_string()]).await;
+            assert_eq!(score.text(), ticket.0.to_string(), "{scenario}");
+            (read_state(&mut admin, &keys).await, (position, requeued, subscribers))
+        };
+        let ((fast, fast_reply), (slow, slow_reply)) = (run(false).await, run(true).await);
+        assert_eq!(fast_reply, slow_reply, "{scenario}");
+        assert_equivalent(&fast, &slow, scenario);
+    }
+}
+
+/// The first reply was lost, so the repeated request has no ticket.
+#[tokio::test]
+async fn repeated_request_keeps_its_place_after_its_entry_is_lost() {
+    let server = TestServer::start().await;
+    let (mut client, keys) = (Client::new(&server).await, keys(&server, "a"));
+    client.hold(&keys).await;
+    let (waiter, first_ticket) = client.enqueue(&keys).await;
+    client.enqueue(&keys).await;
+    admin_call(&mut server.admin().await, &["HDEL", &keys.waiters().concat(), &format!("w:{waiter}")]).await;
+
+    let reply = client.acquire(&keys, waiter, Mode::Wait(None)).await.unwrap();
+    assert!(
+        matches!(reply.body, AcquireReply::Queued { ticket, position: 0, .. } if ticket == first_ticket),
+        "{reply:?}"
+    );
+}
+
+#[tokio::test]
 async fn release_paths_leave_equivalent_state() {
     let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;

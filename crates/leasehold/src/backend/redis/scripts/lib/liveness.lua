@@ -102,16 +102,19 @@ local function classify_owners(ctx, owners)
   return cache, clients
 end
 
--- Stores when the calling client will have rechecked: after the `remaining` ms in its reply, or after its longest
--- recheck interval, plus an eighth and 300 ms.
-local function write_liveness(ctx, request, remaining)
+-- Returns the calling client's entry. The client will have rechecked after the `remaining` ms in its reply, or after its
+-- longest recheck interval, plus an eighth and 300 ms.
+local function format_liveness(ctx, request, remaining)
   local interval = math.min(tonumber(remaining), request.check_max)
   if interval < 0 then
     interval = request.check_max
   end
   local deadline = ctx.now + interval * 1125 + 300000
-  redis.call('HSET', ctx.waiters, 'c:' .. ctx.client,
-    format_int(deadline) .. ' ' .. request.mode .. ' ' .. request.channel)
+  return format_int(deadline) .. ' ' .. request.mode .. ' ' .. request.channel
+end
+
+local function write_liveness(ctx, request, remaining)
+  redis.call('HSET', ctx.waiters, 'c:' .. ctx.client, format_liveness(ctx, request, remaining))
   extend_expiry(ctx.waiters, request.side_key_ttl)
   sweep_waiters(ctx)
 end

@@ -8,8 +8,8 @@ local function parse_acquire(args)
     owner = args[1], lease = args[2], who = args[4], claim = claim, waits = action == 'wait',
     ticket = ticket ~= '0' and ticket, check_max = check_max, max_waiters = tonumber(max_waiters), client = client,
     mode = mode, channel = channel,
-    -- A minute beyond the latest liveness deadline that this request can set.
-    side_key_ttl = math.ceil(check_max * 1.125) + 60300,
+    -- A minute beyond the latest liveness deadline that this request can set. It is formatted once for all its uses.
+    side_key_ttl = format_int(math.ceil(check_max * 1.125) + 60300),
   }
 end
 
@@ -17,6 +17,7 @@ end
 local function read_ticket(ctx, owner)
   local ticket = redis.pcall('ZSCORE', ctx.queue, owner)
   if type(ticket) == 'table' and ticket.err then
+    --@include key_error
     return nil, key_error(ctx.queue, 'sorted set', ticket)
   end
   return ticket, nil
@@ -63,6 +64,7 @@ local function queue_is_full(ctx, request, queued_ticket)
   if waiting < request.max_waiters then
     return false, nil
   end
+  --@include classify_owners
   local owners, gone = redis.call('ZRANGE', ctx.queue, 0, 511), {}
   local cache, clients = classify_owners(ctx, owners)
   for i = 1, #owners do
@@ -96,8 +98,9 @@ local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket
   end
   local ticket = request.ticket or stored.ticket
   if not ticket then
-    local last = redis.call('ZRANGE', ctx.queue, -1, -1, 'WITHSCORES')[2]
-    ticket = format_int(math.max((tonumber(last) or 0) + 1, ctx.now, min_ticket or 0))
+    local last = redis.call('ZRANGE', ctx.queue, '-1', '-1', 'WITHSCORES')[2]
+    local least = math.max((tonumber(last) or 0) + 1, min_ticket or 0)
+    ticket = least > ctx.now and format_int(least) or ctx.stamp
   end
   -- A barrier waiter may have been moved behind a departing party, and stays there. Any other waiter returns to its
   -- ticket, in case a late request queued it again with a new one.
@@ -108,8 +111,7 @@ local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket
       extend_expiry(ctx.queue, request.side_key_ttl)
     end
   end
-  local entry = request.lease .. ' ' .. request.claim .. ' ' .. ctx.kind .. ' ' .. share .. ' ' .. ctx.client
-    .. ' ' .. request.who
+  local entry = format_waiter(ctx, request, share)
   if entry ~= stored.entry then
     redis.call('HSET', ctx.waiters, 'w:' .. request.owner, entry)
   end
@@ -118,16 +120,45 @@ local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket
     extend_expiry(ctx.waiters, request.side_key_ttl)
   end
   if gone then
+    --@include remove_waiters
     remove_waiters(ctx, gone)
   end
   return ticket
+end
+
+-- The fast path of enqueue and write_liveness for an exclusive lock. Adds the caller with the current time as its ticket,
+-- and returns its rank. Returns nil and changes nothing if that would not append it. `is_first` says that neither side
+-- key exists. The first write is ZADD, which a full server rejects.
+local function append_waiter(ctx, request, remaining, is_first)
+  local last = is_first and {} or redis.pcall('ZRANGE', ctx.queue, '-1', '-1', 'WITHSCORES')
+  if last.err or (tonumber(last[2]) or 0) >= ctx.now
+    or redis.call('ZADD', ctx.queue, 'NX', ctx.stamp, request.owner) == 0 then
+    return nil
+  end
+  redis.call('HSET', ctx.waiters, 'w:' .. request.owner, format_waiter(ctx, request, '1'),
+    'c:' .. ctx.client, format_liveness(ctx, request, remaining))
+  if is_first then
+    redis.call('PEXPIRE', ctx.queue, request.side_key_ttl)
+    redis.call('PEXPIRE', ctx.waiters, request.side_key_ttl)
+    return 0
+  end
+  --@include extend_expiry sweep_waiters
+  extend_expiry(ctx.queue, request.side_key_ttl)
+  extend_expiry(ctx.waiters, request.side_key_ttl)
+  sweep_waiters(ctx)
+  return redis.call('ZRANK', ctx.queue, request.owner)
+end
+
+-- Returns the number of subscribers of the caller's channel, or -1 if it polls or the number is unknown.
+local function own_subscribers(request)
+  return request.mode == 'p' and -1 or count_subscribers(request.channel)
 end
 
 -- Returns the last three fields of a `queued` reply: rank, missing and subscribers.
 local function queue_status(ctx, request, stored)
   local rank = redis.call('ZRANK', ctx.queue, request.owner) or 0
   local missing = request.ticket and not stored.ticket
-  return rank, missing and 1 or 0, request.mode == 'p' and -1 or count_subscribers(request.channel)
+  return rank, missing and 1 or 0, own_subscribers(request)
 end
 
 -- Returns the number of waiters, or nil and an error reply. A key of another type counts as an empty queue.

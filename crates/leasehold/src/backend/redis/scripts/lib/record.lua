@@ -43,7 +43,9 @@ local function read_lock_fields(name)
       return {}
     end
     return redis.call('HMGET', name, 'owner', 'f', 'who')
-  elseif not (has_field(name, 'owner') and has_field(name, 'f')) then
+  end
+  --@include has_field
+  if not (has_field(name, 'owner') and has_field(name, 'f')) then
     return {}
   end
   local fields = redis.call('HMGET', name, 'owner', 'f', 'who')

@@ -3,6 +3,11 @@
 --   v:<owner>  a tombstone: [<reply to a change> ]<end, us>
 --   z          when the next sweep is due
 
+local function format_waiter(ctx, request, share)
+  return request.lease .. ' ' .. request.claim .. ' ' .. ctx.kind .. ' ' .. share .. ' ' .. ctx.client
+    .. ' ' .. request.who
+end
+
 -- Returns the lease, claim time, kind, share, capacity ('' for an exclusive lock) and client as strings, or nil if the
 -- entry is missing or malformed.
 local function parse_waiter(entry)
@@ -45,12 +50,16 @@ end
 
 -- Removes stale fields if the waiters hash is much larger than the queue, at most once in 10 s.
 local function sweep_waiters(ctx)
+  local size = redis.call('HLEN', ctx.waiters)
+  if size <= 64 then
+    return
+  end
   -- A release calls this too, and must succeed even if the queue key has the wrong type.
   local queued = redis.pcall('ZCARD', ctx.queue)
   if type(queued) == 'table' then
     return
   end
-  local size = redis.call('HLEN', ctx.waiters)
+  --@include has_field may_read_waiters stale_fields call_in_chunks
   local oversized = size > 2 * queued + 64
   if not oversized and (size <= 1024 or has_field(ctx.waiters, 'z')) then
     return

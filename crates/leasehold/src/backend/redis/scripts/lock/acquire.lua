@@ -6,7 +6,7 @@
 --         claim time (ms), try | wait, ticket (0: none), check_max (longest recheck interval, ms),
 --         max_waiters (0: no limit), client, c (subscribed) | p (polling), channel
 -- Replies, which may grow at the end
---   metadata, as a string                 acquired on the fast path, for the full lease
+--   metadata, as a string                 acquired on the first fast path, for the full lease
 --   held now token remaining unclaimed    unclaimed is 1 for a grant that still needs a claim
 --   queued now remaining HOLDER ticket rank missing subscribers
 --                                         missing is 1 if the owner had a ticket but was not in the queue;
@@ -25,7 +25,7 @@ local owner, lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3], ARGV[4] ~= '' an
 --@include server_time try_clock_token format_metadata write_holder
 local now, stamp = server_time()
 
--- Fast path: there is no holder and no waiter.
+-- First fast path: there is no holder and no waiter.
 local existing_keys = fence_ttl ~= '0' and redis.call('EXISTS', name, queue, waiters)
 local uncontended = existing_keys == 0
 if existing_keys == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
@@ -38,44 +38,61 @@ if uncontended and try_clock_token(fence, fence_ttl, now, stamp) then
   return metadata
 end
 
---@include parse_acquire new_context key_error short_field has_field read_lock_record read_shared_kind describe_holder
+--@include parse_acquire new_context read_lock_record describe_holder
 local request = parse_acquire(ARGV)
 local ctx = new_context(KEYS, 'x', request.client, fence_ttl, now, stamp)
 
 local fields = redis.pcall('HMGET', waiters, 'v:' .. owner, 'w:' .. owner)
 if fields.err then
+  --@include key_error
   return key_error(waiters, 'hash', fields)
 elseif fields[1] then
   return {'void', now}
 end
 
 local remaining = redis.call('PTTL', name)
-local expired_grant = remaining == -2 and short_field(waiters, 'g')
-if expired_grant then
-  --@include yield_left
+local expired_grant
+if remaining == -2 then
+  --@include short_field yield_left
+  expired_grant = short_field(waiters, 'g')
   remaining = yield_left(expired_grant, now) or remaining
 end
 local free = remaining == -2
-local record = not free and read_lock_record(name)
+local state, holder, metadata, holder_who = '', '', '', ''
 if not free then
-  if has_field(name, owner) then
-    --@include require_writable parse_token
-    require_writable(name)
-    local token_str = parse_token(record.metadata) or '0'
-    local unclaimed = short_field(waiters, 'g') == owner .. ' ' .. token_str
-    return {'held', now, token_str, remaining, unclaimed and 1 or 0}
+  local record = read_lock_record(name)
+  state, holder, metadata, holder_who = describe_holder(name, record)
+  -- The usual case, another holder, needs neither of these checks.
+  if state ~= 'ours' or holder == owner then
+    --@include has_field require_writable parse_token short_field read_shared_kind
+    if has_field(name, owner) then
+      require_writable(name)
+      local token_str = parse_token(record.metadata) or '0'
+      local unclaimed = short_field(waiters, 'g') == owner .. ' ' .. token_str
+      return {'held', now, token_str, remaining, unclaimed and 1 or 0}
+    end
+    local kind = not record.owner and read_shared_kind(name)
+    if kind then
+      return {'kind', now, kind}
+    end
   end
-  local kind = not record.owner and read_shared_kind(name)
-  if kind then
-    return {'kind', now, kind}
-  elseif not request.waits then
+  if not request.waits then
     --@include require_writable
     require_writable(name)
-    return {'busy', now, remaining, describe_holder(name, record)}
+    return {'busy', now, remaining, state, holder, metadata, holder_who}
   end
 end
 
---@include read_ticket issue_token format_int
+-- Second fast path: a new waiter queues behind one of this library's holders.
+if state == 'ours' and not (request.ticket or fields[2]) and request.max_waiters == 0 then
+  --@include append_waiter own_subscribers
+  local rank = append_waiter(ctx, request, remaining, existing_keys == 1)
+  if rank then
+    return {'queued', now, remaining, state, holder, metadata, holder_who, stamp, rank, 0, own_subscribers(request)}
+  end
+end
+
+--@include read_ticket
 local queued_ticket, queue_failure = read_ticket(ctx, owner)
 if queue_failure then
   return queue_failure
@@ -83,6 +100,7 @@ end
 
 -- Makes the caller the holder. Returns the reply, or nil and an error reply.
 local function acquire_free_lock()
+  --@include issue_token format_int
   local token, failure = issue_token(fence, fence_ttl, now)
   if not token then
     return nil, failure
@@ -111,12 +129,11 @@ else
   full, gone = queue_is_full(ctx, request, queued_ticket)
 end
 if full then
-  return {'full', now, remaining, describe_holder(name, record)}
+  return {'full', now, remaining, state, holder, metadata, holder_who}
 end
 local stored = {ticket = queued_ticket, entry = fields[2]}
 local ticket = enqueue(ctx, request, '1', stored, free, gone)
 
-local state, holder, metadata, holder_who = '', '', '', ''
 local result = {}
 if free then
   --@include expire_grant hand_over
@@ -131,12 +148,9 @@ if free then
     local reply, failure = acquire_free_lock()
     return reply or failure
   end
-else
-  state, holder, metadata, holder_who = describe_holder(name, record)
-  if state == 'hash' then
-    -- Another library has used any yield, so the next release may yield again.
-    redis.call('HDEL', waiters, 'y')
-  end
+elseif state == 'hash' then
+  -- Another library has used any yield, so the next release may yield again.
+  redis.call('HDEL', waiters, 'y')
 end
 
 local reply = result.failure
