@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::join;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::handle::Kind;
 use super::scene::Scene;
@@ -28,6 +29,24 @@ fn the_default_lease_is_renewed_when_replies_become_slower_than_the_timeout() {
         set_round_trip(&scene, SLOW);
         hold.operation.work_for(LEASE * 3).await;
         assert_eq!(hold.guard.release().await.unwrap(), Outcome::Released);
+    });
+}
+
+/// Each of these locks has its own slot, and so its own read. One read per round trip would take 10 s.
+#[test]
+fn many_holds_in_a_distant_cluster_are_tracked_soon_after_their_first_renewal() {
+    Scene::run(Layout::Cluster, async |scene| {
+        set_round_trip(&scene, 100);
+        let peer = scene.peer("a", scene.deployment.builder()).await;
+        let locks: Vec<_> = (0..300).map(|n| peer.client().lock(&n.to_string()).unwrap()).collect();
+        let guards = join_all(locks.iter().map(async |lock| lock.acquire().await.unwrap())).await;
+        sleep(ms(3_000)).await;
+
+        for lock in &locks {
+            let primary = scene.deployment.primaries()[scene.deployment.shard_of(lock.name())];
+            scene.world.network().admin(primary, &["DEL", lock.name()]);
+        }
+        assert!(timeout(ms(500), join_all(guards.iter().map(|guard| guard.lost()))).await.is_ok());
     });
 }
 

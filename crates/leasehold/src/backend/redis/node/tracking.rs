@@ -23,7 +23,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fred::bytes::Bytes;
-use fred::types::Value;
 use tokio::sync::mpsc;
 
 use super::acknowledge;
@@ -38,6 +37,9 @@ use crate::base::{Keys, Kind};
 
 /// The number of renewal batches that can wait for their read. Keys beyond that wait for their next renewal.
 pub(super) const QUEUE_CAPACITY: usize = 1024;
+
+/// The most batches whose reads share a pipeline. In a cluster, most batches have one key.
+const MAX_READS: usize = 256;
 
 /// Queues the keys of the successfully renewed holds for tracking.
 pub(super) fn track(state: &NodeState, batch: &[Renew], results: &[Result<Ownership>]) {
@@ -66,22 +68,29 @@ pub(super) fn track_foreign(state: &NodeState, keys: &Keys) {
 /// Reads the queued keys until the node is closed. It is a separate task, so that renewals do not wait for it.
 pub(super) async fn run(state: Arc<NodeState>, handler: PushHandler, mut queue: mpsc::Receiver<Vec<Bytes>>) {
     let work = async {
-        while let Some(keys) = queue.recv().await
-            && state.open_push(was_attempted).await.is_ok()
-        {
+        loop {
+            let mut batches = Vec::new();
+            if queue.recv_many(&mut batches, MAX_READS).await == 0
+                || state.open_push(was_attempted).await.is_err()
+            {
+                return;
+            }
             // Without a push connection, these keys are tracked from their next renewal on.
             let Some(target) = state.tracking.get() else { continue };
-            match read(&state, &target, keys.clone()).await {
-                // The server reports only later changes. If just some keys are gone, they were probably released.
-                Ok(0) => {
-                    let names = keys.iter().map(|key| String::from_utf8_lossy(key).into_owned());
-                    handler.notify(Push::Changed(names.collect()));
-                }
-                Ok(_) => {}
-                Err(error) => {
-                    tracing::debug!(server = state.address(), %error, "cannot enable change tracking");
-                    if !error.may_recover() && error.redirect.is_none() {
-                        state.tracking.note_refusal(&target);
+            let counts = read_all(&state, &target, &batches).await.unwrap_or_else(|error| vec![Err(error)]);
+            for (keys, count) in batches.iter().zip(counts) {
+                match count {
+                    // The server reports only later changes. If just some keys are gone, they were probably released.
+                    Ok(0) => {
+                        let names = keys.iter().map(|key| String::from_utf8_lossy(key).into_owned());
+                        handler.notify(Push::Changed(names.collect()));
+                    }
+                    Ok(_) => {}
+                    Err(error) => {
+                        tracing::debug!(server = state.address(), %error, "cannot enable change tracking");
+                        if !error.may_recover() && error.redirect.is_none() {
+                            state.tracking.note_refusal(&target);
+                        }
                     }
                 }
             }
@@ -112,17 +121,19 @@ pub(super) async fn check_shares(state: &NodeState, batch: &[Renew], timeout: Du
     reply::check_shares(value, batch.len())
 }
 
-/// Enables tracking again with every read, so that the read also works on a new connection. Returns the
-/// number of keys that exist.
+/// Has `keys` tracked, and returns how many of them exist.
 pub(super) async fn read(state: &NodeState, target: &Identity, keys: Vec<Bytes>) -> Result<u64> {
-    let commands = vec![
-        (
-            "CLIENT",
-            to_bytes(&["TRACKING", "ON", "REDIRECT", &target.client_id.to_string(), "OPTIN", "NOLOOP"]),
-        ),
-        ("CLIENT", to_bytes(&["CACHING", "YES"])),
-        ("EXISTS", keys),
-    ];
+    read_all(state, target, &[keys]).await?.pop().ok_or_else(|| BackendError::unexpected_reply("EXISTS"))?
+}
+
+/// Reads each batch with its own command, so the batches may be in different slots, and one may fail alone.
+///
+/// Enables tracking again every time, so that the reads also work on a new connection.
+async fn read_all(state: &NodeState, target: &Identity, batches: &[Vec<Bytes>]) -> Result<Vec<Result<u64>>> {
+    let enable = to_bytes(&["TRACKING", "ON", "REDIRECT", &target.client_id.to_string(), "OPTIN", "NOLOOP"]);
+    let track_next = to_bytes(&["CACHING", "YES"]);
+    let reads = batches.iter().flat_map(|keys| [("CLIENT", track_next.clone()), ("EXISTS", keys.clone())]);
+    let commands = std::iter::once(("CLIENT", enable)).chain(reads).collect();
     // `NOLOOP` applies to one connection, so this must be the one that renews.
     let replies = if let Some(ack) = state.config.ack {
         acknowledge::submit(state, ack, commands, false, state.config.command_timeout).await?.replies
@@ -131,7 +142,12 @@ pub(super) async fn read(state: &NodeState, target: &Identity, keys: Vec<Bytes>)
         let result = session.client.send_pipeline(commands, state.command_timeout()).await;
         result.map_err(|error| state.errors.command(&error))?
     };
-    let replies: Result<Vec<_>, _> = replies.into_iter().collect();
-    let count = replies.map_err(|error| state.errors.command(&error))?.last().and_then(Value::as_u64);
-    count.ok_or_else(|| BackendError::unexpected_reply("EXISTS"))
+    let mut replies = replies.into_iter().map(|reply| reply.map_err(|error| state.errors.command(&error)));
+    let mut next = || replies.next().unwrap_or_else(|| Err(BackendError::unexpected_reply("EXISTS")));
+    next()?;
+    let counts = batches.iter().map(|_| {
+        let (tracked, count) = (next(), next());
+        tracked.and(count)?.as_u64().ok_or_else(|| BackendError::unexpected_reply("EXISTS"))
+    });
+    Ok(counts.collect())
 }
