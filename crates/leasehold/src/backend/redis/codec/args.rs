@@ -37,6 +37,13 @@ impl Args {
         self
     }
 
+    /// Appends a space and `word` to the last argument.
+    pub(super) fn word(mut self, word: impl Arg) -> Self {
+        self.ends.pop();
+        self.buffer.push(' ');
+        self.arg(word)
+    }
+
     pub(super) fn args(self, args: impl IntoIterator<Item: Arg>) -> Self {
         args.into_iter().fold(self, Self::arg)
     }

@@ -31,8 +31,10 @@ pub(crate) struct Encoder {
     /// The `fence_ttl` argument of the scripts.
     fence_ttl: String,
     redisson: bool,
-    /// The server process that the push connection is, or will be, connected to.
-    push_run_id: Mutex<Option<RunId>>,
+    /// The push channel, which names the server process that the push connection is, or will be, connected to.
+    channel: Mutex<String>,
+    /// The start of every shard channel, up to the hash tag.
+    shard_channel_prefix: String,
     is_cluster: AtomicBool,
 }
 
@@ -41,23 +43,25 @@ impl Encoder {
         // Redisson would restart an expired counter at 1.
         let fence_ttl =
             if redisson && !fence_ttl.is_zero() { "-1".into() } else { millis(fence_ttl).to_string() };
+        let channel = channel::name(prefix, client, None);
         Self {
             client,
             prefix: prefix.to_owned(),
             fence_ttl,
             redisson,
-            push_run_id: Mutex::default(),
+            shard_channel_prefix: format!("{channel}:{{"),
+            channel: Mutex::new(channel),
             is_cluster: AtomicBool::new(false),
         }
     }
 
     pub(crate) fn set_push_run_id(&self, run_id: Option<RunId>) {
-        *self.push_run_id.lock() = run_id;
+        *self.channel.lock() = channel::name(&self.prefix, self.client, run_id);
     }
 
     /// Returns the current name of this client's push channel.
     pub(crate) fn channel(&self) -> String {
-        channel::name(&self.prefix, self.client, *self.push_run_id.lock())
+        self.channel.lock().clone()
     }
 
     pub(crate) fn is_cluster(&self) -> bool {
@@ -71,7 +75,7 @@ impl Encoder {
     /// Returns this client's shard channel for the locks with this hash tag. It names no server process, so a
     /// waiter's entry stays valid when the slot moves.
     pub(crate) fn shard_channel(&self, tag: &str) -> String {
-        format!("{}:{{{tag}}}", channel::name(&self.prefix, self.client, None))
+        [&self.shard_channel_prefix, tag, "}"].concat()
     }
 
     /// Returns `false` if a brace in the prefix puts the lock's shard channel into another slot.
@@ -102,22 +106,17 @@ impl Encoder {
             Mode::Try => ("try", 0),
             Mode::Wait(ticket) => ("wait", ticket.map_or(0, |ticket| ticket.0)),
         };
-        // Only the slow path reads these. They form one argument, because each argument costs the server time.
-        let slow_path = format!(
-            "{} {mode} {ticket} {} {} {} {} {}",
-            millis(request.claim_lease),
-            millis(request.max_recheck_delay),
-            request.max_waiters,
-            self.client,
-            if polls { "p" } else { "c" },
-            if self.is_cluster() && !polls {
-                self.shard_channel(request.keys.hash_tag())
-            } else {
-                self.channel()
-            },
-        );
         let args = self.all_keys(request.keys).arg(request.owner).arg(request.lease).arg(&*self.fence_ttl);
-        let args = args.arg(request.holder_info).arg(&*slow_path);
+        let args = args.arg(request.holder_info);
+        // Only the slow path reads these. They form one argument, because each argument costs the server time.
+        let args = args.arg(request.claim_lease).word(mode).word(ticket).word(request.max_recheck_delay);
+        let args =
+            args.word(u64::from(request.max_waiters)).word(self.client).word(if polls { "p" } else { "c" });
+        let args = if self.is_cluster() && !polls {
+            args.word(&*self.shard_channel(request.keys.hash_tag()))
+        } else {
+            args.word(self.channel.lock().as_str())
+        };
         match request.keys.kind() {
             Kind::Lock => args,
             kind => {
