@@ -25,7 +25,10 @@ const CLIENT: usize = 1;
 const SERVER: usize = 2;
 const LIMIT: usize = 3;
 
-const SHARD_CAUSE: &str = "In a cluster, only locks with one hash tag share a script call.";
+const FLOOR_CAUSE: &str = "The client keeps a table of holds, and gives each call a timeout.";
+const RENEWAL_CAUSE: &str =
+    "In a cluster, a renewal and its tracking are three commands, which fred writes one by one.";
+const PAIR_CAUSE: &str = "In a cluster, pairs are not batched, and fred writes each call separately.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let mut table = Table::new(
@@ -49,12 +52,18 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     results.table("capacity", table.clone());
 
     let over_floor = table.number("Pairs, 4 tasks", CLIENT) / table.number("Bare fred, 4 tasks", CLIENT);
-    results.target("Client CPU per pair, 4 tasks, vs bare fred", over_floor, "×", Target::AtMost(1.25), "");
+    results.target(
+        "Client CPU per pair, 4 tasks, vs bare fred",
+        over_floor,
+        "×",
+        Target::AtMost(1.25),
+        FLOOR_CAUSE,
+    );
     let total = |row: &str| table.number(row, CLIENT) + table.number(row, SERVER);
-    for (row, limit) in [("Renewals", 4.0), ("Pairs, 256 tasks", 2.5)] {
+    for (row, limit, cause) in [("Renewals", 4.0, RENEWAL_CAUSE), ("Pairs, 256 tasks", 2.5, PAIR_CAUSE)] {
         let ratio = total(&format!("{row}, three shards")) / total(row);
         let label = format!("{row}: CPU on three shards vs one server");
-        results.target(&label, ratio, "×", Target::AtMost(limit), SHARD_CAUSE);
+        results.target(&label, ratio, "×", Target::AtMost(limit), cause);
     }
     Ok(())
 }

@@ -28,6 +28,11 @@ pub(crate) async fn delayed(results: &mut Results) -> Result<(), Failure> {
     results.phrase("round trip", format!("{:.2} ms", link.round_trip * 1e3));
     let (libraries, table) = compare(&link.url, "0.5 ms", results).await?;
 
+    for (tasks, column) in ["64", "1,024"].into_iter().zip(column::THROUGHPUT) {
+        let label = format!("Pairs per second of {tasks} tasks vs rslock (0.5 ms)");
+        let (ratio, _) = versus(&table, column, |name| name == "rslock");
+        results.target(&label, ratio, "×", Target::AtLeast(1.0), THROUGHPUT_CAUSE);
+    }
     let is_redisson = |name: &str| name == "redisson";
     for (label, column) in [("p50", column::P50), ("p99", column::P99)] {
         let (ratio, best) = versus(&table, column, |_| true);
@@ -84,10 +89,6 @@ async fn compare(url: &str, link: &str, results: &mut Results) -> Result<(Vec<Li
     let libraries = suite::run(&peers, url, results).await;
     messages.extend(message::latencies(url, suite::HOLD).await?);
     let table = suite::table(&libraries);
-
-    let [few, many] = column::THROUGHPUT.map(|column| versus(&table, column, |name| name == "rslock").0);
-    let label = format!("Pairs per second vs rslock, the worse of 64 and 1,024 tasks ({link})");
-    results.target(&label, few.min(many), "×", Target::AtLeast(1.0), THROUGHPUT_CAUSE);
 
     // A peer counts only where it serves all contenders.
     let [rates, waits] = [column::HOT_RATE, column::HOT_WAIT].map(|columns| {
