@@ -102,8 +102,8 @@ local function classify_owners(ctx, owners)
   return cache, clients
 end
 
--- Returns the calling client's entry. The client will have rechecked after the `remaining` ms in its reply, or after its
--- longest recheck interval, plus an eighth and 300 ms.
+-- Returns the calling client's entry. The client will have rechecked after the `remaining` ms in its reply, or after
+-- its longest recheck interval, plus an eighth and 300 ms.
 local function format_liveness(ctx, request, remaining)
   local interval = math.min(tonumber(remaining), request.check_max)
   if interval < 0 then

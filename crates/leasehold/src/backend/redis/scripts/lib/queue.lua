@@ -126,9 +126,9 @@ local function enqueue(ctx, request, share, stored, will_serve, gone, min_ticket
   return ticket
 end
 
--- The fast path of enqueue and write_liveness for an exclusive lock. Adds the caller with the current time as its ticket,
--- and returns its rank. Returns nil and changes nothing if that would not append it. `is_first` says that neither side
--- key exists. The first write is ZADD, which a full server rejects.
+-- The fast path of enqueue and write_liveness for an exclusive lock. Adds the caller with the current time as its
+-- ticket, and returns its rank. Returns nil and changes nothing if that would not append it. `is_first` says that
+-- neither side key exists. The first write is ZADD, which a full server rejects.
 local function append_waiter(ctx, request, remaining, is_first)
   local last = is_first and {} or redis.pcall('ZRANGE', ctx.queue, '-1', '-1', 'WITHSCORES')
   if last.err or (tonumber(last[2]) or 0) >= ctx.now
