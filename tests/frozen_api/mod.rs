@@ -2,6 +2,13 @@
 //!
 //! Each release has a generated program that uses all its public items. Nothing calls it, so it is only type-checked.
 //! See "Versions" in `docs/contributing.md`.
+//!
+//! A program has one line for each property, so a compiler error shows what broke. It pins paths, feature names, the
+//! types of parameters, results and fields, generic bounds, `const`, trait impls, auto traits, `Send` futures, the
+//! variants of exhaustive enums, and the ability to implement a trait. Additions and deprecations pass. Items with
+//! `#[doc(hidden)]` and the supertraits that seal `Dialect` are not pinned.
+//!
+//! `cargo-semver-checks` is not used, because it does not compare types and needs its own build of the dependencies.
 
 use std::fs;
 use std::path::Path;
