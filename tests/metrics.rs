@@ -66,6 +66,13 @@ async fn each_metric_changes_and_is_documented() {
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `leasehold_")?.split('`').next());
     let listed: BTreeSet<String> = rows.map(|name| format!("leasehold_{name}")).collect();
     assert_eq!(totals.names(), listed.iter().map(String::as_str).collect());
+
+    // The command's tests check the metrics of jobs.
+    let words =
+        include_str!("../docs/prometheus/alerts.yml").split(|c: char| !c.is_ascii_lowercase() && c != '_');
+    for name in words.filter(|word| word.starts_with("leasehold_") && !word.starts_with("leasehold_job")) {
+        assert!(listed.contains(name), "the alerts use the unknown metric {name}");
+    }
 }
 
 async fn trigger_every_metric(totals: &mut Totals) {

@@ -109,6 +109,12 @@ async fn promtool_accepts_the_metrics() {
         assert!(metrics.contains(&format!("leasehold_job{line}")), "{metrics}");
     }
 
+    let alerts = include_str!("../../../../docs/prometheus/alerts.yml");
+    let words = alerts.split(|c: char| !c.is_ascii_lowercase() && c != '_');
+    for name in words.filter(|word| word.starts_with("leasehold_job")) {
+        assert!(metrics.contains(&format!("# TYPE {name} ")), "the alerts use the unknown metric {name}");
+    }
+
     let mut promtool = tokio::process::Command::new("promtool");
     let promtool = promtool.args(["check", "metrics"]).stdin(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let Ok(mut promtool) = promtool else {

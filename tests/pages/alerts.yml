@@ -1,0 +1,94 @@
+# Tests of docs/prometheus/alerts.yml, for `promtool test rules`.
+rule_files: [../../docs/prometheus/alerts.yml]
+evaluation_interval: 15s
+
+tests:
+  - name: a job alerts while it is failed, overdue or unknown
+    interval: 1m
+    input_series:
+      - { series: 'leasehold_job_failed{name="report"}', values: 0 1 0 }
+      - { series: 'leasehold_job_overdue{name="backup"}', values: 0 1 0 }
+      - { series: 'leasehold_job_recorded{name="typo"}', values: 1 0 1 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: LeaseholdJobFailed }
+      - { eval_time: 0m, alertname: LeaseholdJobOverdue }
+      - { eval_time: 0m, alertname: LeaseholdJobUnknown }
+      - eval_time: 1m
+        alertname: LeaseholdJobFailed
+        exp_alerts:
+          - exp_labels: { name: report, severity: critical }
+            exp_annotations: { summary: 'The job report has failed. `leasehold show` prints the cause.' }
+      - eval_time: 1m
+        alertname: LeaseholdJobOverdue
+        exp_alerts:
+          - exp_labels: { name: backup, severity: critical }
+            exp_annotations: { summary: 'The job backup has not started in time. Check its lock, and what starts it.' }
+      - eval_time: 1m
+        alertname: LeaseholdJobUnknown
+        exp_alerts:
+          - exp_labels: { name: typo, severity: warning }
+            exp_annotations: { summary: 'The server has no record of the job typo. Check its name and prefix.' }
+      - { eval_time: 2m, alertname: LeaseholdJobFailed }
+      - { eval_time: 2m, alertname: LeaseholdJobOverdue }
+      - { eval_time: 2m, alertname: LeaseholdJobUnknown }
+
+  - name: incomplete or missing metrics alert after ten minutes
+    interval: 1m
+    input_series:
+      - { series: leasehold_jobs_complete, values: 1x14 0x14 1x4 stale }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: LeaseholdJobsUnreadable }
+      - { eval_time: 24m, alertname: LeaseholdJobsUnreadable }
+      - eval_time: 26m
+        alertname: LeaseholdJobsUnreadable
+        exp_alerts: &unreadable
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: 'The state of some jobs is unknown. Run `leasehold jobs` to see why.' }
+      - { eval_time: 31m, alertname: LeaseholdJobsUnreadable }
+      - { eval_time: 46m, alertname: LeaseholdJobsUnreadable, exp_alerts: *unreadable }
+
+  - name: a file that is no longer written alerts
+    interval: 1m
+    input_series:
+      - { series: 'node_textfile_mtime_seconds{file="/var/lib/node/jobs.prom"}', values: 0+60x10 600x20 }
+      - { series: 'node_textfile_mtime_seconds{file="/var/lib/node/apt.prom"}', values: 0x30 }
+    alert_rule_test:
+      - { eval_time: 24m, alertname: LeaseholdJobMetricsStale }
+      - eval_time: 26m
+        alertname: LeaseholdJobMetricsStale
+        exp_alerts:
+          - exp_labels: { file: /var/lib/node/jobs.prom, severity: warning }
+            exp_annotations: { summary: '/var/lib/node/jobs.prom has not been written for 15 minutes.' }
+
+  - name: the first loss and each later loss alert, but not an orderly end
+    interval: 1m
+    input_series:
+      - { series: 'leasehold_losses_total{instance="a",reason="expired"}', values: _x15 1x19 2x20 }
+      - { series: 'leasehold_losses_total{instance="a",reason="closed"}', values: _x15 1+1x40 }
+      - { series: 'leasehold_losses_total{instance="a",reason="stepped_down"}', values: _x15 1+1x40 }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: LeaseholdHoldLost }
+      - eval_time: 16m
+        alertname: LeaseholdHoldLost
+        exp_alerts: &lost
+          - exp_labels: { instance: a, reason: expired, severity: critical }
+            exp_annotations: { summary: 'a has lost a hold (expired). Its log names the lock.' }
+      - { eval_time: 30m, alertname: LeaseholdHoldLost }
+      - { eval_time: 36m, alertname: LeaseholdHoldLost, exp_alerts: *lost }
+      - { eval_time: 50m, alertname: LeaseholdHoldLost }
+
+  - name: holds that stay at risk or are often at risk alert, but not one failed renewal
+    interval: 15s
+    input_series:
+      - { series: 'leasehold_holds_at_risk{instance="once"}', values: _x15 50 0x10 }
+      - { series: 'leasehold_holds_at_risk{instance="lasting"}', values: 0x12 1x12 }
+      - { series: 'leasehold_holds_at_risk{instance="often"}', values: 0x9 1 0 0 1 0 0 1 0 0 }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: LeaseholdHoldsAtRisk }
+      - eval_time: 4m
+        alertname: LeaseholdHoldsAtRisk
+        exp_alerts:
+          - exp_labels: { instance: lasting, severity: warning }
+            exp_annotations: { summary: 'lasting cannot renew its holds. Check its connection to the server.' }
+          - exp_labels: { instance: often, severity: warning }
+            exp_annotations: { summary: 'often cannot renew its holds. Check its connection to the server.' }
