@@ -17,6 +17,8 @@ mod hold;
 mod inspect;
 mod log;
 mod redact;
+#[cfg(target_env = "gnu")]
+mod resolver;
 mod run;
 mod runtime;
 mod settings;
@@ -34,6 +36,8 @@ use crate::settings::Settings;
 use crate::signals::BlockedSignals;
 
 fn main() -> ExitCode {
+    #[cfg(target_env = "gnu")]
+    resolver::use_built_in_sources();
     let (cli, matches) = match args::parse() {
         Ok(parsed) => parsed,
         Err(error) => {
