@@ -1,0 +1,118 @@
+"""Runs the shell commands in the manual and the READMEs, as they are written there.
+
+Usage: commands.py LEASEHOLD, where LEASEHOLD is the path of the command. It needs redis-server and script.
+
+Each `sh` or `console` block runs in an empty directory with its own server, and each job is a stub that must be
+started. An example's `cargo run` command runs in the repository, also if it is part of a sentence.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGES = ["README.md", "docs/*.md", "crates/*/README.md"]
+
+# The commands that do not run here. Any other command in a block does.
+SKIPPED = [
+    r"(\w+=\w+ )*cargo test ",  # .ci/run runs all tests.
+    r"cargo run (--release )?-p benches ",  # These need an idle machine. CI_FULL=1 runs a short report.
+    r"hyperfine ",
+    r"cargo install ",  # .ci/consumers
+    r"crates/leasehold-cli/dist/build|docker build ",  # .ci/run and .ci/image
+    r"sudo ",  # These would change the machine.
+    r"export REDIS_URL=",  # The test has its own server.
+]
+
+EXAMPLE = r"cargo run [^`\n]*--example [a-z_]+"
+JOB = r"(?<![\w.])\./[\w.-]+"
+
+# Gives each subcommand the situation that the page describes, and ends those that run until they are interrupted.
+PRELUDE = r"""
+set -e -o pipefail
+hold() {
+    "$LEASEHOLD" run "$1" -c 'echo $LOCK_FENCE >token; exec sleep 600' 2>/dev/null &
+    until [ -s token ]; do sleep 0.05; done
+}
+leasehold() {
+    case $1 in
+    show | stop | force-release)
+        hold "$2"
+        "$LEASEHOLD" "${@/#TOKEN/$(<token)}"
+        kill $! 2>/dev/null || true
+        wait
+        rm token
+        ;;
+    jobs)
+        for name in backup nightly-report; do "$LEASEHOLD" -q run $name --cron @yearly true; done
+        "$LEASEHOLD" "$@"
+        ;;
+    cron | watch) timeout 2 "$LEASEHOLD" "$@" || [ $? = 124 ] ;;
+    top) { sleep 1 && echo q; } | script --quiet --return --command "$LEASEHOLD $*" /dev/null >/dev/null ;;
+    *) "$LEASEHOLD" "$@" ;;
+    esac
+}
+"""
+
+
+def blocks(text: str) -> Iterator[list[str]]:
+    """Yields the commands of each shell block, except for those that are skipped or are examples."""
+    for language, body in re.findall(r"^```(sh|console)\n(.*?)^```", text, re.DOTALL | re.MULTILINE):
+        lines = body.splitlines()
+        if language == "console":
+            lines = [line[2:] for line in lines if line.startswith("$ ")]
+        if lines := [line for line in lines if not re.match("|".join([*SKIPPED, EXAMPLE]), line)]:
+            yield lines
+
+
+def run(script: str, directory: Path, environment: dict[str, str]) -> None:
+    command = ["timeout", "1200", "bash", "-c", script]
+    subprocess.run(command, cwd=directory, env=os.environ | environment, stdin=subprocess.DEVNULL, check=True)
+
+
+def run_block(lines: list[str], leasehold: str, directory: Path) -> None:
+    script = "\n".join(lines).replace("/opt/", "./")
+    for job in re.findall(JOB, script):
+        (directory / job).write_text('#!/bin/sh\ntouch "$0.ran"\n')
+        (directory / job).chmod(0o755)
+    socket = directory / "redis.sock"
+    options = ["--port", "0", "--unixsocket", str(socket), "--save", ""]
+    with subprocess.Popen(["redis-server", *options], cwd=directory, stdout=subprocess.DEVNULL) as server:
+        try:
+            while not socket.exists() and server.poll() is None:
+                time.sleep(0.01)
+            run(PRELUDE + script, directory, {"LEASEHOLD": leasehold, "LEASEHOLD_URL": f"redis+unix://{socket}"})
+        finally:
+            server.terminate()
+    # The job of `cron` is not due during the test.
+    for job in re.findall(JOB, re.sub(r"leasehold cron .*", "", script)):
+        if not (directory / f"{job}.ran").exists():
+            sys.exit(f"the job {job} did not run")
+
+
+def main() -> None:
+    leasehold = str(Path(sys.argv[1]).resolve(strict=True))
+    pages = {page: page.read_text() for pattern in PAGES for page in sorted(ROOT.glob(pattern))}
+    all_blocks = [(page, lines) for page, text in pages.items() for lines in blocks(text)]
+    examples = sorted({command for text in pages.values() for command in re.findall(EXAMPLE, text)})
+    if not all_blocks or not examples:
+        sys.exit("found no commands in the pages")
+    for page, lines in all_blocks:
+        print(f"# {page.relative_to(ROOT)}", *lines, sep="\n$ ", flush=True)
+        with tempfile.TemporaryDirectory() as directory:
+            run_block(lines, leasehold, Path(directory))
+    for command in examples:
+        print("$", command, flush=True)
+        run(command, ROOT, {"CARGO_TERM_QUIET": "true"})
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except subprocess.CalledProcessError as error:
+        sys.exit(f"the last command or block failed with exit code {error.returncode}")
