@@ -19,7 +19,10 @@ async fn waiters_of_mixed_sizes_are_served_in_order() {
     let waiter_count = if std::env::var("CI_FULL").is_ok_and(|text| text == "1") { 10_000 } else { 1000 };
     let server = TestServer::start().await;
     let keys = keys(&server, "crowd").of_kind(Kind::Semaphore);
-    let mut clients = [Client::new(&server).await, Client::new(&server).await, Client::new(&server).await];
+    // These waiters never recheck, so the push connection would close as idle if the test took over a minute.
+    let config = NodeConfig { push_idle_timeout: LONG, ..NodeConfig::default() };
+    let connect = async || Client::connect(server.url(), server.prefix(), config.clone()).await.unwrap();
+    let mut clients = [connect().await, connect().await, connect().await];
     for client in &clients {
         client.ensure_subscribed().await;
     }
