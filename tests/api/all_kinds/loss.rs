@@ -12,7 +12,7 @@ use leasehold_tests::kinds::{Hold, KINDS};
 use leasehold_tests::topology::is_cluster;
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
-use crate::support::{DropFlag, TIMEOUT};
+use crate::support::{DropFlag, TIMEOUT, within};
 
 /// Asserts that every accessor reports the loss, and that the state changes only once.
 async fn assert_lost(hold: Hold, reason: LostReason) {
@@ -159,11 +159,9 @@ async fn holds_acquired_after_a_restart_are_renewed() {
         holds.push(handle.acquire_free().await);
     }
     server.restart().await;
-    eventually("the server is reachable", TIMEOUT, async || {
-        client.lock("x").unwrap().inspect().await.is_ok()
-    })
-    .await;
     for hold in holds {
+        // A release that has to be repeated, because its node is still starting, cannot prove a loss.
+        assert_eq!(within("the loss is reported", TIMEOUT, hold.lost()).await, LostReason::Gone);
         assert_eq!(hold.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
     }
     let mut holds = Vec::new();

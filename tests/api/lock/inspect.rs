@@ -127,11 +127,14 @@ async fn removed_expiry_is_reported_and_restored() {
     let (one, two) = (client(&server).await, client(&server).await);
     let key = key(&server, "a");
     let guard = acquire_free(&one.lock("a").unwrap().renewed(Duration::from_secs(6)).unwrap()).await;
-    assert_eq!(admin.call(&["PERSIST", &key]).await.int(), 1);
     let lock = two.lock("a").unwrap();
-    assert_eq!(current_hold(&lock).await.remaining(), Remaining::NoExpiry);
-    assert_eq!(assert_busy(&lock).await.remaining(), Remaining::NoExpiry);
-    assert_eq!(pttl(&mut admin, &key).await, -1, "inspecting does not change the key");
+    // A renewal can come between these steps.
+    eventually("the missing expiry is reported, and not changed by that", TIMEOUT, async || {
+        admin.call(&["PERSIST", &key]).await;
+        let reported = [current_hold(&lock).await.remaining(), assert_busy(&lock).await.remaining()];
+        reported == [Remaining::NoExpiry; 2] && pttl(&mut admin, &key).await == -1
+    })
+    .await;
     eventually("a renewal restores the expiry", TIMEOUT, async || pttl(&mut admin, &key).await > 0).await;
     assert!(guard.is_held());
 }

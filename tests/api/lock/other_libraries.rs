@@ -201,7 +201,7 @@ async fn redisson_option_uses_a_counter_that_never_expires() {
         assert_eq!(admin.call(&["INCR", &counter]).await.int(), ours + 1);
         assert_eq!(pttl(&mut admin, &counter).await, -1);
     }
-    let quorum = QuorumClient::builder([1, 2, 3].map(|_| server.url())).redisson().connect().await;
+    let quorum = QuorumClient::builder([1, 2, 3].map(|_| server.address())).redisson().connect().await;
     let error = quorum.unwrap_err();
     assert!(error.kind() == ErrorKind::Invalid && error.to_string().contains("Redisson"), "{error}");
 }

@@ -34,7 +34,9 @@ async fn assert_served_in_order(rule: &str, configure: fn(ClientBuilder) -> Clie
     }
     inspector.wait_until_clean(TIMEOUT).await;
     assert!(inspector.channels().await.is_empty(), "no client subscribed");
-    let lines = log.containing("");
+    let mut lines = log.containing("");
+    // The test Sentinels never detect a failure, which causes this unrelated warning.
+    lines.retain(|line| !line.contains("a failover takes too long"));
     assert!(lines.iter().all(|line| line.contains("at intervals")), "{lines:?}");
     assert_eq!(lines.len(), warnings, "one warning per waiting client: {lines:?}");
 }

@@ -221,8 +221,9 @@ async fn ten_thousand_waits_share_one_push_connection() {
     let mut inspector = Inspector::on(&server).await;
     // This many concurrent commands are slow on a busy machine.
     let builder = || client_builder(&server).command_timeout(TIMEOUT);
-    // The holder opens no push connection, so only the waiter's is counted.
-    let one = builder().without_push().connect().await.unwrap();
+    // The holder opens no push connection, so only the waiter's is counted. Its lease needs no renewals, which in a
+    // cluster would take most of the processor.
+    let one = builder().without_push().lease(Duration::from_secs(3600)).connect().await.unwrap();
     let two = builder().label("waits").connect().await.unwrap();
     let names = || (0..LOCKS).map(|n| format!("a{n}"));
     let mut held = Vec::new();
@@ -246,7 +247,7 @@ async fn ten_thousand_waits_share_one_push_connection() {
             guard.release().await.unwrap()
         });
     }
-    eventually("all waiters are queued", TIMEOUT * 2, async || {
+    eventually("all waiters are queued", TIMEOUT * 9, async || {
         let mut queued = 0;
         for name in names().step_by(97) {
             queued += inspector.queued(&name).await;
@@ -259,7 +260,7 @@ async fn ten_thousand_waits_share_one_push_connection() {
 
     // Dropping the guards releases all locks at once in the background.
     drop(held);
-    let served = within("all waiters are served", TIMEOUT * 2, waiters.join_all()).await;
+    let served = within("all waiters are served", TIMEOUT * 9, waiters.join_all()).await;
     println!("served: {:?}", start.elapsed());
     assert_eq!(served.len(), LOCKS);
     let released = served.iter().filter(|outcome| **outcome == Outcome::Released).count();
