@@ -6,7 +6,7 @@ use leasehold_tests::{acquire_free, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::current_hold;
-use crate::support::until_queued;
+use crate::support::{TIMEOUT, until_queued};
 
 async fn assert_anonymous(admin: &mut Admin, lock: &Lock, guard: &Guard) {
     assert_eq!(admin.call(&["HEXISTS", lock.name(), "who"]).await.int(), 0);
@@ -53,7 +53,8 @@ async fn anonymous_and_labelled_acquires_share_a_batch() {
     own_process!();
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let client = client_builder(&server).label("web-3").connect().await.unwrap();
+    // Behind a proxy the calls are not batched, and take longer than the default timeout on a busy machine.
+    let client = client_builder(&server).label("web-3").command_timeout(TIMEOUT).connect().await.unwrap();
     let mut tasks = JoinSet::new();
     // Enough locks to fill batches of the maximum size.
     for n in 0..1_100 {
