@@ -40,10 +40,10 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
             ("Extrapolated limit per server", "/s", Higher),
         ],
     );
-    let (server, rounds) = ([start_server(results).await], results.rounds(ROUNDS));
-    add_loads(&mut table, &server, "", rounds).await?;
+    let server = [start_server(results).await];
+    add_loads(&mut table, &server, "", results).await?;
     let cluster = Cluster::start(3, 0).await.ok_or(NO_BINARY)?;
-    add_loads(&mut table, cluster.nodes(), ", three shards", rounds).await?;
+    add_loads(&mut table, cluster.nodes(), ", three shards", results).await?;
 
     // A lock with the default lease is renewed every 10 s.
     for (phrase, row) in [("held per server", "Renewals"), ("held per shard", "Renewals, three shards")] {
@@ -72,7 +72,7 @@ async fn add_loads(
     table: &mut Table,
     servers: &[Server],
     suffix: &str,
-    rounds: usize,
+    results: &Results,
 ) -> Result<(), Failure> {
     let builder = || Client::builder(&servers[0].url()).prefix(servers[0].prefix());
     let clients = [builder().connect().await?, builder().connect().await?, builder().connect().await?];
@@ -96,7 +96,7 @@ async fn add_loads(
         ("Hand-overs, 64 locks with 3 contenders", library(&locks(&clients, "contended", 64)?)),
     ];
     let mut samples = vec![Vec::new(); loads.len()];
-    for _ in 0..rounds {
+    for _ in 0..results.rounds(ROUNDS) {
         for ((_, pairs), samples) in loads.iter().zip(&mut samples) {
             samples.push(cost(servers, take_turns(pairs.clone())).await?);
         }
@@ -107,8 +107,10 @@ async fn add_loads(
     }
 
     let client = builder().lease(LEASE).connect().await?;
+    // A quick run may use an unoptimized build, which cannot renew that many locks in a cluster.
+    let renewed_locks = if results.quick { 500 } else { RENEWED_LOCKS };
     let mut guards = Vec::new();
-    for from in (0..RENEWED_LOCKS).step_by(500) {
+    for from in (0..renewed_locks).step_by(500) {
         guards.extend(acquire_range(&client, "renewed", from..from + 500).await?);
     }
     sleep(LEASE / 2).await;
@@ -116,7 +118,7 @@ async fn add_loads(
         sleep(LEASE).await;
         // Any window of one lease has three renewals of each lock.
         if guards.iter().all(|guard| guard.is_held()) {
-            Ok(3 * RENEWED_LOCKS)
+            Ok(3 * renewed_locks)
         } else {
             Err("a lock was lost".into())
         }
