@@ -47,7 +47,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has lost a hold ({{ $labels.reason }}). Its log names the lock.'
 
-      # Holds were at risk for 45 s of the last two minutes, which rules out a single failed renewal.
+      # Holds were at risk for 45 s of the last two minutes. If you scrape every minute, one sample is enough.
       - alert: LeaseholdHoldsAtRisk
         expr: count_over_time((leasehold_holds_at_risk > 0)[2m:15s]) >= 3
         labels: { severity: warning }

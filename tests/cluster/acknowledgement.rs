@@ -49,7 +49,7 @@ async fn every_kind_of_hold_is_on_the_replicas_when_it_is_returned() {
         let used = replica.admin().await.call(&["HGET", reader.lock(), "used"]).await.text();
         assert_eq!(used, format!("u{}", 1_u64 << 32), "the replica must have the writer");
     }
-    // Its record would be tracked too.
+    // Otherwise the server would also track the reader's key, and the count below would be 2.
     assert_eq!(reader.release().await.unwrap(), Outcome::Released);
     let latch = client.latch("open").unwrap();
     finish("a wait that stores nothing", latch.wait()).await.unwrap();

@@ -129,7 +129,7 @@ async fn removed_expiry_is_reported_and_restored() {
     let guard = acquire_free(&one.lock("a").unwrap().renewed(Duration::from_secs(6)).unwrap()).await;
     let lock = two.lock("a").unwrap();
     // A renewal can come between these steps.
-    eventually("the missing expiry is reported, and not changed by that", TIMEOUT, async || {
+    eventually("the missing expiry is reported and left as it is", TIMEOUT, async || {
         admin.call(&["PERSIST", &key]).await;
         let reported = [current_hold(&lock).await.remaining(), assert_busy(&lock).await.remaining()];
         reported == [Remaining::NoExpiry; 2] && pttl(&mut admin, &key).await == -1

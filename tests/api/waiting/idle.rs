@@ -86,7 +86,8 @@ async fn idle_waiters_send_only_rechecks() {
     let unexpected: Vec<_> = calls.iter().filter(|(command, _)| !known.contains(command)).collect();
     assert!(unexpected.is_empty(), "{unexpected:?}");
     // Each client pings every 5 s, on its push connection to each node.
-    let max_pings = if is_cluster() { 30 } else { 10 } * (start.elapsed().as_secs() / 5 + 2);
+    let nodes = if is_cluster() { 3 } else { 1 };
+    let max_pings = 10 * nodes * (start.elapsed().as_secs() / 5 + 2);
     assert!(calls.of("ping") <= max_pings, "{} pings", calls.of("ping"));
     waiters.shutdown().await;
     inspector.wait_for_queue_len("a", 0).await;

@@ -2,7 +2,7 @@
 //!
 //! A slow server and a dead connection look the same, so a stalled connection is not closed. The supervisor pings it
 //! and opens a replacement at the same time, and keeps whichever responds first. A replaced connection stays open for
-//! outstanding replies. After a stall that ended by itself, the next one must last longer.
+//! outstanding replies. If the old connection recovers, the supervisor waits longer before it next opens a replacement.
 //!
 //! New connections are often what makes a server slow. Every reason to open one therefore has its own backoff:
 //!
