@@ -6,7 +6,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
 use leasehold_tests::topology::{skip_on, until_quiet};
-use leasehold_tests::{client, ms, redis_only};
+use leasehold_tests::{client, ms, own_process, redis_only};
 
 use crate::support::{TIMEOUT, idle_client, key, side_key, within};
 
@@ -151,6 +151,7 @@ async fn size_must_be_from_1_to_4096() {
 #[tokio::test]
 async fn commands_do_not_grow_with_the_size() {
     redis_only!("it counts commands");
+    own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
     let gpus = permits(&idle_client(&server).await, 4_096).fixed(ms(600_000)).unwrap();

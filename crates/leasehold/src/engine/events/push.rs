@@ -122,10 +122,8 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
 
 /// Has the tracked shared holds of a name checked, because this client's own write has ended the tracking of its key.
 fn check_shares(context: &Context, keys: &Keys) {
-    let mut table = context.table();
-    let owners: Vec<u64> = table.tracked.owners_of(keys.name()).collect();
-    if !owners.is_empty() && context.backend.status(keys).tracks_changes {
-        table.changed_shares.extend(owners);
+    if context.backend.status(keys).tracks_changes && context.table().tracked.mark_shares_changed(keys.name())
+    {
         context.wake_share_check.notify_one();
     }
 }
@@ -136,12 +134,12 @@ fn invalidate(context: &Context, locks: &[String]) {
     debug!(locks = locks.join(", "), "the key of a held or awaited lock changed");
     let now = context.now();
     let mut table = context.table();
-    let owners: Vec<u64> = locks.iter().flat_map(|lock| table.tracked.owners_of(lock)).collect();
-    for owner in owners {
-        if table.hold(owner).is_some_and(|hold| hold.record.keys.kind() == Kind::Lock) {
+    for lock in locks {
+        let owners: Vec<u64> = table.tracked.exclusive_owners_of(lock).collect();
+        for owner in owners {
             table.update_hold(owner, |hold| hold.schedule.invalidate(now));
-        } else {
-            table.changed_shares.insert(owner);
+        }
+        if table.tracked.mark_shares_changed(lock) {
             context.wake_share_check.notify_one();
         }
     }

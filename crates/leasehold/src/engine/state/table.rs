@@ -1,6 +1,6 @@
 //! The table of a client's owners, and the indexes that are kept in step with it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
@@ -56,8 +56,6 @@ pub(crate) struct Table {
     pub(crate) waiters: Waiters,
     renewals: RenewalQueue,
     pub(crate) tracked: Tracked,
-    /// The tracked shared holds whose record may have changed since their last check.
-    pub(crate) changed_shares: BTreeSet<u64>,
     pub(crate) holders: Holders,
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
@@ -103,7 +101,7 @@ impl Table {
             OwnerState::Held(hold) => {
                 self.renewals.remove(hold.wake_at(), owner);
                 if hold.tracked {
-                    self.tracked.remove(hold.record.keys.name(), owner);
+                    self.tracked.remove(&hold.record.keys, owner);
                 }
                 self.holders.remove(hold.record.holder);
                 metrics::hold_ended(&hold.record.class, &self.clock, hold.record.acquired_at);
@@ -234,9 +232,9 @@ impl Table {
         Some(result)
     }
 
-    /// Removes and returns the live holds among [`changed_shares`](Self::changed_shares).
+    /// Returns the shared holds that were [marked](Tracked::mark_shares_changed) since the last call.
     pub(crate) fn take_changed_shares(&mut self) -> Vec<Renew> {
-        let owners = std::mem::take(&mut self.changed_shares);
+        let owners = self.tracked.take_changed_shares();
         let request = |Hold { record, schedule, .. }: &Hold| Renew {
             keys: record.keys.clone(),
             owner: record.owner,
@@ -326,7 +324,7 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
         Step::Renew | Step::Wait(_) => {
             let (keys, owner, lease) = (&record.keys, record.owner, schedule.begin_request(now));
             if !hold.tracked {
-                hold.tracked = tracked.insert(keys.name(), owner.count);
+                hold.tracked = tracked.insert(keys, owner.count);
             }
             match &hold.unclaimed {
                 Some(spec) => due.claims.push((record.clone(), spec.clone())),

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
+use crate::base::{Keys, Kind};
+
 /// Tracking starts with a hold's first renewal, which is therefore brought forward to this age. Most holds end
 /// before a third of their lease. A shorter delay would add a request to the many short holds.
 pub(crate) const TRACKING_DELAY: Duration = Duration::from_secs(1);
@@ -12,11 +14,21 @@ pub(crate) const TRACKING_DELAY: Duration = Duration::from_secs(1);
 /// by default, and tracking makes a renewal over 50% more expensive for the client.
 pub(super) const MAX_TRACKED: usize = 10_000;
 
-/// The owners of tracked holds, indexed by a hash of the lock's name. A collision only causes an extra renewal.
+/// The owners of tracked holds.
 #[derive(Default)]
 pub(crate) struct Tracked {
-    owners: BTreeSet<(u64, u64)>,
+    owners: BTreeSet<(Group, u64)>,
+    /// The groups of shared holds whose record may have changed since their last check. A client can have thousands of
+    /// holds of one record, and each of its acquisitions and releases changes it.
+    changed: BTreeSet<Group>,
     hasher: BuildHasherDefault<DefaultHasher>,
+}
+
+/// The exclusive or the shared holds of a name. A collision of the hash only causes an extra renewal or check.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Group {
+    name_hash: u64,
+    is_shared: bool,
 }
 
 impl Tracked {
@@ -25,20 +37,42 @@ impl Tracked {
     }
 
     /// Returns `false` if the limit is reached. A loss of this hold is then detected by its next renewal.
-    pub(super) fn insert(&mut self, name: &str, owner: u64) -> bool {
-        self.has_room() && self.owners.insert((self.hasher.hash_one(name), owner))
+    pub(super) fn insert(&mut self, keys: &Keys, owner: u64) -> bool {
+        self.has_room() && self.owners.insert((self.group_of(keys), owner))
     }
 
-    pub(super) fn remove(&mut self, name: &str, owner: u64) {
-        self.owners.remove(&(self.hasher.hash_one(name), owner));
+    pub(super) fn remove(&mut self, keys: &Keys, owner: u64) {
+        self.owners.remove(&(self.group_of(keys), owner));
     }
 
     pub(crate) fn owners(&self) -> impl Iterator<Item = u64> {
         self.owners.iter().map(|(_, owner)| *owner)
     }
 
-    pub(crate) fn owners_of(&self, name: &str) -> impl Iterator<Item = u64> {
-        let hash = self.hasher.hash_one(name);
-        self.owners.range((hash, 0)..=(hash, u64::MAX)).map(|(_, owner)| *owner)
+    pub(crate) fn exclusive_owners_of(&self, name: &str) -> impl Iterator<Item = u64> {
+        self.members(Group { name_hash: self.hasher.hash_one(name), is_shared: false })
+    }
+
+    /// Records that the shared holds of this name need a check. Returns `false` if none is tracked.
+    pub(crate) fn mark_shares_changed(&mut self, name: &str) -> bool {
+        let group = Group { name_hash: self.hasher.hash_one(name), is_shared: true };
+        let has_holds = self.members(group).next().is_some();
+        if has_holds {
+            self.changed.insert(group);
+        }
+        has_holds
+    }
+
+    /// Returns the owners of the shared holds that need a check, and clears their marks.
+    pub(super) fn take_changed_shares(&mut self) -> Vec<u64> {
+        std::mem::take(&mut self.changed).into_iter().flat_map(|group| self.members(group)).collect()
+    }
+
+    fn group_of(&self, keys: &Keys) -> Group {
+        Group { name_hash: self.hasher.hash_one(keys.name()), is_shared: keys.kind() != Kind::Lock }
+    }
+
+    fn members(&self, group: Group) -> impl Iterator<Item = u64> {
+        self.owners.range((group, 0)..=(group, u64::MAX)).map(|(_, owner)| *owner)
     }
 }

@@ -43,7 +43,9 @@ async fn check(context: &Context, batch: &[Renew]) {
         }
         Err(error) => {
             if error.is_temporary() {
-                table.changed_shares.extend(batch.iter().map(|request| request.owner.count));
+                for request in batch {
+                    table.tracked.mark_shares_changed(request.keys.name());
+                }
             }
             drop(table);
             debug!(fault = %error, holds = batch.len(), "cannot check the shared holds");

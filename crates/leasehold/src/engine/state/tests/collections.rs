@@ -32,13 +32,28 @@ fn lateness_is_forgotten_after_a_minute() {
 
 #[test]
 fn tracking_is_limited() {
+    let (mut tracked, a, b) = (Tracked::default(), keys("a"), keys("b"));
+    assert!((0..MAX_TRACKED as u64).all(|owner| tracked.insert(&a, owner)));
+    assert!(!tracked.insert(&b, 0));
+    assert_eq!((tracked.exclusive_owners_of("b").count(), tracked.owners().count()), (0, MAX_TRACKED));
+    tracked.remove(&a, 7);
+    assert!(tracked.insert(&b, 0), "there is room again");
+    assert!(tracked.exclusive_owners_of("b").eq([0]));
+}
+
+#[test]
+fn changes_of_a_name_cause_one_check_of_each_of_its_shared_holds() {
     let mut tracked = Tracked::default();
-    assert!((0..MAX_TRACKED as u64).all(|owner| tracked.insert("a", owner)));
-    assert!(!tracked.insert("b", 0));
-    assert_eq!((tracked.owners_of("b").count(), tracked.owners().count()), (0, MAX_TRACKED));
-    tracked.remove("a", 7);
-    assert!(tracked.insert("b", 0), "there is room again");
-    assert!(tracked.owners_of("b").eq([0]));
+    let permit = |name| keys(name).of_kind(Kind::Semaphore);
+    for (owner, keys) in (0..).zip([permit("a"), permit("a"), permit("a"), permit("b"), keys("a"), keys("c")])
+    {
+        tracked.insert(&keys, owner);
+    }
+    assert_eq!(["a", "a", "c"].map(|name| tracked.mark_shares_changed(name)), [true, true, false]);
+    tracked.remove(&permit("a"), 1);
+    assert_eq!(tracked.take_changed_shares(), [0, 2]);
+    assert_eq!(tracked.take_changed_shares(), [0; 0]);
+    assert!(tracked.exclusive_owners_of("a").eq([4]));
 }
 
 #[test]

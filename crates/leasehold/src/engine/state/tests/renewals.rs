@@ -117,11 +117,12 @@ fn restart_keeps_hand_offs_scheduled() {
 #[test]
 fn hold_is_tracked_once_there_is_room() {
     let mut table = Table::default();
-    assert!((0..MAX_TRACKED as u64).all(|owner| table.tracked.insert("other", owner)));
+    let other = keys("other");
+    assert!((0..MAX_TRACKED as u64).all(|owner| table.tracked.insert(&other, owner)));
     insert(&mut table, 1);
     assert!(!due_at(&mut table, 1_000).renewals[0].track, "the limit is reached");
     table.update_hold(1, |hold| hold.schedule.succeeded(at(1_000), at(3_600)));
-    table.tracked.remove("other", 0);
+    table.tracked.remove(&other, 0);
     assert!(due_at(&mut table, 2_000).renewals[0].track);
     table.remove(1);
     assert!(table.tracked.has_room());
