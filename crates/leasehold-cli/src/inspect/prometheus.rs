@@ -14,7 +14,11 @@ type Value = fn(Option<&JobStatus>) -> Option<f64>;
 const GAUGES: [(&str, &str, Value); 7] = [
     ("recorded", "Whether the server has a record of the job.", |job| Some(job.is_some().into())),
     ("running", "Whether an attempt is running.", |job| Some(job?.running().is_some().into())),
-    ("failed", "Whether an attempt has failed since the last success.", |job| Some(job?.is_failed().into())),
+    (
+        "failed",
+        "Whether an attempt has failed since the last success. The success of an earlier occurrence does not count.",
+        |job| Some(job?.is_failed().into()),
+    ),
     ("overdue", "Whether the job has not started in time.", |job| Some(job?.is_overdue().into())),
     ("last_success_timestamp_seconds", "When the job last succeeded.", |job| {
         seconds(job?.last_success()?.finished_at())
