@@ -246,4 +246,7 @@ async fn loss_without_tracking_is_reported_at_the_next_renewal() {
         assert_eq!(loss_reason(&guard).await, LostReason::Gone, "{denied}");
     }
     assert_eq!(log.containing("a renewal failed").len(), 0);
+    // Without a subscription the client does not try to track keys.
+    let refusals = if server.version_number() >= (7, 0) { 2 } else { 0 };
+    assert_eq!(log.containing("cannot track keys").len(), refusals, "one line per client");
 }

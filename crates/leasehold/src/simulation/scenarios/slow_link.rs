@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use super::handle::Kind;
 use super::scene::Scene;
 use crate::simulation::ms;
-use crate::simulation::world::{Layout, RequestFault};
+use crate::simulation::world::{Layout, RequestFault, Trace};
 use crate::{ErrorKind, Outcome};
 
 const LEASE: Duration = Duration::from_secs(30);
@@ -47,6 +47,23 @@ fn many_holds_in_a_distant_cluster_are_tracked_soon_after_their_first_renewal() 
             scene.world.network().admin(primary, &["DEL", lock.name()]);
         }
         assert!(timeout(ms(500), join_all(guards.iter().map(|guard| guard.lost()))).await.is_ok());
+        assert_eq!(Trace::current().count("to track them all"), 0);
+    });
+}
+
+#[test]
+fn holds_that_are_too_many_to_track_at_once_are_logged_once() {
+    Scene::run(Layout::Cluster, async |scene| {
+        set_round_trip(&scene, 100);
+        let peer = scene.peer("a", scene.deployment.builder()).await;
+        // Each name is its own hash tag, and so needs its own read.
+        let names = (0..).map(|n| n.to_string()).filter(|name| scene.deployment.shard_of(name) == 0);
+        let locks: Vec<_> = names.take(1_500).map(|name| peer.client().lock(&name).unwrap()).collect();
+        let guards = join_all(locks.iter().map(async |lock| lock.acquire().await.unwrap())).await;
+        sleep(ms(3_000)).await;
+
+        assert!(guards.iter().all(|guard| guard.is_held()));
+        assert_eq!(Trace::current().count("to track them all"), 1);
     });
 }
 

@@ -44,7 +44,7 @@ impl World {
             eprintln!("{}", trace.save(seed));
             return result.unwrap_or_else(|panic| resume_unwind(panic));
         }
-        attempt(&Trace::errors_only()).unwrap_or_else(|panic| {
+        attempt(&Trace::without_debug()).unwrap_or_else(|panic| {
             let trace = Trace::everything();
             let repeats = attempt(&trace).is_err();
             eprintln!("{}", trace.save(seed));

@@ -22,9 +22,9 @@ pub(in crate::simulation) struct Trace {
 }
 
 impl Trace {
-    pub(super) fn errors_only() -> Self {
+    pub(super) fn without_debug() -> Self {
         Self {
-            level: Level::ERROR,
+            level: Level::INFO,
             scheduler: Arc::default(),
             lines: Arc::default(),
             panic_at: Arc::default(),
@@ -32,7 +32,7 @@ impl Trace {
     }
 
     pub(super) fn everything() -> Self {
-        Self { level: Level::DEBUG, ..Self::errors_only() }
+        Self { level: Level::DEBUG, ..Self::without_debug() }
     }
 
     /// Collects what this thread logs during `work`.
@@ -56,6 +56,11 @@ impl Trace {
     /// Returns the trace of the running simulation.
     pub(in crate::simulation) fn current() -> Self {
         tracing::dispatcher::get_default(|dispatch| dispatch.downcast_ref::<Self>().unwrap().clone())
+    }
+
+    /// Returns the number of lines above the debug level that contain `text`.
+    pub(in crate::simulation) fn count(&self, text: &str) -> usize {
+        self.lines.lock().iter().filter(|(level, line)| *level < Level::DEBUG && line.contains(text)).count()
     }
 
     /// Removes and returns the errors, which would otherwise fail the test.

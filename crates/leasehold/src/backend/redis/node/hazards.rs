@@ -17,6 +17,13 @@ pub(crate) struct Warnings {
     eviction: AtomicBool,
     garnet: AtomicBool,
     active_active: AtomicBool,
+    pub(super) tracking_refused: AtomicBool,
+    pub(super) tracking_overloaded: AtomicBool,
+}
+
+/// Marks a warning as logged, and returns `true` the first time.
+pub(super) fn is_new(warning: &AtomicBool) -> bool {
+    !warning.swap(true, Ordering::Relaxed)
 }
 
 /// Logs each warning that applies, once per client. `info` is the server's reply to `INFO server`.
@@ -24,7 +31,6 @@ pub(super) async fn check(server: &str, reported: &Warnings, client: &Client, in
     if info.is_empty() {
         return;
     }
-    let is_new = |warning: &AtomicBool| !warning.swap(true, Ordering::Relaxed);
     // Garnet does not report the setting.
     if info_field(info, "garnet_version:").is_some() && is_new(&reported.garnet) {
         warn!(

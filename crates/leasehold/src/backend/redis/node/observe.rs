@@ -24,14 +24,14 @@ pub(super) async fn observe(
         match tracking::read(state, &target, to_bytes(&names)).await {
             Ok(_) => tracked = true,
             Err(error) if error.may_recover() || error.redirect.is_some() => return Err(error),
-            Err(_) => refused = Some(target),
+            Err(error) => refused = Some((target, error)),
         }
     }
     let value =
         state.call(state.links.nearest(), &SCRIPTS.observe, timeout, || request::observe(locks)).await?;
     // The keys are readable, so it is tracking itself that the server refuses.
-    if let Some(target) = refused {
-        state.tracking.note_refusal(&target);
+    if let Some((target, error)) = refused {
+        tracking::note_refusal(state, &target, &error);
     }
     reply::observe(value, locks.len(), tracked)
 }

@@ -24,8 +24,11 @@ use std::time::Duration;
 
 use fred::bytes::Bytes;
 use tokio::sync::mpsc;
+use tokio::sync::mpsc::error::TrySendError;
+use tracing::{debug, info};
 
 use super::acknowledge;
+use super::hazards::is_new;
 use super::push_state::PushStatus;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, Ownership, Push, PushHandler, Renew, Result};
@@ -54,14 +57,39 @@ pub(super) fn track(state: &NodeState, batch: &[Renew], results: &[Result<Owners
         .collect();
     if !keys.is_empty() {
         state.push.note_needed(batch.iter().map(|hold| hold.lease).max().unwrap_or_default());
-        let _ = state.keys_to_track.try_send(to_bytes(&keys));
+        enqueue(state, &keys);
     }
 }
 
 /// Queues the key of a lock that another library holds, whose release publishes no grant.
 pub(super) fn track_foreign(state: &NodeState, keys: &Keys) {
     if state.tracks_changes() {
-        let _ = state.keys_to_track.try_send(to_bytes(&[keys.name()]));
+        enqueue(state, &[keys.name()]);
+    }
+}
+
+fn enqueue(state: &NodeState, keys: &[&str]) {
+    if let Err(TrySendError::Full(_)) = state.keys_to_track.try_send(to_bytes(keys))
+        && is_new(&state.reported.tracking_overloaded)
+    {
+        info!(
+            server = state.address(),
+            "too many locks were renewed at once to track them all; a deleted lock may be noticed only at its next \
+             renewal"
+        );
+    }
+}
+
+/// Turns tracking off until the next connection. Locks work without it, so the message is not a warning.
+pub(super) fn note_refusal(state: &NodeState, target: &Identity, error: &BackendError) {
+    state.tracking.note_refusal(target);
+    if state.tracking.is_refused() && !state.closed.is_cancelled() && is_new(&state.reported.tracking_refused)
+    {
+        info!(
+            server = state.address(),
+            %error,
+            "cannot track keys on this connection; a deleted lock is noticed only at its next renewal, and watches poll"
+        );
     }
 }
 
@@ -86,12 +114,10 @@ pub(super) async fn run(state: Arc<NodeState>, handler: PushHandler, mut queue: 
                         handler.notify(Push::Changed(names.collect()));
                     }
                     Ok(_) => {}
-                    Err(error) => {
-                        tracing::debug!(server = state.address(), %error, "cannot enable change tracking");
-                        if !error.may_recover() && error.redirect.is_none() {
-                            state.tracking.note_refusal(&target);
-                        }
+                    Err(error) if error.may_recover() || error.redirect.is_some() => {
+                        debug!(server = state.address(), %error, "a tracking read failed");
                     }
+                    Err(error) => note_refusal(&state, &target, &error),
                 }
             }
         }
@@ -113,7 +139,7 @@ pub(super) async fn check_shares(state: &NodeState, batch: &[Renew], timeout: Du
         match read(state, &target, to_bytes(&names)).await {
             Ok(_) => {}
             Err(error) if error.may_recover() || error.redirect.is_some() => return Err(error),
-            Err(_) => state.tracking.note_refusal(&target),
+            Err(error) => note_refusal(state, &target, &error),
         }
     }
     let value =
