@@ -34,8 +34,9 @@ pub(crate) struct SlotOptions {
     pub(crate) tz: Option<String>,
 
     /// Run the job once for this name of up to 256 bytes, such as a release. The slot is remembered for 7 days. To
-    /// select an occurrence of --cron, give exactly its $LOCK_SLOT, which is in UTC [default: always run]
-    #[arg(long = "slot", value_name = "NAME", value_parser = value::key_part, group = "occasion", help_heading = HEADING)]
+    /// select an occurrence of --cron, give its time in UTC, as in $LOCK_SLOT or as `show` prints it [default: always
+    /// run]
+    #[arg(long = "slot", value_name = "NAME", value_parser = parse_slot, group = "occasion", help_heading = HEADING)]
     pub(crate) named: Option<String>,
 
     /// Run the job once in the current period of this length, from 1s to 366d. Periods are counted from 1970 in UTC
@@ -133,6 +134,14 @@ pub(crate) struct Jobs {
     /// Delete the records of these retired jobs. Their slots stay closed
     #[arg(long, requires = "names", conflicts_with_all = ["json", "prometheus"])]
     pub(crate) forget: bool,
+}
+
+/// The command prints times with milliseconds, but the slot of an occurrence has none.
+fn parse_slot(text: &str) -> Result<String, &'static str> {
+    match text.strip_suffix(".000Z") {
+        Some(seconds) if humantime::parse_rfc3339(text).is_ok() => Ok(format!("{seconds}Z")),
+        _ => value::key_part(text),
+    }
 }
 
 fn parse_period(text: &str) -> Result<Period, String> {

@@ -67,6 +67,20 @@ async fn a_rerun_by_hand_does_not_close_the_next_night() {
 }
 
 #[tokio::test]
+async fn a_time_that_jobs_prints_selects_its_occurrence() {
+    let Some(calendar) = Calendar::start().await else { return };
+    let nightly = ["--cron", "0 2 * * *"];
+    calendar.run_at("2027-03-01T02:00:00Z", &nightly).await;
+    let job = calendar.job("report").await;
+    let due = ["--slot", job["next_occurrence"].as_str().unwrap()];
+    assert_eq!(calendar.run_at("2027-03-02T05:00:00Z", &due).await, "2027-03-02T02:00:00Z 1");
+    assert_eq!(calendar.run_at("2027-03-02T05:01:00Z", &nightly).await, "", "the occurrence ran twice");
+    for name in ["v1.000Z", "2027-03-02T02:00:00.500Z"] {
+        assert_eq!(calendar.run_at("2027-03-02T05:02:00Z", &["--slot", name]).await, format!("{name} 1"));
+    }
+}
+
+#[tokio::test]
 async fn every_night_runs_once_when_the_clocks_change() {
     let Some(calendar) = Calendar::start().await else { return };
     let early = ["--cron", "30 1 * * *", "--tz", "Europe/Berlin"];
