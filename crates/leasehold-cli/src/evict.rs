@@ -33,7 +33,7 @@ pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
     let hold = wanted.find(&seen).map_err(|reason| refuse(exit::NO, reason))?;
     let (holder, reason) = (hold.holder(), stop.reason.as_deref().unwrap_or_default());
     match request_stop(&client, &seen, hold, reason).await? {
-        StopOutcome::Requested => info!(lock = name, "asked {holder} to stop and release {name}"),
+        StopOutcome::Requested => info!(lock = name, "{name} is held by {holder}; asked it to stop"),
         StopOutcome::Unsupported => {
             let reason = format!(
                 "{name} is held by {holder} with leasehold 0.2.0 or earlier, which cannot be asked; signal that process, or use force-release"
@@ -86,7 +86,7 @@ async fn wait_until_ended(
             Ok(true) => return Ok(exit::OK),
             Ok(_) if is_last => {
                 let text = format!(
-                    "{name} is still held {} after the request to stop; wait longer, or use force-release --if-token {}",
+                    "{name} is still held {} after the request to stop; wait longer, end the holder's process, or as a last resort use force-release --if-token {}",
                     format_duration(limit),
                     holder.token()
                 );
