@@ -166,7 +166,8 @@ impl Error {
         self.0.context.as_ref().map(|context| context.phase)
     }
 
-    /// Returns the server's host and port, or its socket's path.
+    /// Returns the server's host and port, or its socket's path. With Sentinel or Cluster these are the seeds, and only
+    /// the message names the server that failed.
     #[must_use]
     pub fn address(&self) -> Option<&str> {
         self.0.context.as_ref().map(|context| &*context.address)

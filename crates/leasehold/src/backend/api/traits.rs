@@ -137,6 +137,11 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Returns the address of the server or servers, for messages. Never contains a password.
     fn address(&self) -> &str;
 
+    /// Returns the address of the server that stores this lock, or [`address`](Self::address) if that is not known.
+    fn address_of(&self, _keys: &Keys) -> String {
+        self.address().to_owned()
+    }
+
     /// Closes all connections and stops their tasks. Later calls fail.
     async fn close(&self, timeout: Duration);
 }

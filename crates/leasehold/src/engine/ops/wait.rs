@@ -281,7 +281,8 @@ async fn back_off_or_fail(
 }
 
 fn no_reply_error(acquisition: &Acquisition<'_>) -> Error {
-    let message = format!("{} did not reply before the time limit", acquisition.context.backend.address());
+    let server = acquisition.context.backend.address_of(&acquisition.spec.keys);
+    let message = format!("{server} did not reply before the time limit");
     acquisition.error(BackendError::maybe_applied(BackendErrorKind::TimedOut, message))
 }
 

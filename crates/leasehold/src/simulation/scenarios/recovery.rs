@@ -7,6 +7,7 @@ use tokio::time::{sleep, timeout};
 
 use super::handle::{Handle, Kind};
 use super::scene::Scene;
+use crate::Outcome;
 use crate::simulation::ms;
 use crate::simulation::world::{Failover, Layout};
 
@@ -93,4 +94,22 @@ fn a_call_behind_a_clusterdown_reply_leaves_no_lock() {
         sleep(LEASE / 3).await;
         scene.assert_clean(&["{a}1", "{a}2"]);
     });
+}
+
+/// The addresses that the client was given belong to Sentinels, or to nodes that may be healthy.
+#[test]
+fn a_wait_without_a_reply_names_the_primary_of_its_lock() {
+    for layout in [Layout::Sentinel, Layout::Cluster] {
+        Scene::run(layout, async |scene| {
+            let lock = scene.peer("a", scene.deployment.builder()).await.client().lock("a").unwrap();
+            assert_eq!(lock.acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
+            let shard = scene.deployment.shard_of("a");
+            scene.world.network().kill(scene.deployment.primaries()[shard]);
+            sleep(ms(100)).await;
+
+            let error = lock.acquire_within(ms(300)).await.unwrap_err().to_string();
+            let expected = format!("lock \"a\": redis-{shard}a:6379 did not reply before the time limit");
+            assert!(error.starts_with(&expected), "{error}");
+        });
+    }
 }

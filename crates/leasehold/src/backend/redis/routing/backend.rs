@@ -273,6 +273,10 @@ impl Backend for Router {
         &self.address
     }
 
+    fn address_of(&self, keys: &Keys) -> String {
+        self.opened(keys).map_or_else(|| self.address.clone(), |node| node.address().to_owned())
+    }
+
     async fn close(&self, timeout: Duration) {
         self.routes.closed.cancel();
         let nodes: Vec<_> =
