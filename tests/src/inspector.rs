@@ -76,7 +76,7 @@ impl Inspector {
         eventually("every waiter has subscribed", Duration::from_secs(20), async || {
             let entries = self.admin.call(&["HVALS", &waiters]).await.texts();
             entries.iter().all(|entry| entry.split(' ').nth(1) != Some("p"))
-                && (!is_cluster() || entries.is_empty() || !self.shard_channels(lock).await.is_empty())
+                && (!is_cluster() || entries.is_empty() || !self.grant_channels(lock).await.is_empty())
         })
         .await;
     }
@@ -146,8 +146,12 @@ impl Inspector {
         channels
     }
 
-    /// Returns the shard channels in the slot of `lock` that have a subscriber.
-    pub async fn shard_channels(&mut self, lock: &str) -> Vec<String> {
+    /// Returns the subscribed channels that can carry a grant of `lock`. In a cluster these are the shard channels in
+    /// its slot, to which a client subscribes only after its plain channel.
+    pub async fn grant_channels(&mut self, lock: &str) -> Vec<String> {
+        if !is_cluster() {
+            return self.channels().await;
+        }
         let mut channels = self.admin.call(&["PUBSUB", "SHARDCHANNELS"]).await.texts();
         channels.retain(|channel| slot_of(channel) == slot_of(self.key(lock)));
         channels

@@ -21,7 +21,7 @@ async fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
     // Only the waiters use the relay, so another client can acquire before they reconnect.
     let relay = Relay::to(&server);
     let first = client_without_push(&server).await;
-    let lease = Duration::from_secs(2);
+    let lease = Duration::from_secs(6);
     let held = acquire_free(&first.lock("a").unwrap().renewed(lease).unwrap()).await;
     let mut clients = Vec::new();
     for _ in 0..3 {
@@ -49,7 +49,10 @@ async fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
     relay.accept();
     inspector.wait_for_queue_len("a", 9).await;
     // A release would skip a waiter that has not subscribed yet.
-    eventually("all three clients subscribe", TIMEOUT, async || inspector.channels().await.len() == 3).await;
+    eventually("all three clients subscribe", TIMEOUT, async || {
+        inspector.grant_channels("a").await.len() == 3
+    })
+    .await;
     let mut before = interim.token().sequence();
     assert_eq!(interim.release().await.unwrap(), Outcome::Released);
     for (n, waiter) in waiters.into_iter().enumerate() {

@@ -119,7 +119,10 @@ async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
     push.cut();
     eventually("the subscription is gone", TIMEOUT, async || inspector.channels().await.is_empty()).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    eventually("the client subscribes again", TIMEOUT, async || inspector.channels().await.len() == 1).await;
+    eventually("the client subscribes again", TIMEOUT, async || {
+        inspector.grant_channels("a").await.len() == 1
+    })
+    .await;
     // Give the client time to see the confirmation, which the test cannot observe.
     tokio::time::sleep(Duration::from_millis(200)).await;
     relay.resume();

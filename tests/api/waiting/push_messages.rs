@@ -132,12 +132,8 @@ async fn waiter_tolerates_invalid_messages_and_data_loss() {
     let guard = acquire_free(&one.lock("a").unwrap().renewed(lease).unwrap()).await;
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
     inspector.wait_until_subscribed("a").await;
-    let (publish, mut channels) = if is_cluster() {
-        ("SPUBLISH", inspector.shard_channels("a").await)
-    } else {
-        ("PUBLISH", inspector.channels().await)
-    };
-    let channel = channels.remove(0);
+    let publish = if is_cluster() { "SPUBLISH" } else { "PUBLISH" };
+    let channel = inspector.grant_channels("a").await.remove(0);
     let before = inspector.stats().await.scripts();
     for n in 0..1_000 {
         let noise = ["", "g", "g x", "\0\u{1f512}", "e 1 2 3 4 5 6 7 8 9"][n % 5];
