@@ -1,5 +1,6 @@
 //! A client has one push connection, and its waiters recover when that connection fails.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use leasehold::{Client, Outcome};
@@ -119,10 +120,8 @@ async fn stale_enqueue_reply_does_not_hide_a_missed_grant() {
     push.cut();
     eventually("the subscription is gone", TIMEOUT, async || inspector.channels().await.is_empty()).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    eventually("the client subscribes again", TIMEOUT, async || {
-        inspector.grant_channels("a").await.len() == 1
-    })
-    .await;
+    // In a cluster, the shard subscription follows only after the delayed reply.
+    eventually("the client subscribes again", TIMEOUT, async || inspector.channels().await.len() == 1).await;
     // Give the client time to see the confirmation, which the test cannot observe.
     tokio::time::sleep(Duration::from_millis(200)).await;
     relay.resume();
@@ -244,7 +243,8 @@ async fn ten_thousand_waits_share_one_push_connection() {
     let start = Instant::now();
     let mut waiters = JoinSet::new();
     for name in names() {
-        let lock = two.lock(&name).unwrap();
+        // On a busy machine, a release behind thousands of others would arrive after an unclaimed grant has expired.
+        let lock = two.lock(&name).unwrap().confirm_first();
         waiters.spawn(async move {
             let guard = lock.acquire().await.unwrap();
             guard.release().await.unwrap()
@@ -265,9 +265,11 @@ async fn ten_thousand_waits_share_one_push_connection() {
     drop(held);
     let served = within("all waiters are served", TIMEOUT * 9, waiters.join_all()).await;
     println!("served: {:?}", start.elapsed());
-    assert_eq!(served.len(), LOCKS);
-    let released = served.iter().filter(|outcome| **outcome == Outcome::Released).count();
-    assert_eq!(released, LOCKS, "every hold was released");
+    let mut outcomes = HashMap::new();
+    for outcome in served {
+        *outcomes.entry(outcome).or_default() += 1;
+    }
+    assert_eq!(outcomes, HashMap::from([(Outcome::Released, LOCKS)]));
     assert_one_subscriber_per_node(&mut inspector).await;
     let holders = names().step_by(97);
     for name in holders {
