@@ -136,3 +136,21 @@ async fn a_sentinel_without_the_primary_is_asked_again_on_the_same_connection() 
     .await;
     assert!(relay.accepted() <= 2, "{} connections", relay.accepted());
 }
+
+#[tokio::test]
+async fn a_sentinel_that_refuses_the_subscription_causes_one_warning() {
+    let Some(group) = Sentinel::start(1).await else { return };
+    let log = Log::capture();
+    let sentinel = &group.sentinels()[0];
+    let denied = sentinel.admin().await.call(&["ACL", "SETUSER", sentinel.user(), "resetchannels"]).await;
+    assert_eq!(denied.error(), None);
+    let relay = Relay::to(sentinel);
+    let _client = builder(&group.url_through(&relay.address()), group.prefix()).connect().await.unwrap();
+    // One connection asks for the primary, and each of the others is an attempt to subscribe.
+    eventually("the client has tried several times", TIMEOUT, async || relay.accepted() > 4).await;
+    let warnings = log.containing("cannot subscribe to the Sentinel's events");
+    assert!(
+        matches!(&warnings[..], [line] if line.contains("NOPERM") && line.contains("&*")),
+        "{warnings:?}"
+    );
+}

@@ -124,23 +124,29 @@ impl Group<'_> {
     async fn listen(&self, sentinel: &Address, event: &Notify) -> Infallible {
         let config = &self.routes.connector.config;
         let (limit, backoff) = (config.connect_timeout, Backoff { cap: IDLE_INTERVAL * 2, ..config.backoff });
-        let mut failures = 0;
+        let (mut failures, mut has_warned) = (0, false);
         loop {
-            if let Ok((mut connection, _)) = self.open(sentinel).await {
+            if let Ok((mut connection, errors)) = self.open(sentinel).await {
                 let (client, mut messages) = (&connection.client, connection.client.messages());
                 let mut pings = pin!(async {
-                    let ping = async || client.send("PING", Vec::new(), Some(limit)).await.is_ok();
+                    let ping = async || client.send("PING", Vec::new(), Some(limit)).await;
                     let _ = timeout(limit, client.subscribe(EVENTS.map(String::from).into())).await;
                     // A refused subscription arrives as the reply to the first ping.
-                    if ping().await {
-                        event.notify_one();
-                        sleep(IDLE_INTERVAL).await;
-                        while ping().await {
-                            failures = 0;
-                            sleep(IDLE_INTERVAL).await;
+                    if let Err(error) = ping().await {
+                        let error = explain(sentinel, errors.command(&error));
+                        if error.is_temporary() || std::mem::replace(&mut has_warned, true) {
+                            debug!(%sentinel, %error, "cannot subscribe to the Sentinel's events");
+                        } else {
+                            warn!(%sentinel, %error, "cannot subscribe to the Sentinel's events; the client polls it instead, and may follow a failover seconds later");
                         }
-                    } else {
-                        debug!(%sentinel, "cannot subscribe to the Sentinel's events; only polling notices a failover");
+                        return;
+                    }
+                    has_warned = false;
+                    event.notify_one();
+                    sleep(IDLE_INTERVAL).await;
+                    while ping().await.is_ok() {
+                        failures = 0;
+                        sleep(IDLE_INTERVAL).await;
                     }
                 });
                 loop {
