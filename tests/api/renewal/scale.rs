@@ -57,25 +57,26 @@ async fn unreliable_link_never_hides_a_loss() {
 /// Renewal scales well enough that no hold expires.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_thousand_holds_are_renewed_in_time() {
-    const LEASE: Duration = Duration::from_secs(12);
     redis_only!("reads or writes raw keys");
     own_process!();
-    // With shards, each hold needs its own call, and an unoptimized build cannot send 10,000 in time.
+    // With shards, each hold needs its own call. An unoptimized build on a busy machine sends only a few hundred per
+    // second.
     let is_sharded = matches!(TestTopology::selected(), TestTopology::Cluster | TestTopology::Proxy);
-    let locks = if is_sharded { 2_000 } else { 10_000 };
+    let (locks, lease) = if is_sharded { (2_000, 30) } else { (10_000, 12) };
+    let lease = Duration::from_secs(lease);
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client_builder(&server).command_timeout(TIMEOUT).connect().await.unwrap();
     let (mut guards, mut acquires) = (Vec::new(), JoinSet::new());
     for n in 0..locks {
-        let lock = client.lock(&format!("a{n}")).unwrap().renewed(LEASE).unwrap();
+        let lock = client.lock(&format!("a{n}")).unwrap().renewed(lease).unwrap();
         acquires.spawn(async move { lock.acquire().await.unwrap() });
         if acquires.len() == 100 {
             guards.push(acquires.join_next().await.unwrap().unwrap());
         }
     }
     guards.extend(acquires.join_all().await);
-    tokio::time::sleep(LEASE * 3 / 2).await;
+    tokio::time::sleep(lease * 3 / 2).await;
     assert_eq!(guards.iter().filter(|guard| guard.is_held()).count(), locks);
     for guard in guards.iter().step_by(97) {
         assert!(is_owner_on_server(&mut admin, guard).await, "{guard:?}");

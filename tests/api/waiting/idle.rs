@@ -89,6 +89,8 @@ async fn idle_waiters_send_only_rechecks() {
     let nodes = if is_cluster() { 3 } else { 1 };
     let max_pings = 10 * nodes * (start.elapsed().as_secs() / 5 + 2);
     assert!(calls.of("ping") <= max_pings, "{} pings", calls.of("ping"));
+    // The clients share one background thread, so a thousand cancellations can delay the holder's renewals.
+    guard.extend_to(TIMEOUT * 2).await.unwrap();
     waiters.shutdown().await;
     inspector.wait_for_queue_len("a", 0).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
