@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use leasehold::memory::Store;
-use leasehold::{ErrorKind, Lock};
+use leasehold::{ErrorKind, Lock, Slot};
 use leasehold_testkit::{Clock, Server};
 use leasehold_tests::log::Log;
 use leasehold_tests::{client, redis_only};
 
 use super::support::{already_done, close, cron, fail, must_not_run, named, status, time};
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// A lock on a store or server whose clock a test can move forward.
 struct Calendar {
@@ -24,6 +26,26 @@ impl Calendar {
         let now = self.lock.register_job(&cron("0 0 1 1 *", "UTC")).await;
         tokio::time::sleep(time(text).duration_since(now.unwrap().read_at()).unwrap()).await;
     }
+}
+
+/// Starts an attempt that never reports a result, and waits until its hold has ended.
+async fn cancel(lock: &Lock, slot: &Slot) {
+    let started = tokio::sync::Notify::new();
+    let work = async |_| {
+        started.notify_one();
+        std::future::pending::<Result<(), ()>>().await
+    };
+    tokio::select! {
+        result = lock.once(slot, work) => panic!("the work did not run: {result:?}"),
+        () = started.notified() => {}
+    }
+    lock.run(async |_| ()).await.unwrap().into_output().unwrap();
+}
+
+/// Returns the slot for which the job is reported as failed.
+async fn current_failure(lock: &Lock) -> Option<String> {
+    let job = status(lock).await;
+    job.is_failed().then(|| job.last_failure().unwrap().attempt().slot())
 }
 
 /// Defines a test that runs on the in-memory store and on a server.
@@ -137,6 +159,50 @@ on_both! {
         assert!(!status(&lock).await.is_failed());
     }
 
+    async fn a_failure_stays_until_its_slot_or_a_later_one_succeeds(calendar, lock) {
+        // The scripts convert dates themselves, so this covers each month of a leap year.
+        for month in 1..=12 {
+            let due = format!("2032-{month:02}-01T00:00:00Z");
+            let second_before = humantime::format_rfc3339(time(&due) - Duration::from_secs(1)).to_string();
+            calendar.set(&format!("2032-{month:02}-01T12:00:00Z")).await;
+            for slot in [cron("0 0 * * *", "UTC"), Slot::every(DAY).unwrap()] {
+                fail(&lock, &slot, "no mail").await;
+                let (earlier, future) = (slot.clone().at(time(&due) - DAY), slot.at(time(&due) + DAY));
+                for other in [earlier, future, named(&second_before), named(&format!("{due},"))].map(Slot::force) {
+                    fail(&lock, &other, "no paper").await;
+                    cancel(&lock, &other).await;
+                    assert_eq!(current_failure(&lock).await.as_ref(), Some(&due), "{other:?}");
+                    close(&lock, &other).await;
+                    assert_eq!(current_failure(&lock).await.as_ref(), Some(&due), "{other:?}");
+                }
+                close(&lock, &named(&due).force()).await;
+                assert_eq!(current_failure(&lock).await, None, "{due}");
+            }
+        }
+    }
+
+    async fn any_success_clears_the_failure_of_a_slot_that_was_not_due(calendar, lock) {
+        let nightly = cron("0 2 * * *", "UTC");
+        calendar.set("2031-05-10T02:00:00Z").await;
+        fail(&lock, &named("2301-05-10T02:00:00Z"), "no data").await;
+        assert!(status(&lock).await.is_failed());
+        close(&lock, &nightly).await;
+        assert!(!status(&lock).await.is_failed());
+
+        // This job always prepares the next day.
+        fail(&lock, &nightly.clone().at(time("2031-05-11T02:00:00Z")), "no data").await;
+        calendar.set("2031-05-11T03:00:00Z").await;
+        close(&lock, &nightly.at(time("2031-05-12T02:00:00Z"))).await;
+        assert!(!status(&lock).await.is_failed());
+    }
+
+    async fn a_longer_period_includes_the_period_that_failed(calendar, lock) {
+        calendar.set("2031-05-10T10:30:00Z").await;
+        fail(&lock, &Slot::every(DAY / 24).unwrap(), "no mail").await;
+        close(&lock, &Slot::every(DAY).unwrap()).await;
+        assert!(!status(&lock).await.is_failed());
+    }
+
     async fn a_run_for_a_future_occurrence_does_not_postpone_the_job(calendar, lock) {
         let nightly = cron("0 2 * * *", "UTC");
         calendar.set("2031-05-10T02:00:00Z").await;
@@ -147,7 +213,7 @@ on_both! {
 
     async fn a_period_is_overdue_when_it_ends_without_an_attempt(calendar, lock) {
         calendar.set("2031-05-10T02:00:00Z").await;
-        close(&lock, &leasehold::Slot::every(Duration::from_secs(24 * 3600)).unwrap()).await;
+        close(&lock, &Slot::every(DAY).unwrap()).await;
         for (now, is_overdue) in [("2031-05-11T23:00:00Z", false), ("2031-05-12T00:00:00Z", true)] {
             calendar.set(now).await;
             let job = status(&lock).await;

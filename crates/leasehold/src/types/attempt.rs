@@ -177,7 +177,7 @@ pub(crate) struct Attempts {
     /// The attempt that has started and has not reported a result.
     pub(crate) running: Option<SlotAttempt>,
     pub(crate) failure: Option<FailedAttempt>,
-    /// No success has followed `failure`.
+    /// No success has cleared `failure`.
     pub(crate) failing: bool,
 }
 
@@ -185,9 +185,23 @@ impl Attempts {
     /// Counts the running attempt as failed, unless its owner still holds the lock.
     pub(crate) fn settle(&mut self, holds_lock: impl FnOnce(&str) -> bool) {
         if let Some(attempt) = self.running.take_if(|attempt| !holds_lock(&attempt.holder.owner)) {
-            self.failure = Some(FailedAttempt { attempt, error: None, exit_code: None });
-            self.failing = true;
+            self.fail(FailedAttempt { attempt, error: None, exit_code: None });
         }
+    }
+
+    pub(crate) fn fail(&mut self, failure: FailedAttempt) {
+        if !self.keeps_failure(&failure.attempt.slot, failure.attempt.time()) {
+            (self.failure, self.failing) = (Some(failure), true);
+        }
+    }
+
+    /// Returns `true` if a result for `slot` at `time` leaves the current failure as it is. See
+    /// [`JobStatus::is_failed`](crate::JobStatus::is_failed) for the rule, which `lib/job_failure.lua` also implements.
+    pub(crate) fn keeps_failure(&self, slot: &SlotId, time: ServerTime) -> bool {
+        let failure = self.failure.as_ref().filter(|_| self.failing).map(FailedAttempt::attempt);
+        // The failure has the later time if the clock was set back.
+        let failed = failure.and_then(|failure| failure.slot.due_span(failure.time().min(time)));
+        failed.is_some_and(|failed| slot.due_span(time).is_none_or(|own| own.end <= failed.start))
     }
 
     pub(crate) fn latest(&self) -> Option<&SlotAttempt> {

@@ -121,6 +121,12 @@ impl SlotId {
         self.period().map(|period| period.start).or_else(|| humantime::parse_rfc3339(&self.name()?).ok())
     }
 
+    /// Returns the period, or the microsecond of an occurrence, if the slot is due at `time`.
+    pub(super) fn due_span(&self, time: ServerTime) -> Option<Range<SystemTime>> {
+        let start = self.scheduled_at().filter(|start| ServerTime::from(*start) <= time + EARLY_START)?;
+        self.period().or_else(|| Some(start..start.checked_add(Duration::from_micros(1))?))
+    }
+
     /// Returns when a job is due after this period.
     pub(crate) fn next_run(&self) -> Option<NextRun> {
         let Range { start, end } = self.period()?;

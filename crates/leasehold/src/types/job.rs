@@ -49,8 +49,10 @@ impl JobStatus {
         self.attempts.running.as_ref()
     }
 
-    /// Returns `true` if an attempt has failed and none has succeeded since. The success of an earlier occurrence does
-    /// not count.
+    /// Returns `true` if an attempt has failed and none has succeeded since.
+    ///
+    /// After an occurrence or a period has failed, only the result of that slot or of a later one counts. A run for an
+    /// earlier slot, for a future one, or for a name that is not a time neither clears nor replaces the failure.
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.attempts.failing
@@ -71,7 +73,7 @@ impl JobStatus {
         self.success.as_ref()
     }
 
-    /// Returns the latest failure of any slot, even if a success has followed it.
+    /// Returns the latest failure that [counts](Self::is_failed), even if a success has followed it.
     #[must_use]
     pub fn last_failure(&self) -> Option<&FailedAttempt> {
         self.attempts.failure.as_ref()

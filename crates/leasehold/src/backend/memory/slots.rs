@@ -162,10 +162,7 @@ impl Job<'_> {
         successes.insert(key, success.clone(), end);
         last_successes.insert(self.name.clone(), success.clone(), end.max(now + slot.keep_last()));
         let job = self.status_mut(slot);
-        // Repeating an older occurrence does not make up for a later one.
-        let occurrence = |slot: &SlotId| slot.name().and(slot.scheduled_at());
-        let failed = job.last_failure().and_then(|failure| occurrence(&failure.attempt.slot));
-        job.attempts.failing &= occurrence(&slot.id).zip(failed).is_some_and(|(own, failed)| own < failed);
+        job.attempts.failing = job.attempts.keeps_failure(&slot.id, now);
         (job.attempts.running, job.success) = (None, Some(success));
     }
 
@@ -177,7 +174,7 @@ impl Job<'_> {
         let is_own = |attempt: &SlotAttempt| attempt.is_same(&failure.attempt);
         let end = |attempts: &mut Attempts, is_new: bool| {
             if attempts.running.take_if(|running| is_own(running)).is_some() || is_new {
-                (attempts.failure, attempts.failing) = (Some(failure.clone()), true);
+                attempts.fail(failure.clone());
             } else if let Some(known) = attempts.failure.as_mut().filter(|known| is_own(&known.attempt)) {
                 (known.error, known.exit_code) = (failure.error.clone(), failure.exit_code);
             }

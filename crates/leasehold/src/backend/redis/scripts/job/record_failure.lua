@@ -8,7 +8,7 @@
 local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
 local attempt, description, exit_code = unpack(ARGV)
 
---@include server_time require_writable read_records records_reply lifetime write_job_record parse_attempt
+--@include server_time require_writable read_records records_reply lifetime write_job_record parse_attempt fail_running
 local now, stamp = server_time()
 require_writable(name)
 local records, foreign = read_records(KEYS, now)
@@ -25,7 +25,7 @@ end
 
 for _, record in ipairs({records.attempts, records.job}) do
   if is_own(record.running) or not next(record) then
-    record.running, record.failure, record.failing = nil, attempt, '1'
+    fail_running(record, attempt)
   end
   -- If the next attempt has already started, it has stored this one as a failure without a result.
   if is_own(record.failure) then

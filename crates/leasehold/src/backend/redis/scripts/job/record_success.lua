@@ -9,7 +9,7 @@ local name, last_key, job_key, slot_key, attempts_key = unpack(KEYS)
 local owner, who, slot, force, keep_last = unpack(ARGV)
 
 --@include server_time require_writable worker_metadata not_holder_reply format_int format_success
---@include read_records records_reply lifetime write_job_record parse_attempt is_earlier_occurrence
+--@include read_records records_reply lifetime write_job_record parse_attempt keeps_failure
 local now, stamp = server_time()
 require_writable(name)
 local metadata = worker_metadata(name, owner, now)
@@ -38,8 +38,7 @@ redis.call('SET', last_key, value, 'PX', format_int(math.max(ttl, tonumber(keep_
 redis.call('DEL', attempts_key)
 local job = records.job
 job.running, job.success = nil, value
--- Repeating an older occurrence does not make up for a later one.
-if not is_earlier_occurrence(slot, job.failure) then
+if not keeps_failure(job, slot, now) then
   job.failing = nil
 end
 write_job_record(job_key, job, lifetime(ARGV[8], ARGV[9], now))

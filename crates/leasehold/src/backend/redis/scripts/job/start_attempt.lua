@@ -9,7 +9,7 @@ local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
 local owner, who, slot, id, force, limit, delay, deadline, next_run, missed = unpack(ARGV)
 
 --@include server_time require_writable worker_metadata not_holder_reply format_int parse_success
---@include read_records records_reply lifetime write_job_record parse_attempt parse_next_run
+--@include read_records records_reply lifetime write_job_record parse_attempt parse_next_run fail_running
 local now, stamp = server_time()
 require_writable(name)
 local metadata = worker_metadata(name, owner, now)
@@ -37,7 +37,7 @@ if not is_repeated then
   for _, record in ipairs({attempts, job}) do
     local abandoned = parse_attempt(record.running)
     if abandoned and abandoned.owner ~= owner then
-      record.failure, record.error, record.exit, record.failing = record.running, nil, nil, '1'
+      fail_running(record, record.running)
     end
     record.running = attempt
   end

@@ -1,9 +1,9 @@
 -- The records of a job and of a slot's attempts. Both are hashes with these fields:
 --   leasehold:job  1, which tells the record from a foreign hash
 --   running        the attempt that has not reported a result
---   failure        the latest attempt that failed
+--   failure        the latest attempt that failed, except as lib/job_failure.lua describes
 --   error, exit    its description and exit code, if it reported them
---   failing        1, until the next success
+--   failing        1, until a success clears it
 -- An attempt is <time, us> <number> <owner> <ID> <slot> t<token> s<since, us> l<lease, ms>|<who>. Its time is that of
 -- its start, or of the failure that it reported.
 --
@@ -106,10 +106,10 @@ local function write_job_record(key, record, ttl)
   extend_expiry(key, format_int(ttl))
 end
 
--- Returns the time, number, owner and ID of an attempt, or nil if there is none.
+-- Returns the time, number, owner, ID and slot of an attempt, or nil if there is none.
 local function parse_attempt(attempt)
-  local time, number, owner, id = string.match(attempt or '', '^(%d+) (%d+) (%S+) (%d+) ')
-  return time and {time = tonumber(time), number = tonumber(number), owner = owner, id = id} or nil
+  local time, number, owner, id, slot = string.match(attempt or '', '^(%d+) (%d+) (%S+) (%d+) (%S+) ')
+  return time and {time = tonumber(time), number = tonumber(number), owner = owner, id = id, slot = slot} or nil
 end
 
 -- Returns the fingerprint in a next_run field, and the time at which the job is due. Returns nil if there is none, or
@@ -120,12 +120,4 @@ local function parse_next_run(next_run, now)
     return nil, nil
   end
   return fingerprint, tonumber(due)
-end
-
--- Returns whether `slot` is an earlier occurrence of a schedule than the slot of `attempt`.
-local function is_earlier_occurrence(slot, attempt)
-  local occurrence = '(slot=%d%d%d%d%-%d%d%-%d%dT%S+Z)'
-  local own = string.match(slot, '^' .. occurrence .. '$')
-  local other = string.match(attempt or '', '^%d+ %d+ %S+ %d+ ' .. occurrence .. ' ')
-  return own and other and own < other
 end
