@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Attempt, ErrorKind, LostReason, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{acquire_free, client, client_without_push, ms};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{TIMEOUT, assert_busy, record};
@@ -42,9 +42,9 @@ async fn one_of_twenty_concurrent_tries_wins() {
 async fn stale_release_leaves_the_current_hold() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
     let key = key(&server, "a");
-    // Delete the first hold's record without its holder noticing.
+    // Without push, the holder does not notice the deletion until it renews, after 10 s.
     let stale = acquire_free(&one.lock("a").unwrap()).await;
     admin.call(&["DEL", &key]).await;
     let current = acquire_free(&two.lock("a").unwrap()).await;
@@ -61,7 +61,7 @@ async fn stale_release_leaves_the_current_hold() {
 async fn stale_drop_leaves_the_current_hold() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
     let key = key(&server, "a");
     let stale = acquire_free(&one.lock("a").unwrap()).await;
     admin.call(&["DEL", &key]).await;

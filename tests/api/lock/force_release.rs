@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Evicted, HoldState, LostReason, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{acquire_free, client, client_without_push, ms};
 
 use crate::lock::support::{TIMEOUT, record};
 use crate::support::{exists, key, until_queued};
@@ -92,13 +92,15 @@ async fn eviction_is_reported_by_push() {
 #[tokio::test]
 async fn eviction_without_push_is_reported_at_the_next_renewal() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
-    let guard = acquire_free(&one.lock("a").unwrap().renewed(ms(1_200)).unwrap()).await;
-    let operator = two.lock("a").unwrap();
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let guard = acquire_free(&one.lock("a").unwrap().renewed(ms(3_000)).unwrap()).await;
+    let (operator, waiter) = (two.lock("a").unwrap(), two.lock("a").unwrap());
+    // The forced release hands the lock to this waiter, so that no renewal finds it free.
+    let next = tokio::spawn(async move { waiter.acquire().await.unwrap() });
+    until_queued(&operator, 1).await;
     assert_eq!(operator.force_release(&operator.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
-    let next = acquire_free(&operator).await;
     assert_eq!(tokio::time::timeout(TIMEOUT, guard.lost()).await.unwrap(), LostReason::Taken);
-    assert!(next.confirm().await.is_ok());
+    assert!(next.await.unwrap().confirm().await.is_ok());
 }
 
 #[tokio::test]

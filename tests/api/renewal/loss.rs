@@ -6,11 +6,11 @@ use leasehold::{ErrorKind, Evicted, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::log::Log;
 use leasehold_tests::memory::keep_real_time;
-use leasehold_tests::{acquire_free, client};
+use leasehold_tests::{acquire_free, client, client_without_push};
 use tokio::time::Instant;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts, check_during, ttl};
-use crate::support::{exists, loss_reason};
+use crate::support::{exists, loss_reason, until_queued};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -57,7 +57,8 @@ async fn fixed_hold_expires_while_the_runtime_is_blocked() {
 async fn release_reports_the_reason_of_each_loss() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    // Without push, the release is the first request to find each loss.
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap();
 
     let deleted = acquire_free(&lock).await;
@@ -83,7 +84,7 @@ async fn deleted_or_taken_hold_is_lost_by_the_next_renewal() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let log = Log::capture();
-    let (one, two) = (client(&server).await, client(&server).await);
+    let (one, two) = (client_without_push(&server).await, client(&server).await);
     let lock = one.lock("a").unwrap().renewed(LEASE).unwrap();
     let guard = acquire_free(&lock).await;
     admin.call(&["DEL", "t:a"]).await;
@@ -91,10 +92,13 @@ async fn deleted_or_taken_hold_is_lost_by_the_next_renewal() {
     drop(guard);
 
     let guard = acquire_free(&lock).await;
-    admin.call(&["DEL", "t:a"]).await;
-    let other = acquire_free(&two.lock("a").unwrap()).await;
+    // One script passes the lock to the waiter, so that no renewal finds the key absent.
+    let (operator, waiter) = (two.lock("a").unwrap(), two.lock("a").unwrap());
+    let other = tokio::spawn(async move { waiter.acquire().await.unwrap() });
+    until_queued(&operator, 1).await;
+    assert_eq!(operator.force_release(&operator.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);
     assert_eq!(loss_reason(&guard).await, LostReason::Taken);
-    assert_eq!(other.release().await.unwrap(), Outcome::Released);
+    assert_eq!(other.await.unwrap().release().await.unwrap(), Outcome::Released);
     log.wait_for_count("lock lost", 2).await;
     // An attempt waits for the client's background release of the same lock.
     assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);
