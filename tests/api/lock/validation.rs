@@ -7,8 +7,8 @@ use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
 use leasehold_tests::topology::until_quiet;
 use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
 
-/// Commands that the client's connections may send in the background.
-const BACKGROUND: [&str; 4] = ["ping", "info", "auth", "acl|whoami"];
+/// Commands that the client's connections may send in the background, including those that are still opening.
+const BACKGROUND: [&str; 6] = ["ping", "info", "auth", "acl|whoami", "client|id", "client|setname"];
 
 /// Returns the calls per command since `before`, without background commands.
 async fn sent_since(admin: &mut Admin, before: &Stats) -> Vec<(String, u64)> {
@@ -31,6 +31,7 @@ async fn invalid_names_are_rejected_before_any_command() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
+    until_quiet(&mut admin).await;
     let before = stats(&mut admin).await;
     let long = "x".repeat(4097);
     let long_with_prefix = "x".repeat(4095); // one byte too long with the prefix `t:`
@@ -143,9 +144,11 @@ async fn invalid_client_options_are_rejected_before_connecting() {
 async fn owner_of_another_lock_is_rejected_before_any_command() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let client = client_builder(&server).connect().await.unwrap();
+    // Without push, the hold is not renewed for 10 s.
+    let client = client_builder(&server).without_push().connect().await.unwrap();
     let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
     let guard = acquire_free(&a).await;
+    until_quiet(&mut admin).await;
     let before = stats(&mut admin).await;
     assert_rejected(&b.acquire_as(&guard.owner()).unwrap_err(), "the owner holds");
     assert_eq!(sent_since(&mut admin, &before).await, []);
