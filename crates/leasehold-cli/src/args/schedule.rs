@@ -112,9 +112,9 @@ pub(crate) struct Cron {
 /// List scheduled jobs, and whether they are running, failed or overdue.
 ///
 /// A job is whatever has run with --cron, --slot, --once-per, `cron` or the library's slots. It is failed from a
-/// failure until the next success. For a failed occurrence or period, that must be its own or that of a later one that
-/// is due. A job is overdue if it has not started a minute after an occurrence, or in a whole period of --once-per. Its
-/// record is kept for 30 days after that.
+/// failure until the next success. If an occurrence or a period has failed, runs for earlier or future slots do not
+/// count, nor do slots whose name is not a time. A job is overdue if it has not started a minute after an occurrence,
+/// or in a whole period of --once-per. Its record is kept for 30 days after that.
 ///
 /// Exits with 1 if a job is failed or overdue, or if a NAME has no record. If a shard is unavailable, the other jobs
 /// are printed and the exit code is 69.

@@ -16,7 +16,7 @@ const GAUGES: [(&str, &str, Value); 7] = [
     ("running", "Whether an attempt is running.", |job| Some(job?.running().is_some().into())),
     (
         "failed",
-        "Whether an attempt has failed since the last success. A failed occurrence needs its own success or a later one's.",
+        "Whether an attempt has failed since the last success. The success of an earlier occurrence does not count.",
         |job| Some(job?.is_failed().into()),
     ),
     ("overdue", "Whether the job has not started in time.", |job| Some(job?.is_overdue().into())),

@@ -73,7 +73,8 @@ impl JobStatus {
         self.success.as_ref()
     }
 
-    /// Returns the latest failure that [counts](Self::is_failed), even if a success has followed it.
+    /// Returns the latest failure, even if a success has followed it. [`is_failed`](Self::is_failed) describes when an
+    /// older failure is kept instead.
     #[must_use]
     pub fn last_failure(&self) -> Option<&FailedAttempt> {
         self.attempts.failure.as_ref()

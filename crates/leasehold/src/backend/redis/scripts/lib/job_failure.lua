@@ -1,5 +1,5 @@
--- Which results change the failure in a job's record. After an occurrence or a period has failed, only the same slot or
--- a later one that is due can clear or replace the failure. Otherwise a manual run of another slot would hide it.
+-- Updates the failure in a job's record. After an occurrence or a period has failed, only the same slot or a later one
+-- that is due can clear or replace the failure. Otherwise a manual run of another slot would hide it.
 -- `Attempts::keeps_failure` has the same rule.
 
 -- Returns the first and the last microsecond of a period, or of a slot whose name is a time. Returns nil for other
@@ -17,6 +17,7 @@ local function slot_span(slot)
   -- Count years from March, so that a leap day is the last day of its year.
   year, month = year + math.floor((month - 3) / 12), (month - 3) % 12
   local leap_days = math.floor(year / 4) - math.floor(year / 100) + math.floor(year / 400)
+  -- Five months from March have 153 days, and 1970-01-01 is day 719469 of this count.
   local days_since_1970 = year * 365 + leap_days + math.floor((month * 153 + 2) / 5) + day - 719469
   local time = (((days_since_1970 * 24 + hour) * 60 + minute) * 60 + second) * 1000000
   return time, time
