@@ -193,13 +193,20 @@ async fn waiter_polls_when_the_push_connection_is_refused() {
     let mut inspector = Inspector::on(&server).await;
     let (one, two) = (client_without_push(&server).await, client(&server).await);
     let guard = acquire_free(&one.lock("a").unwrap()).await;
-    let connections = inspector.admin.call(&["CLIENT", "LIST"]).await.text().lines().count().to_string();
-    let set = inspector.admin.call(&["CONFIG", "SET", "maxclients", &connections]).await;
-    assert_eq!(set.error(), None);
     let lock = two.lock("a").unwrap();
+    // A cluster client connects to a node at its first use.
+    lock.inspect().await.unwrap();
+    // The limit applies to each node, and leaves open connections alone.
+    assert_eq!(inspector.admin.call(&["CONFIG", "SET", "maxclients", "1"]).await.error(), None);
     let waiter = tokio::spawn(async move { lock.acquire().await.unwrap() });
     inspector.wait_for_queue_len("a", 1).await;
-    assert!(!waiter.is_finished() && inspector.channels().await.is_empty());
+    eventually("the server refuses a connection", TIMEOUT, async || {
+        let info = inspector.admin.call(&["INFO", "stats"]).await.text();
+        info.lines().filter_map(|line| line.strip_prefix("rejected_connections:")).any(|count| count != "0")
+    })
+    .await;
+    assert!(!waiter.is_finished());
+    assert_eq!(inspector.channels().await, [""; 0]);
     let _ = guard.release().await.unwrap();
     let guard = within("the waiter acquires", TIMEOUT, waiter).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
