@@ -221,3 +221,16 @@ on_both! {
         }
     }
 }
+
+#[tokio::test]
+async fn a_success_clears_a_failure_from_before_the_clock_was_set_back() {
+    redis_only!("steps the server's clock");
+    let Some((server, clock)) = Server::builder().with_clock().await else { return };
+    let (lock, nightly) = (client(&server).await.lock("report").unwrap(), cron("0 2 * * *", "UTC"));
+    clock.set(&server, time("2032-05-10T02:00:00Z")).await;
+    fail(&lock, &nightly, "no mail").await;
+    clock.set(&server, time("2031-05-10T02:00:00Z")).await;
+    assert_eq!(current_failure(&lock).await.as_deref(), Some("2032-05-10T02:00:00Z"));
+    close(&lock, &nightly).await;
+    assert_eq!(current_failure(&lock).await, None);
+}
