@@ -154,3 +154,22 @@ async fn the_new_client_runs_a_slot_in_which_the_old_one_failed() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_success_of_the_old_client_clears_a_failed_period_only_if_it_is_for_that_period() {
+    for_each_job(async |old, Job { resource, old_slot, lock, slot }| {
+        let failed = lock.once(&slot, async |_| Err::<(), _>("failed")).await.unwrap();
+        assert!(matches!(failed, Once::Failed("failed")));
+        let is_period = old_slot.id.starts_with("period=");
+        let earlier = FixedSlot::period(millis(PERIOD), old.time().await - millis(PERIOD) * 1_000);
+        for (slot, stays_failed) in
+            [(earlier, is_period), (FixedSlot::named("other"), is_period), (old_slot, false)]
+        {
+            let (owner, _) = old.acquire(&resource).await;
+            old.record_success(&owner, &slot).await.success();
+            assert!(old.release(&owner).await);
+            assert_eq!(lock.job_status().await.unwrap().unwrap().is_failed(), stays_failed, "{slot:?}");
+        }
+    })
+    .await;
+}

@@ -115,7 +115,8 @@ impl JobStatus {
         if job.success.as_ref().is_some_and(|known| known.holder == last.holder) {
             return Some(job);
         }
-        job.attempts.failing &= job.last_failure().is_some_and(|failure| failure.attempt.time() >= finished);
+        let failed_later = job.last_failure().is_some_and(|failure| failure.attempt.time() >= finished);
+        job.attempts.failing &= failed_later || job.attempts.keeps_failure(&last.slot, finished);
         if let Some(next) = last.slot.next_run().filter(|next| !next.is_premature(job.read_at)) {
             job.next_run = Some(job.next_run.take().filter(|known| known.due >= next.due).unwrap_or(next));
         }
