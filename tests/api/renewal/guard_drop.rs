@@ -7,6 +7,7 @@ use std::time::Duration;
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Admin, Server, eventually};
 use leasehold_tests::memory::keep_real_time;
+use leasehold_tests::topology::is_memory;
 use leasehold_tests::{acquire_free, client, current_thread_runtime};
 use tokio::runtime::{Builder, Runtime};
 
@@ -75,21 +76,19 @@ fn drop_releases_on_a_current_thread_runtime() {
     fixture.assert_freed();
 }
 
-/// The client's runtime is not being driven when the guard is dropped, and is driven again later.
+/// The background thread sends the release, so the client's runtime never has to run again.
 #[test]
-fn drop_releases_once_an_idle_runtime_resumes() {
+fn drop_releases_while_the_runtime_is_idle() {
     let mut fixture = Fixture::new();
     let runtime = current_thread_runtime();
     let (_client, guard) = fixture.guard(&runtime, LONG_LEASE);
     drop(guard);
-    assert!(
-        fixture.runtime.block_on(exists(&mut fixture.admin, "t:a")),
-        "the release cannot have been sent yet"
-    );
-    runtime.block_on(async {
-        let mut admin = fixture.server.admin().await;
-        eventually("the key is deleted", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
-    });
+    if is_memory() {
+        // An in-memory client has its tasks on the runtime that created it.
+        let admin = &mut fixture.admin;
+        runtime.block_on(eventually("the key is deleted", TIMEOUT, async || !exists(admin, "t:a").await));
+    }
+    fixture.assert_freed();
 }
 
 #[test]
