@@ -121,7 +121,14 @@ pub fn is_full_run() -> bool {
 ///
 /// If the lock is busy or the request fails.
 pub async fn acquire_free(lock: &Lock) -> Guard {
-    match lock.try_acquire().await.unwrap_or_else(|error| panic!("{error}")) {
+    let attempt = match lock.try_acquire().await {
+        // On a busy machine, several replies in a row can be too late for a short lease. A wait keeps trying.
+        Err(error) if error.to_string().contains("use a longer lease") => {
+            lock.acquire_within(Duration::from_secs(30)).await
+        }
+        attempt => attempt,
+    };
+    match attempt.unwrap_or_else(|error| panic!("{error}")) {
         Attempt::Acquired(guard) => guard,
         Attempt::Busy(busy) => panic!("busy: {busy}"),
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
-use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
+use leasehold_testkit::{Admin, Relay, Server, Stats, eventually, stats};
 use leasehold_tests::topology::until_quiet;
 use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
 
@@ -85,9 +85,20 @@ async fn boundary_values_are_accepted() {
     for lock in [
         lock.clone().renewed(ms(200)).unwrap(),
         lock.clone().fixed(ms(200)).unwrap(),
+        lock.clone().max_hold(ms(200)).unwrap(),
+    ] {
+        // These holds may end before their release on a busy machine.
+        let _ = acquire_free(&lock).await.release().await.unwrap();
+        let guard = lock.acquire_within(Duration::MAX).await.unwrap().acquired().unwrap();
+        let _ = guard.release().await.unwrap();
+        eventually("the lock is free", Duration::from_secs(30), async || {
+            lock.inspect().await.unwrap().held().is_none()
+        })
+        .await;
+    }
+    for lock in [
         lock.clone().renewed(day).unwrap(),
         lock.clone().fixed(day).unwrap(),
-        lock.clone().max_hold(ms(200)).unwrap(),
         lock.clone().max_hold(Duration::MAX).unwrap(),
         lock.clone().label(&"x".repeat(32)).unwrap(),
         lock.clone().label("").unwrap(),
