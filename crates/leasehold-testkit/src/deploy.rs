@@ -1,7 +1,7 @@
 //! Starts a [`Server`] as the deployment that `LEASEHOLD_TEST_TOPOLOGY` selects.
 
 use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ const NEVER: Duration = Duration::from_secs(24 * 3_600);
 /// The lock names that most tests use. A cluster stores them on its home node.
 const HOME_NAMES: [&str; 2] = ["a", "warm"];
 
-/// The number of clusters that are started ahead of time, because each takes two seconds.
+/// The largest number of clusters that are started ahead of time, because each takes two seconds.
 const SPARE_CLUSTERS: usize = 6;
 
 /// What [`Server::start`] and [`Builder::start`] start. `LEASEHOLD_TEST_TOPOLOGY` selects it by its lower-case name.
@@ -123,12 +123,16 @@ async fn start_cluster(builder: Builder) -> Option<Server> {
     Some(server)
 }
 
-/// Returns a cluster with the default configuration, and starts another one in the background.
+/// Returns a cluster with the default configuration, and starts others in the background.
+///
+/// The number of spares grows with each call, so a process that runs only one test starts none.
 async fn spare_cluster() -> Option<Server> {
     static SPARES: Mutex<VecDeque<oneshot::Receiver<Option<Server>>>> = Mutex::new(VecDeque::new());
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
+    let wanted = CALLS.fetch_add(1, Ordering::Relaxed).min(SPARE_CLUSTERS);
     let oldest = {
         let mut spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
-        while spares.len() <= SPARE_CLUSTERS {
+        while spares.len() <= wanted {
             let (sender, receiver) = oneshot::channel();
             // The test's runtime may end before the cluster is ready.
             std::thread::spawn(move || {
