@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::net::{SocketAddr, TcpListener};
 
-use crate::port::listen;
+use crate::port::{ReservedPort, listen};
 use crate::server::Server;
 
 /// How a client connects through a [`Relay`](crate::Relay) or [`Proxy`](crate::Proxy).
@@ -21,12 +21,13 @@ pub(crate) struct Entrance {
     pub(crate) listener: TcpListener,
     pub(crate) address: SocketAddr,
     pub(crate) target: String,
+    pub(crate) reserved: ReservedPort,
 }
 
 impl Entrance {
     fn to(target: &str) -> Self {
-        let (listener, address) = listen();
-        Self { listener, address, target: target.to_owned() }
+        let (listener, address, reserved) = listen();
+        Self { listener, address, target: target.to_owned(), reserved }
     }
 }
 

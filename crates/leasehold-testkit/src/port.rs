@@ -1,19 +1,55 @@
 //! Finds free ports on the loopback interface.
 
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::sync::{Mutex, PoisonError};
 
 use crate::random::random_u64;
 
+/// A TCP port that no test process chooses until this value is dropped, even while nothing listens on it. Otherwise the
+/// client of a killed server could reach the server of another test.
+pub(crate) struct ReservedPort {
+    pub(crate) number: u16,
+    /// The UDP ports with the same numbers. They serve as locks between processes.
+    locks: Vec<UdpSocket>,
+}
+
+impl ReservedPort {
+    /// Reserves a port as [`free_port`] describes.
+    pub(crate) fn any() -> Self {
+        const LOWEST: u16 = 12_000;
+        const COUNT: u64 = 20_000;
+        loop {
+            let number = LOWEST + u16::try_from(random_u64() % COUNT).unwrap_or(0);
+            if let Some(lock) = lock_if_free(number) {
+                return Self { number, locks: vec![lock] };
+            }
+        }
+    }
+
+    /// Also reserves the port 10,000 higher, which a cluster node uses for the cluster bus.
+    pub(crate) fn for_cluster() -> Self {
+        loop {
+            let mut port = Self::any();
+            if port.number < 22_000
+                && let Some(lock) = lock_if_free(port.number + 10_000)
+            {
+                port.locks.push(lock);
+                return port;
+            }
+        }
+    }
+}
+
 /// Binds a non-blocking listener to a free port. Any runtime can adopt it.
-pub(crate) fn listen() -> (TcpListener, SocketAddr) {
+pub(crate) fn listen() -> (TcpListener, SocketAddr, ReservedPort) {
     loop {
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()));
+        let port = ReservedPort::any();
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port.number));
         if let Ok(listener) = TcpListener::bind(address)
             && listener.set_nonblocking(true).is_ok()
         {
-            return (listener, address);
+            return (listener, address, port);
         }
     }
 }
@@ -24,18 +60,16 @@ pub(crate) fn listen() -> (TcpListener, SocketAddr) {
 /// server restarts or a relay refuses connections.
 #[must_use]
 pub fn free_port() -> u16 {
-    const LOWEST: u16 = 12_000;
-    const COUNT: u64 = 20_000;
-    loop {
-        let offset = u16::try_from(random_u64() % COUNT).unwrap_or(0);
-        let port = LOWEST + offset;
-        if is_new(port) && TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
-            return port;
-        }
-    }
+    ReservedPort::any().number
 }
 
-/// Returns `false` if this process has recently chosen `port`. Its stopped server or refusing relay may still need it.
+fn lock_if_free(port: u16) -> Option<UdpSocket> {
+    let address = (Ipv4Addr::LOCALHOST, port);
+    let lock = is_new(port).then(|| UdpSocket::bind(address))?.ok()?;
+    TcpListener::bind(address).is_ok().then_some(lock)
+}
+
+/// Returns `false` if this process has recently chosen `port`. The caller of [`free_port`] may still need it.
 fn is_new(port: u16) -> bool {
     static CHOSEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     let mut chosen = CHOSEN.lock().unwrap_or_else(PoisonError::into_inner);
@@ -43,18 +77,4 @@ fn is_new(port: u16) -> bool {
         chosen.clear();
     }
     chosen.insert(port)
-}
-
-/// Like [`free_port`], but the port 10,000 higher is also free and below the ephemeral range. A cluster node uses that
-/// one for the cluster bus.
-pub(crate) fn free_cluster_port() -> u16 {
-    loop {
-        let port = free_port();
-        if port < 22_000
-            && is_new(port + 10_000)
-            && TcpListener::bind((Ipv4Addr::LOCALHOST, port + 10_000)).is_ok()
-        {
-            return port;
-        }
-    }
 }

@@ -27,7 +27,7 @@ impl ShardingProxy {
     /// If it cannot listen.
     #[must_use]
     pub fn to(shards: &[Server]) -> Self {
-        let (listener, address) = listen();
+        let (listener, address, _) = listen();
         let shards: Vec<_> = shards
             .iter()
             .map(|shard| (shard.address().to_owned(), shard.users().restricted.clone()))

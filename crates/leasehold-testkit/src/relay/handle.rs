@@ -51,10 +51,14 @@ impl Relay {
         let address = entrances[0].address;
         let registry =
             Arc::new(Registry::new(entrances.iter().map(|entrance| entrance.target.clone()).collect()));
-        let spawn = |(port, Entrance { listener, address, .. })| {
+        let spawn = |(port, Entrance { listener, address, reserved, .. })| {
             let (registry, (commands, receiver)) = (Arc::clone(&registry), unbounded_channel());
             let thread = std::thread::Builder::new().name("relay".into());
-            let thread = thread.spawn(move || run(&registry, port, listener, address, receiver));
+            let thread = thread.spawn(move || {
+                // Nothing listens on the port while the relay refuses connections.
+                let _reserved = reserved;
+                run(&registry, port, listener, address, receiver);
+            });
             (commands, thread.unwrap_or_else(|error| panic!("cannot start the relay's thread: {error}")))
         };
         let threads = entrances.into_iter().enumerate().map(spawn).collect();

@@ -8,7 +8,7 @@ use super::endpoint::{Endpoint, wait_until_ready};
 use crate::clock_shim::ClockShim;
 use crate::config::Config;
 use crate::error::Error;
-use crate::port::{free_cluster_port, free_port};
+use crate::port::ReservedPort;
 use crate::process::Process;
 use crate::temp_dir::TempDir;
 use crate::tls::Certificates;
@@ -38,13 +38,14 @@ fn is_executable(path: &Path) -> bool {
 /// Starts `binary` in a new temporary directory and waits until it is ready.
 pub(super) async fn start(binary: &Path, config: &Config) -> Result<(LocalServer, Endpoint), Error> {
     let has = |directive| config.directives.iter().any(|(name, _)| name == directive);
-    let free_port = if has("cluster-enabled") { free_cluster_port } else { free_port };
+    let reserve = if has("cluster-enabled") { ReservedPort::for_cluster } else { ReservedPort::any };
     let flags: &[&str] = if has("sentinel") { &["--sentinel"] } else { &[] };
     let config = &Config { version: crate::version::of_program(binary), ..config.clone() };
     let mut last_error = None;
     // Another process can take the port before the server binds it. If so, retry with a different port.
     for _ in 0..20 {
-        let (port, tls_port) = (free_port(), config.tls.as_ref().map(|_| free_port()));
+        let ports = (reserve(), config.tls.as_ref().map(|_| reserve()));
+        let (port, tls_port) = (ports.0.number, ports.1.as_ref().map(|port| port.number));
         let users = config.users_or_random();
         let dir = TempDir::create()?;
         let dir_path = dir.path().display().to_string();
@@ -55,8 +56,14 @@ pub(super) async fn start(binary: &Path, config: &Config) -> Result<(LocalServer
         }
         let socket = config.unix.then(|| format!("{dir_path}/socket"));
         let endpoint = Endpoint { socket, ..Endpoint::loopback(port, tls_port, config.prefix(), users) };
-        let mut server =
-            LocalServer { process: None, binary: binary.to_owned(), flags, dir, clock: config.clock.clone() };
+        let mut server = LocalServer {
+            process: None,
+            binary: binary.to_owned(),
+            flags,
+            dir,
+            clock: config.clock.clone(),
+            _ports: ports,
+        };
         match server.start(&endpoint).await {
             Ok(()) => return Ok((server, endpoint)),
             Err(error) if error.to_string().contains("in use") => last_error = Some(error),
@@ -74,6 +81,8 @@ pub(crate) struct LocalServer {
     flags: &'static [&'static str],
     dir: TempDir,
     clock: Option<ClockShim>,
+    /// The plain port and the TLS port.
+    _ports: (ReservedPort, Option<ReservedPort>),
 }
 
 impl LocalServer {

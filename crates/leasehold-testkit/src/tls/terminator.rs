@@ -27,7 +27,7 @@ impl Terminator {
     pub(crate) fn start(target: &str, certificates: &Certificates) -> Result<Self, Error> {
         let acceptor =
             acceptor(certificates).map_err(|error| Error::new(format!("cannot set up TLS: {error}")))?;
-        let (listener, address) = listen();
+        let (listener, address, _) = listen();
         let target = target.to_owned();
         let task = runtime::spawn(async move {
             if let Ok(listener) = TcpListener::from_std(listener) {

@@ -1,8 +1,10 @@
 //! Tests of `Server` and `Builder`.
 
+use std::io::ErrorKind;
+use std::net::UdpSocket;
 use std::time::Duration;
 
-use leasehold_testkit::{Admin, Relay, Server, keys};
+use leasehold_testkit::{Admin, Relay, Server, keys, print_notice};
 
 #[tokio::test]
 async fn restarts_empty_on_the_same_port() {
@@ -13,6 +15,16 @@ async fn restarts_empty_on_the_same_port() {
     server.restart().await;
     assert!(admin.try_call(&["PING"]).await.is_err());
     assert_eq!(keys(&mut server.admin().await).await, Vec::<String>::new());
+}
+
+/// Other test processes skip a port whose UDP port is bound.
+#[tokio::test]
+async fn a_killed_server_keeps_its_port_reserved() {
+    let Ok(server) = Server::builder().dedicated().source("binary").try_start().await else {
+        return print_notice("SKIPPED: no server binary on the PATH");
+    };
+    server.kill().await;
+    assert_eq!(UdpSocket::bind(server.address()).unwrap_err().kind(), ErrorKind::AddrInUse);
 }
 
 #[tokio::test]
