@@ -15,7 +15,7 @@ pub(crate) struct ReservedPort {
 }
 
 impl ReservedPort {
-    /// Reserves a port as [`free_port`] describes.
+    /// Reserves a random free port below the ephemeral range.
     pub(crate) fn any() -> Self {
         const LOWEST: u16 = 12_000;
         const COUNT: u64 = 20_000;
@@ -63,6 +63,7 @@ pub fn free_port() -> u16 {
     ReservedPort::any().number
 }
 
+/// Binds the UDP port with this number, if no test has reserved the TCP port and nothing listens on it.
 fn lock_if_free(port: u16) -> Option<UdpSocket> {
     let address = (Ipv4Addr::LOCALHOST, port);
     let lock = is_new(port).then(|| UdpSocket::bind(address))?.ok()?;

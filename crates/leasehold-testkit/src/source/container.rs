@@ -11,7 +11,7 @@ use testcontainers::{ContainerAsync, ContainerRequest, GenericImage, ImageExt, T
 use super::endpoint::{Endpoint, wait_until_ready};
 use crate::config::Config;
 use crate::error::Error;
-use crate::port::free_port;
+use crate::port::ReservedPort;
 use crate::runtime;
 use crate::user::Users;
 use crate::wait::scale_timeout;
@@ -41,6 +41,8 @@ pub(crate) struct Container {
     handle: Option<Arc<ContainerAsync<GenericImage>>>,
     /// Dropped after the container has been removed.
     _watchdog: Watchdog,
+    /// The plain port and the TLS port.
+    _ports: (ReservedPort, Option<ReservedPort>),
 }
 
 /// Returns the image in `LEASEHOLD_TEST_IMAGE`, or `redis:8`, if a server can be started from it.
@@ -76,8 +78,9 @@ impl Image {
         let users = config.users_or_random();
         let mut last_error = None;
         for _ in 0..20 {
-            let (port, tls_port) = (free_port(), config.tls.as_ref().map(|_| free_port()));
-            match self.run(config, port, tls_port, &users).await {
+            let ports = (ReservedPort::any(), config.tls.as_ref().map(|_| ReservedPort::any()));
+            let (port, tls_port) = (ports.0.number, ports.1.as_ref().map(|port| port.number));
+            match self.run(config, ports, &users).await {
                 Ok(container) => {
                     let endpoint = Endpoint::loopback(port, tls_port, config.prefix(), users);
                     container.wait_until_ready(&endpoint).await?;
@@ -94,10 +97,10 @@ impl Image {
     async fn run(
         &self,
         config: &Config,
-        port: u16,
-        tls_port: Option<u16>,
+        ports: (ReservedPort, Option<ReservedPort>),
         users: &Users,
     ) -> Result<Container, TestcontainersError> {
+        let (port, tls_port) = (ports.0.number, ports.1.as_ref().map(|port| port.number));
         let file = config.render(DIR, INNER_PORT, tls_port.map(|_| INNER_TLS_PORT), users);
         let file = format!("bind 0.0.0.0\nprotected-mode no\n{file}");
         let mut request = GenericImage::new(&self.name, &self.tag)
@@ -122,7 +125,7 @@ impl Image {
         let handle = create(request).await?;
         let watchdog = Watchdog::spawn(r#"docker rm --force --volumes "$1""#, &[handle.id().as_ref()])
             .map_err(TestcontainersError::other)?;
-        Ok(Container { handle: Some(Arc::new(handle)), _watchdog: watchdog })
+        Ok(Container { handle: Some(Arc::new(handle)), _watchdog: watchdog, _ports: ports })
     }
 }
 
