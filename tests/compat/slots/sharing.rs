@@ -156,7 +156,7 @@ async fn the_new_client_runs_a_slot_in_which_the_old_one_failed() {
 }
 
 #[tokio::test]
-async fn a_success_of_the_old_client_clears_a_failed_period_only_if_it_is_for_that_period() {
+async fn a_failed_period_stays_failed_when_the_old_client_succeeds_in_an_earlier_or_named_slot() {
     for_each_job(async |old, Job { resource, old_slot, lock, slot }| {
         let failed = lock.once(&slot, async |_| Err::<(), _>("failed")).await.unwrap();
         assert!(matches!(failed, Once::Failed("failed")));

@@ -53,6 +53,9 @@ impl JobStatus {
     ///
     /// After an occurrence or a period has failed, only the result of that slot or of a later one counts. A run for an
     /// earlier slot, for a future one, or for a name that is not a time neither clears nor replaces the failure.
+    ///
+    /// A client of release 0.2.0 stores only its last success. If it clears a failure and then succeeds in a slot that
+    /// does not count, the job is failed again until the next success that counts.
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.attempts.failing
