@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use leasehold::{Client, ClientBuilder, Error, ErrorKind, Outcome};
-use leasehold_testkit::{Admin, Relay, Server, Stats, eventually, stats};
+use leasehold_testkit::{Admin, Relay, Server, Stats, stats};
 use leasehold_tests::topology::until_quiet;
 use leasehold_tests::{acquire_free, client, client_builder, ms, redis_only};
+use tokio::time::Instant;
 
 /// Commands that the client's connections may send in the background, including those that are still opening.
 const BACKGROUND: [&str; 6] = ["ping", "info", "auth", "acl|whoami", "client|id", "client|setname"];
@@ -87,14 +88,11 @@ async fn boundary_values_are_accepted() {
         lock.clone().fixed(ms(200)).unwrap(),
         lock.clone().max_hold(ms(200)).unwrap(),
     ] {
-        // These holds may end before their release on a busy machine.
-        let _ = acquire_free(&lock).await.release().await.unwrap();
+        let start = Instant::now();
         let guard = lock.acquire_within(Duration::MAX).await.unwrap().acquired().unwrap();
-        let _ = guard.release().await.unwrap();
-        eventually("the lock is free", Duration::from_secs(30), async || {
-            lock.inspect().await.unwrap().held().is_none()
-        })
-        .await;
+        let outcome = guard.release().await.unwrap();
+        // On a busy machine, such a short hold can end before its release.
+        assert!(outcome == Outcome::Released || start.elapsed() >= ms(100), "{outcome:?}");
     }
     for lock in [
         lock.clone().renewed(day).unwrap(),
