@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use leasehold::{Attempt, Holder, Outcome};
-use leasehold_tests::acquire_free;
+use leasehold_testkit::{eventually, scale_timeout};
+use leasehold_tests::{acquire_free, wait_for_waiters};
 use tokio::task::JoinSet;
 
 use crate::compat::old::{AcquireResult, LEASE, Resource};
-use crate::compat::{HOUR, Pair, join, raise, spawn_waiter};
+use crate::compat::{HOUR, Pair, TIMEOUT, join, raise, spawn_waiter};
 
 #[tokio::test]
 async fn old_holder_excludes_new_client() {
@@ -85,6 +86,31 @@ async fn waiters_of_both_versions_are_served_in_order() {
             assert!(old.release(&old_waiter).await);
         }
         assert!(lock.inspect().await.unwrap().is_free());
+    }
+}
+
+#[tokio::test]
+async fn old_waiters_are_served_in_order_after_a_limited_wait_between_them_ends() {
+    for Pair { mut old, new, server: _server } in Pair::per_release().await {
+        let (job, lock) = (Resource::lock("job"), new.lock("job").unwrap());
+        let (mut holder, _) = old.acquire(&job).await;
+        let first = old.enqueue(&job).await;
+        // The call is not polled while the last waiter joins, so it cannot leave before that.
+        let mut limited = Box::pin(lock.acquire_within(scale_timeout(Duration::from_millis(500))));
+        tokio::select! {
+            result = &mut limited => panic!("the wait ended before it was seen in the queue: {result:?}"),
+            () = wait_for_waiters(&lock, 2, TIMEOUT) => {}
+        }
+        let last = old.enqueue(&job).await;
+        assert_eq!(old.inspect(&job).await.waiters, 3);
+        assert!(limited.await.unwrap().is_busy());
+        eventually("the new waiter has left", TIMEOUT, async || old.inspect(&job).await.waiters == 2).await;
+
+        for waiter in [first, last] {
+            assert!(old.release(&holder).await);
+            assert!(old.claim(&waiter).await.is_some());
+            holder = waiter;
+        }
     }
 }
 

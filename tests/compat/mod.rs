@@ -9,6 +9,7 @@ mod old;
 mod push;
 mod quorum;
 mod record;
+mod records;
 mod redisson;
 mod shared;
 mod slots;

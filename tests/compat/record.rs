@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 use self::assemble::Library;
 use crate::compat::snapshot::{Snapshot, root, sha1};
-use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, slots};
+use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, records, slots};
 
 /// Each entry point and its name in a snapshot. A script keeps the name of its first release, so that the client in
 /// `old` can run every snapshot.
@@ -65,6 +65,9 @@ async fn record_snapshot() {
     fs::write(dir.join(slots::FILE), &records).unwrap();
     println!("add to RELEASES in tests/compat/snapshot.rs: ({version:?}, {digest:?})");
     println!("add to RELEASES in tests/compat/slots/fixture.rs: ({version:?}, {:?})", sha1(&records));
+    let records = records::record().await;
+    fs::write(dir.join(records::FILE), &records).unwrap();
+    println!("add to RELEASES in tests/compat/records.rs: ({version:?}, {:?})", sha1(&records));
 }
 
 /// Reads the version of the published crates. This package has a placeholder version of its own.

@@ -9,11 +9,13 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// Each release and the SHA-1 of its `SHA1SUMS` file. Entries are only ever added.
-const RELEASES: [(&str, &str); 2] = [
+const RELEASES: [(&str, &str); 3] = [
     // Commit b7e1294.
     ("0.1.0", "5f565aac8a22d75791fdad219e250475c788cd20"),
     // Commit 8f6d118.
     ("0.2.0", "cc576909a850e807e1a06b04453931b408eb01f3"),
+    // Commit a2e7b25d.
+    ("0.3.0", "26a32c2986d2a94af5322276017b5f631ea386a0"),
 ];
 
 const MANIFEST: &str = "SHA1SUMS";
@@ -111,7 +113,7 @@ fn scratch_copy(test: &str) -> (PathBuf, String) {
 #[test]
 fn every_snapshot_is_listed_and_intact() {
     let sizes: Vec<_> = Snapshot::all().iter().map(|snapshot| snapshot.0.len()).collect();
-    assert_eq!(sizes[..2], [18, 23]);
+    assert_eq!(sizes[..3], [18, 23, 31]);
     for entry in fs::read_dir(root()).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         if name.starts_with(|first: char| first.is_ascii_digit()) {

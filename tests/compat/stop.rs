@@ -1,4 +1,4 @@
-//! Requests to stop, numbered permits and waiter descriptions, which released clients do not know.
+//! Requests to stop, numbered permits and waiter descriptions, which releases before 0.3.0 do not know.
 
 use leasehold::{Outcome, StopOutcome};
 
@@ -6,7 +6,24 @@ use crate::compat::old::{AcquireResult, Resource};
 use crate::compat::{Pair, join, spawn_waiter};
 
 #[tokio::test]
-async fn released_client_cannot_be_asked() {
+async fn released_client_asks_a_new_holder() {
+    for Pair { mut old, new, server: _server } in
+        Pair::per_release().await.into_iter().filter(|pair| pair.old.is_since_0_3())
+    {
+        let (exclusive, reader) =
+            (new.lock("a").unwrap().acquire().await, new.rw_lock("rw").unwrap().read().await);
+        for (guard, resource) in
+            [(exclusive.unwrap(), Resource::lock("a")), (reader.unwrap(), Resource::reader("rw"))]
+        {
+            assert!(old.request_stop(&resource, &guard.owner_id(), "a%20b").await);
+            guard.confirm().await.unwrap();
+            assert_eq!(guard.stop_reason(), Some("a b"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn client_with_a_version_4_uuid_cannot_be_asked() {
     for Pair { mut old, new, server: _server } in Pair::per_release().await {
         let (lock, rw_lock) = (new.lock("a").unwrap(), new.rw_lock("rw").unwrap());
         let holds = [old.acquire(&Resource::lock("a")).await, old.acquire(&Resource::reader("rw")).await];
@@ -47,7 +64,8 @@ async fn waiters_of_both_versions_are_listed() {
         let last = old.enqueue(&resource).await;
         let seen = new.inspect("a").await.unwrap();
         let [first, second] = seen.waiters() else { panic!("{seen:?}") };
-        assert_eq!((first.label(), second.label(), second.owner()), (Some("new one"), None, &*last.id));
+        let old_label = old.is_since_0_3().then_some("old-label");
+        assert_eq!((first.label(), second.label(), second.owner()), (Some("new one"), old_label, &*last.id));
         assert!(old.release(&holder).await);
         join(waiter).await.confirm().await.unwrap();
     }

@@ -26,10 +26,16 @@ mod v0_1_0;
 #[path = "releases/0.2.0.rs"]
 mod v0_2_0;
 
+#[allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code cannot follow deprecations or lints")]
+#[rustfmt::skip]
+#[path = "releases/0.3.0.rs"]
+mod v0_3_0;
+
 /// Each release, the SHA-1 of its program, and its features. Entries are only ever added.
 const RELEASES: &[(&str, &str, &[&str])] = &[
     ("0.1.0", "ce556d456b490bab159d2720712ee516f849159f", v0_1_0::FEATURES),
     ("0.2.0", "dbbb4c4867005fec0a0a18a275d1567e1b6b4d02", v0_2_0::FEATURES),
+    ("0.3.0", "c8afcd62bf5591698cce6f38c134ed071a4e7fee", v0_3_0::FEATURES),
 ];
 
 #[test]

@@ -13,9 +13,9 @@ const DAY_MS: u64 = 86_400_000;
 #[derive(Debug)]
 pub(crate) struct FixedSlot {
     pub(crate) id: String,
-    end_us: u64,
-    retention_ms: u64,
-    keep_last_ms: u64,
+    pub(super) end_us: u64,
+    pub(super) retention_ms: u64,
+    pub(super) keep_last_ms: u64,
 }
 
 impl FixedSlot {
@@ -101,17 +101,26 @@ impl OldClient {
 
     /// Sends `check_slot` with the keys of the lock, of its last success and, optionally, of a slot.
     pub(crate) async fn check_keys(&mut self, keys: &[String]) -> SlotReply {
+        if self.is_since_0_3() {
+            return self.eval_job("check_slot", keys, &[]).await;
+        }
         SlotReply::parse(&self.eval("check_slot", keys, &[]).await)
     }
 
     /// Checks a slot under the lock.
     pub(crate) async fn recheck(&mut self, owner: &Owner, slot: &FixedSlot) -> SlotReply {
         let keys = self.slot_keys(&owner.resource, Some(slot));
+        if self.is_since_0_3() {
+            return self.start_attempt(&keys, owner, slot).await;
+        }
         SlotReply::parse(&self.eval("check_slot", &keys, &[&owner.id]).await)
     }
 
     pub(crate) async fn record_success(&mut self, owner: &Owner, slot: &FixedSlot) -> SlotReply {
         let keys = self.slot_keys(&owner.resource, Some(slot));
+        if self.is_since_0_3() {
+            return self.record_success_0_3(&keys, owner, slot).await;
+        }
         let [end, retention, keep_last] =
             [slot.end_us, slot.retention_ms, slot.keep_last_ms].map(|number| number.to_string());
         let args = [&owner.id, HOLDER_INFO, &slot.id, &end, &retention, &keep_last];

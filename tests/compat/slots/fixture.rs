@@ -15,7 +15,10 @@ use crate::compat::snapshot::{Snapshot, root, sha1};
 use crate::compat::timeout::TIMEOUT;
 
 /// Each release that has slots, and the SHA-1 of its file. Entries are only ever added.
-const RELEASES: [(&str, &str); 1] = [("0.2.0", "63d5dbb58dc839b9565fae338cd8f2a6d300cbc9")];
+const RELEASES: [(&str, &str); 2] = [
+    ("0.2.0", "63d5dbb58dc839b9565fae338cd8f2a6d300cbc9"),
+    ("0.3.0", "4ab596713948f7b0d4faff289606cfcc1d562845"),
+];
 
 pub(crate) const FILE: &str = "slots.json";
 

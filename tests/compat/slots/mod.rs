@@ -29,7 +29,7 @@ async fn skip(lock: &Lock, slot: &Slot) -> Success {
     }
 }
 
-fn micros(time: SystemTime) -> u64 {
+pub(crate) fn micros(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap().as_micros().try_into().unwrap()
 }
 

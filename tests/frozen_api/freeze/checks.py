@@ -40,6 +40,7 @@ class Crate:
         self.items: dict[int, Json] = {int(key): item for key, item in document["index"].items()}
         definitions = {int(key): "::".join(entry["path"]) for key, entry in document["paths"].items()}
         self.syntax = Syntax(definitions, public)
+        self.traits = {int(key) for key, entry in document["paths"].items() if entry["kind"] == "trait"}
         root = self.items[document["root"]]
         self.exports = sorted(self.walk(root, root["name"]))
         for path, item in sorted(self.exports, key=lambda export: export[0].count("::")):
@@ -61,8 +62,14 @@ class Crate:
         impls: set[int] = set()
         for path, item in self.exports:
             yield Check(path, [f"use {path} as _;"])
+            if "::" not in self.syntax.definitions[item]:
+                # Only the path of a re-exported crate is pinned.
+                continue
             original = self.syntax.name(item)
             if original != path:
+                if item in self.traits:
+                    yield Check(path, [function(([], []), f"value: impl {path}", f"impl {original}", "value")])
+                    continue
                 yield Check(path, [function(([], []), f"value: {path}", original, "value")])
                 continue
             kind, inner = tagged(self.items[item]["inner"])
