@@ -2,6 +2,7 @@
 
 use fred::types::Builder;
 use fred::types::config::Config;
+use futures_util::future::join_all;
 use leasehold::{AllAttempt, Client, ErrorKind, LostReason, Outcome, Topology};
 use leasehold_testkit::{Cluster, Server, eventually, stats};
 use leasehold_tests::{acquire_free, ms};
@@ -128,6 +129,41 @@ async fn overlapping_multi_locks_across_shards_do_not_deadlock() {
     let before = stats(&mut admin).await.scripts();
     let _both = same_tag.try_acquire().await.unwrap().acquired().unwrap();
     assert!(stats(&mut admin).await.scripts() - before <= 2, "one acquisition, and perhaps a renewal");
+}
+
+#[tokio::test]
+async fn pairs_with_one_hash_tag_share_calls_and_wake_redisson() {
+    let Some(cluster) = Cluster::start(2, 0).await else { return };
+    let client = connect(&cluster.nodes()[0].admin_url(), "").await;
+    let locks: Vec<_> = (0..384).map(|n| client.lock(&format!("{{{}}}:{n}", n % 6)).unwrap()).collect();
+    let pairs = async || {
+        let tasks: Vec<_> = locks
+            .iter()
+            .cloned()
+            .map(|lock| tokio::spawn(async move { acquire_free(&lock).await }))
+            .collect();
+        let guards = join_all(tasks).await;
+        for outcome in join_all(guards.into_iter().map(|guard| tokio::spawn(guard.unwrap().release()))).await
+        {
+            assert_eq!(outcome.unwrap().unwrap(), Outcome::Released);
+        }
+    };
+    let scripts = async || {
+        let counts = cluster.nodes().iter().map(async |node| stats(&mut node.admin().await).await.scripts());
+        join_all(counts).await.into_iter().sum::<u64>()
+    };
+    // The first round opens the connections and loads the scripts.
+    pairs().await;
+
+    let node = cluster.primary_of(locks[383].name()).await;
+    let mut redisson = node.admin().await;
+    let subscribe = if node.version_number() >= (7, 0) { "SSUBSCRIBE" } else { "SUBSCRIBE" };
+    redisson.call(&[subscribe, &format!("redisson_lock__channel:{}", locks[383].name())]).await;
+    let before = scripts().await;
+    pairs().await;
+    let calls = scripts().await - before;
+    assert!(calls < 384, "{calls} calls for 768 operations");
+    assert_eq!(finish("the wake-up", redisson.next()).await.texts()[2], "0");
 }
 
 #[tokio::test]

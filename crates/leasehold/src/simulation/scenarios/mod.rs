@@ -1,6 +1,7 @@
 //! Fixed workloads with chosen faults.
 
 mod clock;
+mod cluster_batches;
 mod hand_over;
 mod handle;
 mod load;

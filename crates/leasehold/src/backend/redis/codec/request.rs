@@ -162,13 +162,15 @@ impl Encoder {
     /// The acquisitions must come before the releases in `ops`, and all owners must belong to this client.
     pub(crate) fn batch(&self, ops: &[&BatchOp]) -> Args {
         let (acquires, releases) = ops.split_at(ops.partition_point(|op| op.acquire.is_some()));
-        let args = Args::new(4 * acquires.len() + 2 * releases.len());
+        let absent = ops.first().filter(|_| self.is_cluster()).map(|op| op.keys.absent());
+        let args = Args::new(4 * acquires.len() + 2 * releases.len() + usize::from(absent.is_some()));
         let args = acquires
             .iter()
             .fold(args, |args, op| args.arg(op.keys.name()).arg(op.keys.queue()).arg(op.keys.waiters()))
             .args(releases.iter().map(|op| op.keys.waiters()))
             .args(acquires.iter().map(|op| op.keys.fence()))
             .args(releases.iter().map(|op| op.keys.name()))
+            .args(absent)
             .arg(&*self.fence_ttl)
             .arg(acquires.len() as u64)
             .arg(self.client)

@@ -194,7 +194,7 @@ impl Backend for RedisNode {
             state.push.note_needed(Duration::ZERO);
         }
         let link = state.links.nearest();
-        let in_flight = state.batch_queue(link).start_op();
+        let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
         // The batch script issues clock tokens only, and knows no tickets.
         if in_flight.under_load
             && keys.kind() == Kind::Lock
@@ -233,7 +233,7 @@ impl Backend for RedisNode {
         let (state, keys) = (&*self.state, request.keys);
 
         let link = state.links.nearest();
-        let in_flight = state.batch_queue(link).start_op();
+        let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
         let batchable = in_flight.under_load && request.is_plain();
         if let Target::Own(owner) = request.target
             && batchable

@@ -5,6 +5,9 @@
 //! those that arrive together as a batch. The script skips any lock that turns out to be contended. Its caller then
 //! sends the operation individually, and the lock is excluded from further batches.
 //!
+//! In a cluster, a batch has the locks of one hash slot. If it is redirected, its callers send their operations
+//! individually, so that only the router follows redirections.
+//!
 //! Three alternatives were rejected:
 //!
 //! - Sending the batch from the first caller's task. Another caller would have to take over if that future were
@@ -22,19 +25,24 @@ use tokio::sync::oneshot;
 use super::batch_queue::{BatchResult, PendingResult, QueuedOp};
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind};
-use crate::backend::redis::codec::{BatchOp, reply};
+use crate::backend::redis::codec::{BatchOp, cluster, reply};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::SCRIPTS;
 use crate::base::Keys;
 
+/// Returns the lock's hash slot in a cluster, and otherwise `None`. All locks of a batch have the same result.
+pub(super) fn hash_slot(state: &NodeState, keys: &Keys) -> Option<usize> {
+    state.encoder.is_cluster().then(|| cluster::slot(keys))
+}
+
 /// Returns `true` if an operation on this lock can join a batch.
 ///
-/// A batch mixes hash tags, so the server must be a single process. During an outage each call waits on its own, so
+/// Behind a proxy, it is unknown which locks share a server. During an outage each call waits on its own, so
 /// that it can report that nothing was sent.
 pub(super) fn accepts(state: &NodeState, link: Link, keys: &Keys) -> bool {
     !state.batch_queue(link).contended.contains(keys)
         && !state.config.redisson
-        && state.is_standalone()
+        && (state.encoder.is_cluster() || state.is_standalone())
         && state.links.pick(link).is_some()
 }
 
@@ -49,7 +57,7 @@ pub(super) async fn submit(state: &NodeState, link: Link, op: BatchOp, timeout: 
         if state.closed.is_cancelled() {
             return Err(BackendError::closed());
         }
-        ops.push(QueuedOp { op, timeout, result });
+        ops.push(QueuedOp { op, hash_slot: hash_slot(state, &keys), timeout, result });
         if ops.len() == 1 {
             queue.not_empty.notify_one();
         } else if ops.len() == queue.batch_size() {
@@ -82,9 +90,11 @@ pub(super) async fn run(state: Arc<NodeState>, link: Link) {
                     () = queue.full.notified() => {}
                     () = tokio::task::yield_now() => {}
                 }
-                let mut ops = std::mem::take(&mut *queue.ops.lock()).into_iter();
-                let size = queue.even_size(ops.len());
-                while ops.len() > 0 {
+                let mut ops = std::mem::take(&mut *queue.ops.lock());
+                ops.sort_by_key(|queued| queued.hash_slot);
+                let mut ops = ops.into_iter();
+                while let rest @ [first, ..] = ops.as_slice() {
+                    let size = queue.even_size(rest.partition_point(|queued| queued.hash_slot == first.hash_slot));
                     calls.push(send(&state, link, ops.by_ref().take(size).collect()));
                 }
             }
@@ -115,7 +125,7 @@ async fn send(state: &NodeState, link: Link, mut ops: Vec<QueuedOp>) {
         .await
     };
     let results = match result.and_then(|value| reply::batch(value, ops.len())) {
-        // One forbidden key or a second slot fails the whole batch, but not the individual requests.
+        // One forbidden key, a second slot or a redirection fails the whole batch, but not the individual calls.
         Err(error)
             if (error.kind == BackendErrorKind::Denied || error.redirect.is_some())
                 && !error.may_have_run =>

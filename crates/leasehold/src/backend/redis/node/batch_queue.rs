@@ -3,6 +3,8 @@
 //! A batch is sent as soon as an eighth of the operations in flight are queued, clamped to between 32 and 128. With
 //! larger batches, the client and the server would take turns instead of working at the same time.
 
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -14,7 +16,7 @@ use crate::backend::api::{Result, ServerTime};
 use crate::backend::redis::codec::BatchOp;
 use crate::base::Keys;
 
-/// An operation is batched only if at least this many others are in flight.
+/// An operation is batched only if at least this many others are in flight, and in a cluster have its hash slot.
 pub(crate) const BATCH_THRESHOLD: usize = 8;
 
 /// Below this size, the fixed cost of a call outweighs the earlier start.
@@ -28,6 +30,7 @@ pub(super) type BatchResult = Result<Option<ServerTime>>;
 
 pub(super) struct QueuedOp {
     pub(super) op: BatchOp,
+    pub(super) hash_slot: Option<usize>,
     pub(super) timeout: Duration,
     pub(super) result: oneshot::Sender<BatchResult>,
 }
@@ -36,6 +39,8 @@ pub(super) struct QueuedOp {
 pub(super) struct BatchQueue {
     /// The acquisitions and releases in flight on the link, batched or not.
     pub(super) in_flight: AtomicUsize,
+    /// The same for each hash slot that has any, in a cluster.
+    in_flight_by_slot: Mutex<HashMap<usize, usize>>,
     pub(super) ops: Mutex<Vec<QueuedOp>>,
     /// Notified when `ops` gets its first entry.
     pub(super) not_empty: Notify,
@@ -61,16 +66,19 @@ impl BatchQueue {
     }
 
     /// Counts an operation as in flight until the returned value is dropped.
-    pub(super) fn start_op(&self) -> InFlight<'_> {
-        InFlight {
-            queue: self,
-            under_load: self.in_flight.fetch_add(1, Ordering::Relaxed) >= BATCH_THRESHOLD,
+    pub(super) fn start_op(&self, hash_slot: Option<usize>) -> InFlight<'_> {
+        let mut others = self.in_flight.fetch_add(1, Ordering::Relaxed);
+        if let Some(slot) = hash_slot {
+            others =
+                *self.in_flight_by_slot.lock().entry(slot).and_modify(|count| *count += 1).or_insert(1) - 1;
         }
+        InFlight { queue: self, hash_slot, under_load: others >= BATCH_THRESHOLD }
     }
 }
 
 pub(super) struct InFlight<'a> {
     queue: &'a BatchQueue,
+    hash_slot: Option<usize>,
     /// Enough other operations were in flight for batching to pay off.
     pub(super) under_load: bool,
 }
@@ -78,6 +86,13 @@ pub(super) struct InFlight<'a> {
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         self.queue.in_flight.fetch_sub(1, Ordering::Relaxed);
+        if let Some(slot) = self.hash_slot
+            && let Entry::Occupied(count) =
+                self.queue.in_flight_by_slot.lock().entry(slot).and_modify(|count| *count -= 1)
+            && *count.get() == 0
+        {
+            count.remove();
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 -- Runs many uncontended acquisitions and plain releases of exclusive locks in one call.
 --
 -- KEYS  name, queue and waiters of each acquisition; waiters of each release;
---       fence of each acquisition; name of each release
+--       fence of each acquisition; name of each release; in a cluster, a key that never exists
 --       A release needs no queue key, because no waiter can be served without its entry in the waiters hash.
 -- ARGV  fence_ttl (ms, not 0), the number of acquisitions, client,
 --       the number of each acquisition's and each release's owner, separated by spaces,
@@ -13,7 +13,7 @@
 -- First write
 --   INCR, which a full server rejects. Acquisitions run first, because the server accepts any write after a DEL.
 local keys, fence_ttl, acquisitions = KEYS, ARGV[1], tonumber(ARGV[2])
-local releases = (#keys - 4 * acquisitions) / 2
+local releases, in_cluster = math.floor(#keys / 2) - 2 * acquisitions, #keys % 2 == 1
 local owner_prefix, next_number = ARGV[3] .. ':', string.gmatch(ARGV[4], '%d+')
 -- The index of the key before the first fence, and before the first release's name.
 local fences_offset, names_offset = 3 * acquisitions + releases, 4 * acquisitions + releases
@@ -49,9 +49,12 @@ for i = 1, releases do
 end
 -- The release script wakes Redisson's waiters. A denied command leaves the counts nil.
 local subscribers = releases > 0 and redis.pcall('PUBSUB', 'NUMSUB', unpack(channels))
+local shard_subscribers = subscribers and in_cluster and redis.REDIS_VERSION_NUM
+  and redis.pcall('PUBSUB', 'SHARDNUMSUB', unpack(channels)) or {}
 for i = 1, releases do
   local name, owner = keys[names_offset + i], owner_prefix .. next_number()
-  local done = (subscribers[2 * i] or 0) == 0 and redis.pcall('HEXISTS', name, owner) == 1
+  local done = (subscribers[2 * i] or 0) + (shard_subscribers[2 * i] or 0) == 0
+    and redis.pcall('HEXISTS', name, owner) == 1
     and (all_absent or redis.call('EXISTS', keys[3 * acquisitions + i]) == 0)
   if done then
     released[#released + 1] = name
