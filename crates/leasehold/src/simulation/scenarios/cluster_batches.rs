@@ -91,7 +91,9 @@ fn a_batch_follows_a_slot_that_has_moved() {
     Scene::run(Layout::Cluster, async |mut scene| {
         let pairs = Pairs::start(&scene, scene.deployment.builder(), 4).await;
         scene.deployment.reshard("{0}", 0).await;
-        pairs.round().await;
+        for guard in join_all(pairs.locks.iter().map(Lock::acquire)).await {
+            guard.unwrap().confirm().await.unwrap();
+        }
         pairs.assert_recovered(&scene).await;
     });
 }
