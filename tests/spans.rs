@@ -67,7 +67,7 @@ async fn each_acquisition_has_a_debug_span() {
     let _waited = client.lock("b").unwrap().acquire().await.unwrap();
     let log = log.take();
     let spans: Vec<_> = log.lines().filter_map(|line| line.strip_suffix(": new")).collect();
-    assert_eq!(spans, [r#"try_acquire{lock="a"}"#, r#"acquire{lock="b"}"#]);
+    assert_eq!(spans, [r#"acquire{lock="a" within=0ns}"#, r#"acquire{lock="b"}"#]);
 }
 
 #[tokio::test(start_paused = true)]

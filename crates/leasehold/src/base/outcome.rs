@@ -203,7 +203,7 @@ impl fmt::Debug for States {
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-#[must_use = "`Lost` means that the protected work may have overlapped with another holder's"]
+#[must_use = "`Lost` means that the protected work may have overlapped with another holder's; call `into_result`"]
 pub enum Outcome {
     /// The lock was held until now. It is free, handed over to the next waiter, or reserved for the rest of its
     /// [`min_hold`](crate::Lock::min_hold).

@@ -8,7 +8,7 @@ use super::primitives::hold_options;
 use super::watch::Watch;
 use crate::base::background::block_on;
 use crate::guard::leadership::Published;
-use crate::{Busy, Done, Error, Leader, Outcome};
+use crate::{Done, Error, Leader, Outcome};
 
 /// A blocking election of one leader among candidates. Cheap to clone. See [`Election`](crate::Election).
 #[derive(Debug, Clone)]
@@ -30,24 +30,6 @@ impl Election {
         wait fn leader() -> Option<Leader>;
         /// Asks `leader` to step down.
         wait fn request_stop(leader: &Leader, reason: &str) -> crate::StopOutcome;
-    }
-
-    /// Becomes the leader if that needs no wait. Otherwise the inner result is [`Busy`].
-    ///
-    /// # Errors
-    ///
-    /// See [`Election::try_campaign`](crate::Election::try_campaign).
-    pub fn try_campaign(&self, value: &str) -> Result<Result<Leadership, Busy>, Error> {
-        self.campaign_within(value, Duration::ZERO)
-    }
-
-    /// Waits to become the leader for at most `within`. The inner result is [`Busy`] if the time runs out.
-    ///
-    /// # Errors
-    ///
-    /// See [`Election::campaign_within`](crate::Election::campaign_within).
-    pub fn campaign_within(&self, value: &str, within: Duration) -> Result<Result<Leadership, Busy>, Error> {
-        Ok(block_on(self.0.campaign_within(value, within))?.map(Into::into))
     }
 
     /// Returns an iterator over the leader: the current one first, and then each change.
@@ -73,7 +55,12 @@ impl Election {
             let elected = self.0.lock.driver.context.now();
             let output = leadership.as_async().span().in_scope(|| work(leadership.held()));
             if leadership.is_held() && leadership.as_async().record.stop().heeded_reason().is_none() {
-                return Ok(Done { output, release: leadership.resign(), lock: self.name().to_owned() });
+                return Ok(Done {
+                    output,
+                    stopped: None,
+                    release: leadership.resign(),
+                    lock: self.name().to_owned(),
+                });
             }
             drop(leadership);
             block_on(self.0.back_off(elected, &mut short_terms));

@@ -34,7 +34,8 @@ macro_rules! guard {
             /// Runs `work` as [`Lock::run`](super::Lock::run) does, and then releases this guard.
             pub fn run<T>(self, work: impl FnOnce($held) -> T) -> crate::Done<T> {
                 let output = self.0.span().in_scope(|| work(self.held()));
-                crate::Done { output, lock: self.0.$name().to_owned(), release: self.release() }
+                let stopped = self.0.stop_message();
+                crate::Done { output, stopped, lock: self.0.$name().to_owned(), release: self.release() }
             }
 
             /// Releases the hold, and reports whether it lasted to the end.

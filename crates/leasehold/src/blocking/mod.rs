@@ -25,7 +25,7 @@
 //! - **[`Lock::run`] cannot interrupt its work.** The work should check [`Held::is_held`] between steps. If the
 //!   lock was lost meanwhile, the [`Done`](crate::Done) reports it.
 //! - **A wait cannot be cancelled**, except by [`Client::close_within`] from another thread. Use
-//!   [`Lock::acquire_within`] to bound it.
+//!   [`Lock::max_wait`] to bound it.
 //!
 //! Calling this API from an async task does not panic, but it blocks that task's thread.
 
@@ -90,6 +90,7 @@ macro_rules! forward {
 }
 
 mod client;
+mod deprecated;
 mod election;
 mod guard;
 mod listing;

@@ -5,11 +5,11 @@ use std::time::Duration;
 use futures_util::future::select_all;
 
 use super::guard::{AwaitRelease, Held, ended, guard, stop_or_end};
-use super::primitives::{Lock, hold_options, run, try_run};
+use super::primitives::{Lock, hold_options, run};
 use crate::base::background::block_on;
 
 use crate::guard::held::{SCOPE, scope_with};
-use crate::{Busy, Done, Error, HoldState, LostReason, Token};
+use crate::{Done, Error, HoldState, LostReason, Token};
 
 /// Several locks that are held together or not at all. Cheap to clone. See [`AllLocks`](crate::AllLocks).
 #[derive(Debug, Clone)]
@@ -23,31 +23,19 @@ impl AllLocks {
         checked fn min_hold(minimum: Duration);
         /// Returns the keys in the order in which they are acquired.
         get fn names() -> impl Iterator<Item = &str>;
-        /// Waits for all of the locks.
-        wait fn acquire() -> AllGuard;
     }
 
-    /// Acquires all of the locks if all are free.
+    /// Waits for all of the locks. If one stays busy, the others are released before this returns.
     ///
     /// # Errors
     ///
-    /// See [`AllLocks::try_acquire`](crate::AllLocks::try_acquire).
-    pub fn try_acquire(&self) -> Result<AllAttempt, Error> {
-        self.acquire_within(Duration::ZERO)
-    }
-
-    /// Waits for all of the locks for at most `within` in total. If one stays busy, the others are released before
-    /// this returns.
-    ///
-    /// # Errors
-    ///
-    /// See [`AllLocks::acquire_within`](crate::AllLocks::acquire_within).
-    pub fn acquire_within(&self, within: Duration) -> Result<AllAttempt, Error> {
-        let attempt = block_on(self.0.acquire_within(within))?;
-        if let Some(lock) = self.0.locks().next().filter(|_| attempt.is_busy()) {
-            drop(AwaitRelease(lock.driver.clone()));
-        }
-        Ok(attempt.into())
+    /// See [`AllLocks::acquire`](crate::AllLocks::acquire).
+    pub fn acquire(&self) -> Result<AllGuard, Error> {
+        block_on(self.0.acquire()).map(Into::into).inspect_err(|error| {
+            if let Some(lock) = self.0.locks().next().filter(|_| error.busy().is_some()) {
+                drop(AwaitRelease(lock.driver.clone()));
+            }
+        })
     }
 
     /// Returns a handle to each lock, in the order of [`names`](Self::names).
@@ -59,8 +47,6 @@ impl AllLocks {
         /// Runs `work` with all of the locks, like [`Lock::run`].
         fn run() with acquire -> AllHeld
     }
-
-    try_run!(AllHeld);
 }
 
 /// A view of several holds. [`AllGuard`] dereferences to it. See [`AllHeld`](crate::AllHeld).

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use super::guard::{Guard, Held};
 use super::primitives::{hold_options, named_lock};
-use crate::base::background::block_on;
-use crate::{Busy, Done, Error, Evicted, Outcome, Owner, SeenHold, SeenShares, StopOutcome};
+use crate::{Done, Error, Evicted, Outcome, Owner, SeenHold, SeenShares, StopOutcome};
 
 /// The numbers from 0 to N − 1, each of which is an exclusive lock. Cheap to clone. See
 /// [`NumberedPermits`](crate::NumberedPermits).
@@ -29,24 +28,6 @@ impl NumberedPermits {
         wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
         /// Ends the one hold that was seen.
         wait fn force_release(seen: &SeenHold) -> Evicted;
-    }
-
-    /// Acquires a number if that needs no wait. Otherwise the inner result is [`Busy`].
-    ///
-    /// # Errors
-    ///
-    /// See [`NumberedPermits::try_acquire`](crate::NumberedPermits::try_acquire).
-    pub fn try_acquire(&self) -> Result<Result<Permit, Busy>, Error> {
-        self.acquire_within(Duration::ZERO)
-    }
-
-    /// Waits for any number for at most `within`. The inner result is [`Busy`] if the time runs out.
-    ///
-    /// # Errors
-    ///
-    /// See [`NumberedPermits::acquire_within`](crate::NumberedPermits::acquire_within).
-    pub fn acquire_within(&self, within: Duration) -> Result<Result<Permit, Busy>, Error> {
-        Ok(block_on(self.0.acquire_within(within))?.map(Into::into))
     }
 
     /// Waits for any number and runs `work` with it, like [`Lock::run`](super::Lock::run).

@@ -35,32 +35,9 @@ impl Lock {
         slot: &Slot,
         work: impl FnOnce(Held) -> Result<T, E>,
     ) -> Result<Once<T, E>, Error> {
-        self.run_once(slot, true, work)
-    }
-
-    /// Like [`once`](Self::once), but returns [`Once::Busy`] instead of waiting for the lock.
-    ///
-    /// # Errors
-    ///
-    /// See [`Lock::try_once`](crate::Lock::try_once). `work` has not run then.
-    pub fn try_once<T, E>(
-        &self,
-        slot: &Slot,
-        work: impl FnOnce(Held) -> Result<T, E>,
-    ) -> Result<Once<T, E>, Error> {
-        self.run_once(slot, false, work)
-    }
-
-    fn run_once<T, E>(
-        &self,
-        slot: &Slot,
-        waits: bool,
-        work: impl FnOnce(Held) -> Result<T, E>,
-    ) -> Result<Once<T, E>, Error> {
-        Ok(match block_on(self.0.enter_slot(slot, waits))? {
+        Ok(match block_on(self.0.enter_slot(slot))? {
             Entry::Started(run) => execute(run, work),
             Entry::Closed(success) => Once::AlreadyDone(success),
-            Entry::Busy(busy) => Once::Busy(busy),
         })
     }
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::guard::{Attempt, Guard, Held};
-use crate::{Busy, Done, Error, Evicted, HandOff, Owner, Refused, Seen, SeenHold, SeenShares, StopOutcome};
+use super::guard::{Guard, Held};
+use crate::{Done, Error, Evicted, HandOff, Owner, Refused, Seen, SeenHold, SeenShares, StopOutcome};
 
 /// Defines the options of [`HoldOptions`](crate::HoldOptions) for the wrapper of the async type of the same name.
 macro_rules! hold_options {
@@ -20,6 +20,19 @@ macro_rules! hold_options {
         }
 
         impl $async {
+            /// Returns a handle whose calls wait for at most `limit`, and then fail as busy. See
+            /// [`Lock::max_wait`](crate::Lock::max_wait).
+            #[must_use = "this returns a new handle and leaves the original unchanged"]
+            pub fn max_wait(&self, limit: Duration) -> Self {
+                Self(self.0.max_wait(limit))
+            }
+
+            /// Returns a handle whose calls fail as busy instead of waiting. See [`Lock::no_wait`](crate::Lock::no_wait).
+            #[must_use = "this returns a new handle and leaves the original unchanged"]
+            pub fn no_wait(&self) -> Self {
+                Self(self.0.no_wait())
+            }
+
             forward! { $async:
                 /// Renews each hold while its guard lives. `lease` is how long it outlives a crashed holder.
                 checked fn renewed(lease: Duration);
@@ -79,34 +92,6 @@ macro_rules! run {
 }
 pub(super) use run;
 
-/// Defines `try_run` and `run_within` for a type that has `run` and `acquire_within`.
-macro_rules! try_run {
-    ($held:ty) => {
-        /// Like [`run`](Self::run), but does not wait. If it would have to, the inner result is [`Busy`].
-        ///
-        /// # Errors
-        ///
-        /// See [`try_acquire`](Self::try_acquire). `work` has not run then.
-        pub fn try_run<T>(&self, work: impl FnOnce($held) -> T) -> Result<Result<Done<T>, Busy>, Error> {
-            self.run_within(Duration::ZERO, work)
-        }
-
-        /// Like [`try_run`](Self::try_run), but waits for at most `within`. That does not limit `work`.
-        ///
-        /// # Errors
-        ///
-        /// See [`acquire_within`](Self::acquire_within). `work` has not run then.
-        pub fn run_within<T>(
-            &self,
-            within: Duration,
-            work: impl FnOnce($held) -> T,
-        ) -> Result<Result<Done<T>, Busy>, Error> {
-            Ok(self.acquire_within(within)?.into_result().map(|guard| guard.run(work)))
-        }
-    };
-}
-pub(super) use try_run;
-
 /// A blocking exclusive lock. Cheap to clone. See [`Lock`](crate::Lock).
 #[derive(Debug, Clone)]
 pub struct Lock(pub(super) crate::Lock);
@@ -121,12 +106,8 @@ impl Lock {
         checked fn min_hold(minimum: Duration);
         /// Makes a waiter confirm its full lease with the server before it gets the guard.
         option fn confirm_first();
-        /// Acquires the lock if it is free, and reports its holder otherwise.
-        wait fn try_acquire() -> Attempt;
         /// Waits for the lock. Waiters are served in order of arrival.
         wait fn acquire() -> Guard;
-        /// Waits for the lock for at most `within`. Zero makes one try.
-        wait fn acquire_within(within: Duration) -> Attempt;
         /// Takes over a hold that another process has handed off.
         wait fn adopt(hand_off: &HandOff) -> Guard;
         /// Waits until the current holder and all earlier waiters are done.
@@ -145,8 +126,6 @@ impl Lock {
         /// `work` is not interrupted if the lock is lost. [`Done::into_result`] and [`Done::into_output`] then fail.
         fn run() with acquire -> Held
     }
-
-    try_run!(Held);
 }
 
 /// A blocking read-write lock. Cheap to clone. See [`RwLock`](crate::RwLock).
@@ -161,16 +140,8 @@ impl RwLock {
     forward! { RwLock:
         /// Waits for shared access.
         wait fn read() -> Guard;
-        /// Acquires shared access if that needs no wait.
-        wait fn try_read() -> Attempt;
-        /// Waits for shared access for at most `within`.
-        wait fn read_within(within: Duration) -> Attempt;
         /// Waits for exclusive access.
         wait fn write() -> Guard;
-        /// Acquires exclusive access if that needs no wait.
-        wait fn try_write() -> Attempt;
-        /// Waits for exclusive access for at most `within`.
-        wait fn write_within(within: Duration) -> Attempt;
         /// Reads who holds the lock and how many wait for it.
         wait fn inspect() -> SeenShares;
         /// Asks the holder of one inspected hold to finish.
@@ -206,14 +177,6 @@ impl Semaphore {
         wait fn acquire() -> Guard;
         /// Waits for `count` permits.
         wait fn acquire_many(count: u32) -> Guard;
-        /// Acquires one permit if that needs no wait.
-        wait fn try_acquire() -> Attempt;
-        /// Acquires `count` permits if that needs no wait.
-        wait fn try_acquire_many(count: u32) -> Attempt;
-        /// Waits for one permit for at most `within`.
-        wait fn acquire_within(within: Duration) -> Attempt;
-        /// Waits for `count` permits for at most `within`.
-        wait fn acquire_many_within(count: u32, within: Duration) -> Attempt;
         /// Sets the number of permits for all clients.
         wait fn resize(size: u32) -> ();
         /// Undoes [`resize`](Self::resize), so that each handle's own size counts again.
@@ -232,8 +195,6 @@ impl Semaphore {
         /// Runs `work` with one permit, like [`Lock::run`].
         fn run() with acquire -> Held
     }
-
-    try_run!(Held);
 
     run! {
         /// Runs `work` with `count` permits, like [`Lock::run`].

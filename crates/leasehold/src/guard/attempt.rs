@@ -17,6 +17,10 @@ macro_rules! attempt {
         }
 
         impl $name {
+            pub(crate) fn new(result: Result<$guard, crate::types::Busy>) -> Self {
+                result.map_or_else(Self::Busy, Self::Acquired)
+            }
+
             /// Returns the guard, if the attempt succeeded.
             #[must_use]
             pub fn acquired(self) -> Option<$guard> {
@@ -51,13 +55,11 @@ macro_rules! attempt {
 pub(crate) use attempt;
 
 attempt! {
-    /// The result of an acquisition that does not wait, or waits for a limited time. A busy lock is not an error.
-    ///
-    /// See [`Lock::try_acquire`](crate::Lock::try_acquire) for an example.
+    /// The result of the deprecated methods that [`Lock::max_wait`](crate::Lock::max_wait) replaces.
     Attempt(Guard)
 }
 
 attempt! {
-    /// The result of an attempt to acquire several locks. See [`AllLocks`](crate::AllLocks) for an example.
+    /// The result of the deprecated methods that [`AllLocks::max_wait`](crate::AllLocks::max_wait) replaces.
     AllAttempt(AllGuard)
 }

@@ -162,9 +162,12 @@ impl AllGuard {
     {
         let work = async { work(self.held()).await };
         match while_held(work, || self.state(), self.lost()).instrument(self.span()).await {
-            Ok(output) => {
-                Ok(Done { output, lock: self.name_for_error().to_owned(), release: self.release().await })
-            }
+            Ok(output) => Ok(Done {
+                output,
+                stopped: self.stop_message(),
+                lock: self.name_for_error().to_owned(),
+                release: self.release().await,
+            }),
             Err(reason) => Err(Error::lost(reason).with_lock(self.name_for_error())),
         }
     }

@@ -175,14 +175,12 @@ impl Guard {
 
     /// Runs `work` as [`Lock::run`](crate::Lock::run) does, and then releases this guard.
     ///
-    /// Use it after an acquisition that has no `run` form of its own.
-    ///
     /// ```
     /// # async fn migrate(_: leasehold::Held) -> std::io::Result<()> { Ok(()) }
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// let writer = client.rw_lock("schema")?.try_write().await?.into_result()?;
+    /// let writer = client.rw_lock("schema")?.write().await?;
     /// writer.run(migrate).await?.into_result()?;
     /// # Ok(()) }
     /// ```
@@ -200,7 +198,12 @@ impl Guard {
         W: Future,
     {
         match self.held.run_work(work).await {
-            Ok(output) => Ok(Done { output, lock: self.lock().to_owned(), release: self.release().await }),
+            Ok(output) => Ok(Done {
+                output,
+                stopped: self.stop_message(),
+                lock: self.lock().to_owned(),
+                release: self.release().await,
+            }),
             Err(reason) => Err(Error::lost(reason).with_lock(self.lock())),
         }
     }

@@ -13,9 +13,9 @@ impl Held {
     /// The request does not end the hold: the lease is renewed until the guard is released, so the work can take its
     /// time to clean up.
     ///
-    /// Work that uses this method or one of the next three is expected to return early after a request. In
-    /// [`Lock::once`](crate::Lock::once) its attempt then counts as failed, and [`Election::run`](crate::Election::run)
-    /// campaigns again.
+    /// Work that uses this method or one of the next three is expected to return early after a request. The
+    /// [result of a run](crate::Done::into_result) is then an error, an attempt of [`Lock::once`](crate::Lock::once) counts
+    /// as failed, and [`Election::run`](crate::Election::run) campaigns again.
     ///
     /// ```
     /// # async fn import_batch() {}
@@ -57,6 +57,14 @@ impl Held {
     pub fn stop_token(&self) -> CancellationToken {
         self.record.stop().watch().token()
     }
+
+    /// Returns the message for an error if the work may have ended early because of a request.
+    pub(crate) fn stop_message(&self) -> Option<String> {
+        self.record.stop().heeded_reason().map(|reason| match reason {
+            "" => "the work was asked to stop".to_owned(),
+            _ => format!("the work was asked to stop: {reason:?}"),
+        })
+    }
 }
 
 impl AllHeld {
@@ -74,5 +82,9 @@ impl AllHeld {
     #[must_use]
     pub fn is_stop_requested(&self) -> bool {
         self.holds().any(Held::is_stop_requested)
+    }
+
+    pub(crate) fn stop_message(&self) -> Option<String> {
+        self.holds().find_map(Held::stop_message)
     }
 }

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use super::deadline::Deadline;
 use super::lock::Lock;
 use super::shared_options::{HoldOptions, MapLocks, shared_options};
 use super::watch::Watch;
 use crate::backend::api::Observation;
 use crate::base::{LostReason, Moment};
 use crate::engine;
-use crate::guard::{Attempt, Guard, Held, Leadership};
-use crate::types::{Busy, Done, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
+use crate::guard::{Guard, Held, Leadership};
+use crate::types::{Done, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
 
 /// An election of one leader among candidates. Created by [`Client::election`](crate::Client::election). Cheap to
 /// clone.
@@ -72,6 +73,9 @@ impl Election {
     /// When it returns, observers can read `value`, and the replicas have it if the client requires their
     /// [acknowledgement](crate::Ack). While the server is unreachable, it keeps retrying with backoff.
     ///
+    /// Publishing `value` adds a round trip to [`max_wait`](Self::max_wait). A candidate that is elected but cannot
+    /// publish it resigns, and fails unless there is time left to campaign again.
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`] if `value` exceeds 1,024 bytes or the caller is in a [scope](Held::scope) of this
@@ -84,65 +88,14 @@ impl Election {
     #[tracing::instrument(level = "debug", skip_all, fields(election = self.name()))]
     pub async fn campaign(&self, value: &str) -> Result<Leadership, Error> {
         self.check_candidate(value)?;
-        let mut failures = 0_u32;
+        let (deadline, mut failures) = (Deadline::start(&self.lock), 0_u32);
         loop {
-            match Leadership::begin(self.lock.acquire().await?, value, self.lock.spec.lease).await {
-                Err(error) if may_campaign_again(&error) => self.lock.driver.context.back_off(failures).await,
-                result => return result,
-            }
-            failures = failures.saturating_add(1);
-        }
-    }
-
-    /// Becomes the leader if there is neither a leader nor a waiting candidate. Otherwise the inner result is [`Busy`].
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// # let election = client.election("scheduler")?;
-    /// match election.try_campaign("10.0.0.7:8080").await? {
-    ///     Ok(leadership) => println!("leading in term {}", leadership.term()),
-    ///     Err(busy) => println!("following: {busy}"),
-    /// }
-    /// # Ok(()) }
-    /// ```
-    #[doc = behaves_like!("Election::campaign_within")]
-    pub async fn try_campaign(&self, value: &str) -> Result<Result<Leadership, Busy>, Error> {
-        self.campaign_within(value, Duration::ZERO).await
-    }
-
-    /// Waits to become the leader for at most `within`. The inner result is [`Busy`] if the time runs out.
-    ///
-    /// Publishing `value` adds a round trip, which may end after `within`.
-    ///
-    /// # Errors
-    ///
-    /// See [`campaign`](Self::campaign) and [`Lock::acquire_within`]. If the candidate is elected but cannot publish
-    /// `value`, it resigns, and fails unless there is time left to campaign again.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`campaign`](Self::campaign).
-    #[tracing::instrument(level = "debug", skip_all, fields(election = self.name(), ?within))]
-    pub async fn campaign_within(
-        &self,
-        value: &str,
-        within: Duration,
-    ) -> Result<Result<Leadership, Busy>, Error> {
-        self.check_candidate(value)?;
-        let context = &self.lock.driver.context;
-        let (deadline, mut failures) = (context.now() + within, 0_u32);
-        loop {
-            let guard = match self.lock.acquire_within(deadline.since(context.now())).await? {
-                Attempt::Acquired(guard) => guard,
-                Attempt::Busy(busy) => return Ok(Err(busy)),
-            };
-            match Leadership::begin(guard, value, self.lock.spec.lease).await {
-                Err(error) if may_campaign_again(&error) && context.now() < deadline => {
-                    context.back_off(failures).await;
+            let guard = deadline.apply(&self.lock).acquire().await?;
+            match deadline.reply(Box::pin(Leadership::begin(guard, value, self.lock.spec.lease))).await {
+                Err(error) if may_campaign_again(&error) && !deadline.has_passed() => {
+                    deadline.cut_off(self.lock.driver.context.back_off(failures)).await.ok_or(error)?;
                 }
-                result => return result.map(Ok),
+                result => return result,
             }
             failures = failures.saturating_add(1);
         }
@@ -181,7 +134,8 @@ impl Election {
     ///
     /// # Errors
     ///
-    /// See [`campaign`](Self::campaign).
+    /// See [`campaign`](Self::campaign). [`max_wait`](Self::max_wait) applies to each campaign, so the loop can also end
+    /// with [`ErrorKind::Busy`] after a term in which `work` was interrupted.
     ///
     /// # Cancel safety
     ///
@@ -264,6 +218,7 @@ impl Election {
         match result {
             Ok(output) if stop.heeded_reason().is_none() => {
                 return Some(Done {
+                    stopped: None,
                     output,
                     lock: self.name().to_owned(),
                     release: leadership.resign().await,

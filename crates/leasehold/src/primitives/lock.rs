@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::backend::api::Share;
 use crate::base::{AcquireTimer, Keys, holder_info};
 use crate::engine::{self, Acquired, Driver, OnWait, Spec};
-use crate::guard::{Attempt, Guard, Owner};
+use crate::guard::{Guard, Owner};
 use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopOutcome, limits};
 
 /// A distributed exclusive lock. Created by [`Client::lock`](crate::Client::lock). Cheap to clone.
@@ -33,11 +33,17 @@ pub struct Lock {
     pub(crate) driver: Arc<Driver>,
     pub(crate) spec: Arc<Spec>,
     pub(crate) on_wait: Option<Arc<OnWait>>,
+    pub(crate) max_wait: Option<Duration>,
 }
 
 impl Lock {
     pub(crate) fn new(driver: Arc<Driver>, keys: Keys, lease: Duration, label: &str) -> Self {
-        Self { driver, spec: Arc::new(Spec::new(keys, lease, holder_info::encode(label))), on_wait: None }
+        Self {
+            driver,
+            spec: Arc::new(Spec::new(keys, lease, holder_info::encode(label))),
+            on_wait: None,
+            max_wait: None,
+        }
     }
 
     /// Returns a handle that requests `share`. The other primitives are built from such handles.
@@ -56,117 +62,47 @@ impl Lock {
     pub(crate) fn with(self, change: impl FnOnce(&mut Spec)) -> Self {
         let mut spec = Spec::clone(&self.spec);
         change(&mut spec);
-        Self { driver: self.driver, spec: Arc::new(spec), on_wait: self.on_wait }
+        Self { spec: Arc::new(spec), ..self }
     }
 
     pub(crate) fn invalid(&self, message: String) -> Error {
         Error::invalid(message).with_lock(self.name())
     }
 
-    /// Acquires the lock if it is free and has no waiters, and reports its holder otherwise. Sends one command.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// # let lock = client.lock("report")?;
-    /// use leasehold::Attempt;
-    ///
-    /// match lock.try_acquire().await? {
-    ///     Attempt::Acquired(guard) => println!("running with token {}", guard.token()),
-    ///     Attempt::Busy(busy) => println!("skipped: {busy}"),
-    /// }
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// Fails if the server refuses, or cannot be reached in three attempts. A missing reply is never reported as
-    /// busy, and anything that the request may have written is removed in the background.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. If the server granted the lock, it is released in the background. If that
-    /// fails too, the lock expires within one lease.
-    #[doc(alias("try_lock", "tryLock"))]
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
-    pub async fn try_acquire(&self) -> Result<Attempt, Error> {
-        self.attempt(|| engine::try_acquire(&self.driver.context, &self.spec)).await
-    }
-
     /// Waits for the lock. Waiters are served in order of arrival, without polling.
     ///
-    /// While the server is unreachable, it keeps retrying with backoff. See [`Lock`] for an example.
+    /// By default it waits without a limit, and keeps retrying with backoff while the server is unreachable. See
+    /// [`Lock`] for an example.
     ///
     /// # Errors
     ///
     /// Fails if the server refuses permanently, the key holds a value that is not a lock, the queue has reached
-    /// [`max_waiters`](Self::max_waiters), or the client is closed.
+    /// [`max_waiters`](Self::max_waiters), or the client is closed. With [`max_wait`](Self::max_wait) or
+    /// [`no_wait`](Self::no_wait), it also fails if the lock stays [busy](ErrorKind::Busy) or the server unreachable.
     ///
     /// # Cancel safety
     ///
-    /// Like [`try_acquire`](Self::try_acquire). Cancelling also gives up the position in the queue.
+    /// This method is cancel safe. Cancelling gives up the position in the queue.
+    ///
+    /// A grant that crosses the cancellation passes, once, to this client's newest waiter for the same share, lease and
+    /// label. That is an exception to the order of arrival, which keeps an overloaded lock serving. With no such waiter,
+    /// or if the client closes, the grant is returned at once. If that fails, it expires within one lease.
     #[doc(alias("lock"))]
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), within = self.max_wait.map(tracing::field::debug)))]
     pub async fn acquire(&self) -> Result<Guard, Error> {
-        match self.wait(None).await? {
-            Attempt::Acquired(guard) => Ok(guard),
-            Attempt::Busy(busy) => {
-                Err(Error::new(ErrorKind::TimedOut, busy.to_string()).with_lock(self.name()))
-            }
-        }
-    }
-
-    /// Waits for the lock for at most `within`. [`Duration::ZERO`] behaves like [`try_acquire`](Self::try_acquire).
-    ///
-    /// [`Busy`](crate::Busy) describes the last reply for this waiter. Behind other waiters of the same client, that can
-    /// be the reply from when it joined the queue.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// # let lock = client.lock("report")?;
-    /// let timeout = std::time::Duration::from_secs(5);
-    /// if let Some(guard) = lock.acquire_within(timeout).await?.acquired() {
-    ///     println!("running with token {}", guard.token());
-    /// }
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// See [`acquire`](Self::acquire). It also fails if the server is unreachable at the deadline, or if a required
-    /// replica is missing then, which takes the [acknowledgement's timeout](crate::Ack::timeout) to find out.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`acquire`](Self::acquire).
-    #[doc(alias("try_lock_for", "lock_timeout"))]
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), ?within))]
-    pub async fn acquire_within(&self, within: Duration) -> Result<Attempt, Error> {
-        if within.is_zero() {
-            return self.attempt(|| engine::try_acquire(&self.driver.context, &self.spec)).await;
-        }
-        self.wait(Some(within)).await
-    }
-
-    fn wait(&self, within: Option<Duration>) -> impl Future<Output = Result<Attempt, Error>> {
-        self.attempt(move || engine::wait(&self.driver.context, &self.spec, within, self.on_wait.as_deref()))
-    }
-
-    /// Re-enters the hold of the current scope, or else runs `acquire` and records its metrics.
-    async fn attempt<F>(&self, acquire: impl FnOnce() -> F) -> Result<Attempt, Error>
-    where
-        F: Future<Output = Result<Acquired, Error>>,
-    {
         if let Some(entered) = Guard::from_scope(&self.driver, &self.spec) {
-            return entered.map(Attempt::Acquired);
+            return entered;
         }
         let timer = AcquireTimer::begin(&self.spec.class);
-        let result = acquire().await.map(|outcome| match outcome {
-            Acquired::Held(record) => Attempt::Acquired(Guard::new(self.driver.clone(), record)),
-            Acquired::Busy(busy) => Attempt::Busy(busy),
+        let acquired = if self.max_wait == Some(Duration::ZERO) {
+            // Boxed, to keep the future of a sleeping waiter small.
+            Box::pin(engine::try_acquire(&self.driver.context, &self.spec)).await
+        } else {
+            engine::wait(&self.driver.context, &self.spec, self.max_wait, self.on_wait.as_deref()).await
+        };
+        let result = acquired.and_then(|acquired| match acquired {
+            Acquired::Held(record) => Ok(Guard::new(self.driver.clone(), record)),
+            Acquired::Busy(busy) => Err(Error::from_busy(busy).with_lock(self.name())),
         });
         timer.end(outcome_label(&result));
         result
@@ -215,13 +151,19 @@ impl Lock {
     /// Waits until the current holder and all earlier waiters are done, without keeping the lock.
     ///
     /// Another client may hold the lock by the time this returns. In a [scope](crate::Held::scope) of this lock it
-    /// would deadlock, so it fails with [`ErrorKind::Invalid`].
+    /// would deadlock, so it fails with [`ErrorKind::Invalid`]. With [`max_wait`](Self::max_wait), it acquires and
+    /// releases the lock, which the metrics count.
     #[doc = behaves_like!("Lock::acquire")]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn wait_until_free(&self) -> Result<(), Error> {
         if Guard::from_scope(&self.driver, &self.spec).is_some() {
             return Err(self
                 .invalid("waiting would deadlock, because the enclosing scope holds this lock".to_owned()));
+        }
+        if self.max_wait.is_some() {
+            let without_min_hold = self.clone().with(|spec| *spec = spec.provisional());
+            Box::pin(without_min_hold.acquire().await?.release_or_warn()).await;
+            return Ok(());
         }
         self.wait_for_turn(None).await.map(drop)
     }
@@ -334,13 +276,13 @@ impl Lock {
 }
 
 /// Returns the `outcome` label for the metrics.
-fn outcome_label(result: &Result<Attempt, Error>) -> &'static str {
-    match result {
-        Ok(Attempt::Acquired(_)) => "acquired",
-        Ok(Attempt::Busy(busy)) if busy.is_queue_full() => "queue_full",
-        Ok(Attempt::Busy(_)) => "busy",
-        Err(error) if error.kind() == ErrorKind::QueueFull => "queue_full",
-        Err(_) => "failed",
+pub(super) fn outcome_label<T>(result: &Result<T, Error>) -> &'static str {
+    let Err(error) = result else { return "acquired" };
+    match error.busy() {
+        Some(busy) if busy.is_queue_full() => "queue_full",
+        Some(_) => "busy",
+        None if error.kind() == ErrorKind::QueueFull => "queue_full",
+        None => "failed",
     }
 }
 
@@ -351,6 +293,7 @@ impl fmt::Debug for Lock {
             .field("kind", &self.spec.lease_kind)
             .field("lease", &self.spec.lease)
             .field("max_hold", &self.spec.max_hold)
+            .field("max_wait", &self.max_wait)
             .finish_non_exhaustive()
     }
 }

@@ -1,6 +1,8 @@
 //! The lock types.
 
 mod barrier;
+mod deadline;
+pub(crate) mod deprecated;
 mod election;
 mod job;
 mod latch;

@@ -4,13 +4,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::lock::Lock;
+use super::deadline::Deadline;
+use super::lock::{Lock, outcome_label};
 use super::shared_options::{HoldOptions, MapLocks, shared_options};
-use crate::base::{AcquireTimer, HoldState, Moment};
+use crate::base::{AcquireTimer, HoldState};
 use crate::engine::{self, Acquired};
-use crate::guard::{AllAttempt, AllGuard, AllHeld, Attempt, Guard};
+use crate::guard::{AllGuard, AllHeld, Guard};
 use crate::lease::LeaseKind;
-use crate::types::{Busy, Done, Error, ErrorKind};
+use crate::types::{Done, Error, ErrorKind};
 
 /// The most locks in a set. One script may acquire them all, and blocks the server meanwhile.
 const MAX_LOCKS: usize = 1_000;
@@ -28,10 +29,9 @@ const MAX_LOCKS: usize = 1_000;
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
 /// let accounts = client.all(["account:1", "account:2"])?;
-/// if let leasehold::AllAttempt::Acquired(both) = accounts.try_acquire().await? {
-///     println!("{:?}", both.token("account:1")); // each lock has its own token
-///     let outcome = both.release().await?;
-/// }
+/// let both = accounts.acquire().await?;
+/// println!("{:?}", both.token("account:1")); // each lock has its own token
+/// both.release().await?.into_result()?;
 /// # Ok(()) }
 /// ```
 #[doc(alias("MultiLock", "RedissonMultiLock"))]
@@ -79,33 +79,7 @@ impl AllLocks {
         self.try_map_locks(|lock| lock.min_hold(minimum))
     }
 
-    /// Acquires all of the locks if all are free. Otherwise it holds none, and reports the holder of one.
-    ///
-    /// This is one command, except in a cluster or behind a proxy when the names have different hash tags. The locks
-    /// are then tried in order, with a round trip each, and released again at the first one that is busy.
-    #[doc = behaves_like!("Lock::try_acquire")]
-    #[doc(alias("try_lock"))]
-    #[tracing::instrument(level = "debug", skip_all, fields(locks = ?self))]
-    pub async fn try_acquire(&self) -> Result<AllAttempt, Error> {
-        let timers = self.start_timers();
-        let result = self.try_once().await;
-        let outcome = match &result {
-            Ok(AllAttempt::Acquired(_)) => "acquired",
-            Ok(AllAttempt::Busy(_)) => "busy",
-            Err(_) => "failed",
-        };
-        for timer in timers {
-            timer.end(outcome);
-        }
-        result
-    }
-
-    /// The metrics count one acquisition per lock.
-    fn start_timers(&self) -> Vec<AcquireTimer<'_>> {
-        self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect()
-    }
-
-    async fn try_once(&self) -> Result<AllAttempt, Error> {
+    async fn try_all(&self, deadline: Deadline<'_>) -> Result<AllGuard, Error> {
         let driver = &self.locks[0].driver;
         let (mut guards, mut specs) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
@@ -120,12 +94,12 @@ impl AllLocks {
                 || specs.windows(2).all(|pair| pair[0].keys.hashed_part() == pair[1].keys.hashed_part())
         };
         if one_script() {
-            match engine::try_acquire_all(&driver.context, &specs).await {
+            match deadline.reply(Box::pin(engine::try_acquire_all(&driver.context, &specs))).await {
                 Ok(Acquired::Held(records)) => {
                     guards.extend(records.into_iter().map(hold));
-                    return Ok(AllAttempt::Acquired(AllGuard::new(guards)));
+                    return Ok(AllGuard::new(guards));
                 }
-                Ok(Acquired::Busy(busy)) if busy.holder().is_some() => return Ok(AllAttempt::Busy(busy)),
+                Ok(Acquired::Busy(busy)) if busy.holder().is_some() => return Err(Error::from_busy(busy)),
                 // One lock has waiters but no holder. They may be dead, which only the single-lock script detects.
                 Ok(Acquired::Busy(_)) => {}
                 // The server has just turned out to enforce slots.
@@ -135,7 +109,8 @@ impl AllLocks {
         }
         let mut fresh = Vec::with_capacity(specs.len());
         for spec in &specs {
-            match engine::try_acquire(&driver.context, &Arc::new(spec.provisional())).await? {
+            let spec = Arc::new(spec.provisional());
+            match deadline.reply(Box::pin(engine::try_acquire(&driver.context, &spec))).await? {
                 Acquired::Held(record) => {
                     let guard = hold(record);
                     fresh.push(guard.held());
@@ -143,14 +118,14 @@ impl AllLocks {
                 }
                 Acquired::Busy(busy) => {
                     // A release that fails is retried in the background.
-                    drop(AllGuard::new(guards).release().await);
-                    return Ok(AllAttempt::Busy(busy));
+                    drop(deadline.reply(AllGuard::new(guards).release()).await);
+                    return Err(Error::from_busy(busy).with_lock(spec.keys.full_name()));
                 }
             }
         }
         let (all, fresh) = (AllGuard::new(guards), AllHeld(fresh));
         if self.is_fixed() {
-            fresh.confirm().await?;
+            deadline.reply(fresh.confirm()).await?;
         }
         self.start_terms(all, &fresh)
     }
@@ -160,12 +135,12 @@ impl AllLocks {
     }
 
     /// Completes an acquisition that took the locks one by one. `fresh` has the holds that were not re-entered.
-    fn start_terms(&self, all: AllGuard, fresh: &AllHeld) -> Result<AllAttempt, Error> {
+    fn start_terms(&self, all: AllGuard, fresh: &AllHeld) -> Result<AllGuard, Error> {
         let Lock { driver, spec, .. } = &self.locks[0];
         engine::start_terms(&driver.context, fresh.holds().map(|held| &*held.record), spec);
         match all.state() {
             HoldState::Lost(reason) => Err(Error::lost(reason).with_lock(all.name_for_error())),
-            _ => Ok(AllAttempt::Acquired(all)),
+            _ => Ok(all),
         }
     }
 
@@ -173,25 +148,33 @@ impl AllLocks {
     ///
     /// Fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost) if one is lost during the wait for another. After
     /// any error, none is held.
+    ///
+    /// [`max_wait`](Self::max_wait) limits the total wait, and a busy error describes the holder of one lock. Restarting
+    /// a fixed lease after a wait adds a round trip, or a command timeout if the server does not reply.
+    ///
+    /// With [`no_wait`](Self::no_wait) this is one command, except in a cluster or behind a proxy when the names have
+    /// different hash tags. The locks are then tried in order, and released again at the first one that is busy.
     #[doc = behaves_like!("Lock::acquire")]
     #[tracing::instrument(level = "debug", skip_all, fields(locks = ?self))]
     pub async fn acquire(&self) -> Result<AllGuard, Error> {
-        match self.wait(None).await? {
-            AllAttempt::Acquired(all) => Ok(all),
-            AllAttempt::Busy(busy) => Err(Error::new(ErrorKind::TimedOut, busy.to_string())),
+        let deadline = Deadline::start(&self.locks[0]);
+        // The metrics count one acquisition per lock.
+        let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
+        match self.try_all(deadline).await {
+            // The waits retry during an outage, and record their own metrics.
+            Err(error)
+                if (error.kind() == ErrorKind::Busy || error.is_temporary()) && !deadline.has_passed() =>
+            {
+                timers.into_iter().for_each(AcquireTimer::forget);
+                self.wait_for_each(deadline).await
+            }
+            result => {
+                for timer in timers {
+                    timer.end(outcome_label(&result));
+                }
+                result
+            }
         }
-    }
-
-    /// Waits for all of the locks for at most `within` in total. [`Duration::ZERO`] makes one try.
-    ///
-    /// Restarting a fixed lease after a wait adds a round trip, which may end after `within`.
-    #[doc = behaves_like!("Lock::acquire_within")]
-    #[tracing::instrument(level = "debug", skip_all, fields(locks = ?self, ?within))]
-    pub async fn acquire_within(&self, within: Duration) -> Result<AllAttempt, Error> {
-        if within.is_zero() {
-            return self.try_acquire().await;
-        }
-        self.wait(Some(self.now() + within)).await
     }
 
     /// Runs `work` with all of the locks, and drops it if any of them is lost.
@@ -204,50 +187,7 @@ impl AllLocks {
         self.acquire().await?.run(work).await
     }
 
-    /// Runs `work` with all of the locks if that needs no wait.
-    #[doc = behaves_like!("Lock::try_run")]
-    pub async fn try_run<F, W>(&self, work: F) -> Result<Result<Done<W::Output>, Busy>, Error>
-    where
-        F: FnOnce(AllHeld) -> W,
-        W: Future,
-    {
-        self.run_within(Duration::ZERO, work).await
-    }
-
-    /// Waits for all of the locks for at most `within`, and runs `work`.
-    #[doc = behaves_like!("Lock::run_within")]
-    pub async fn run_within<F, W>(
-        &self,
-        within: Duration,
-        work: F,
-    ) -> Result<Result<Done<W::Output>, Busy>, Error>
-    where
-        F: FnOnce(AllHeld) -> W,
-        W: Future,
-    {
-        match self.acquire_within(within).await? {
-            AllAttempt::Acquired(guard) => guard.run(work).await.map(Ok),
-            AllAttempt::Busy(busy) => Ok(Err(busy)),
-        }
-    }
-
-    async fn wait(&self, deadline: Option<Moment>) -> Result<AllAttempt, Error> {
-        let timers = self.start_timers();
-        let first_busy = match self.until(deadline, self.try_once()).await {
-            Some(Ok(AllAttempt::Busy(busy))) => Some(busy),
-            // The waits below retry during an outage.
-            Some(Err(error)) if error.is_temporary() => None,
-            None => None,
-            Some(result) => {
-                let outcome = if result.is_ok() { "acquired" } else { "failed" };
-                for timer in timers {
-                    timer.end(outcome);
-                }
-                return result;
-            }
-        };
-        // The waits below record their own metrics.
-        timers.into_iter().for_each(AcquireTimer::forget);
+    async fn wait_for_each(&self, deadline: Deadline<'_>) -> Result<AllGuard, Error> {
         // An early return drops the guards, which releases them.
         let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
@@ -255,31 +195,14 @@ impl AllLocks {
                 guards.push(entered?);
                 continue;
             }
-            let lock = lock.clone().with(|spec| *spec = spec.provisional());
-            let next = match deadline {
-                None => lock.acquire().await?,
-                Some(deadline) => {
-                    // Zero would make a try, which can take three command timeouts.
-                    let left = deadline.since(self.now()).max(Duration::from_millis(1));
-                    let is_cut_short = left < lock.driver.context.settings.command_timeout;
-                    match lock.acquire_within(left).await {
-                        Ok(Attempt::Acquired(guard)) => guard,
-                        Ok(Attempt::Busy(busy)) => return Ok(AllAttempt::Busy(busy)),
-                        // The time ran out before the reply was overdue, so the server has not failed.
-                        Err(error) if is_cut_short && error.kind() == ErrorKind::TimedOut => {
-                            return first_busy.map(AllAttempt::Busy).ok_or(error);
-                        }
-                        Err(error) => return Err(error),
-                    }
-                }
-            };
+            let next = deadline.apply(lock).with(|spec| *spec = spec.provisional()).acquire().await?;
             fresh.push(next.held());
             guards.push(next);
         }
         let all = AllGuard::new(guards);
         if self.is_fixed() {
             self.restart_leases(&all, deadline).await?;
-        } else if let Some(Err(error)) = self.until(deadline, all.confirm()).await
+        } else if let Some(Err(error)) = deadline.cut_off(all.confirm()).await
             // One hold may have been lost during the wait for another. A missing reply is left to the renewal task.
             && !error.is_temporary()
         {
@@ -289,11 +212,10 @@ impl AllLocks {
     }
 
     /// Renews the holds for the last time before their leases become fixed. Retries until `deadline` or a loss.
-    async fn restart_leases(&self, all: &AllHeld, deadline: Option<Moment>) -> Result<(), Error> {
+    async fn restart_leases(&self, all: &AllHeld, deadline: Deadline<'_>) -> Result<(), Error> {
         let context = &self.locks[0].driver.context;
         // The last lock may have been acquired just before the deadline.
-        let deadline =
-            deadline.map(|deadline| deadline.max(context.now() + context.settings.command_timeout));
+        let limit = deadline.left().unwrap_or(Duration::MAX).max(context.settings.command_timeout);
         let renew = async {
             let mut retry = 0;
             loop {
@@ -304,24 +226,12 @@ impl AllLocks {
                 retry += 1;
             }
         };
-        self.until(deadline, renew).await.unwrap_or_else(|| {
+        tokio::time::timeout(limit, renew).await.unwrap_or_else(|_| {
             let message = "the server did not confirm the locks in time";
             Err(Error::new(ErrorKind::TimedOut, message)
                 .with_lock(self.locks[0].name())
                 .with_may_have_run(true))
         })
-    }
-
-    /// Runs `work`, or returns `None` if `deadline` passes first.
-    async fn until<F: Future>(&self, deadline: Option<Moment>, work: F) -> Option<F::Output> {
-        match deadline {
-            None => Some(work.await),
-            Some(deadline) => tokio::time::timeout(deadline.since(self.now()), work).await.ok(),
-        }
-    }
-
-    fn now(&self) -> Moment {
-        self.locks[0].driver.context.now()
     }
 }
 

@@ -8,7 +8,7 @@ use crate::backend::api::Share;
 use crate::engine;
 use crate::guard::{Guard, Held, Owner, Permit};
 use crate::types::limits::MAX_NUMBERS;
-use crate::types::{Busy, Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
+use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 
 /// The numbers from 0 to N − 1, each of which is an exclusive lock: a GPU, an API account or a worker ID. Created by
 /// [`Client::numbered_permits`](crate::Client::numbered_permits). Cheap to clone.
@@ -64,22 +64,7 @@ impl NumberedPermits {
         Permit::new(self.lock.acquire().await?)
     }
 
-    /// Acquires a number if one is free and no earlier request is waiting. Otherwise the inner result is [`Busy`].
-    #[doc = behaves_like!("Lock::try_acquire")]
-    pub async fn try_acquire(&self) -> Result<Result<Permit, Busy>, Error> {
-        self.acquire_within(Duration::ZERO).await
-    }
-
-    /// Waits for any number for at most `within`. The inner result is [`Busy`] if the time runs out.
-    #[doc = behaves_like!("Lock::acquire_within")]
-    pub async fn acquire_within(&self, within: Duration) -> Result<Result<Permit, Busy>, Error> {
-        match self.lock.acquire_within(within).await?.into_result() {
-            Ok(guard) => Permit::new(guard).map(Ok),
-            Err(busy) => Ok(Err(busy)),
-        }
-    }
-
-    /// Waits for any number, and runs `work` with it. To limit the wait, acquire a permit and call [`Permit::run`].
+    /// Waits for any number, and runs `work` with it.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where

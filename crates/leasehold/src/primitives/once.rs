@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::deadline::Deadline;
 use super::lock::Lock;
 use super::open_slot::{OpenSlot, SlotState, Start};
 use crate::guard::held::SlotWork;
-use crate::guard::{Attempt, Guard, Held};
-use crate::types::{Busy, Error, ErrorKind, Once, Ran, Slot, SlotAttempt, Success};
+use crate::guard::{Guard, Held};
+use crate::types::{Error, ErrorKind, Once, Ran, Slot, SlotAttempt, Success};
 
 impl Lock {
     /// Runs `work` under the lock, unless it has already succeeded in this slot on any machine.
@@ -27,6 +28,10 @@ impl Lock {
     /// **The work can still succeed twice:** if the process crashes or loses the lock between the work and its record,
     /// or if a failover or eviction loses the record. [`acknowledge`](crate::ClientBuilder::acknowledge) also covers
     /// the record. Where a repetition would do harm, make the work idempotent.
+    ///
+    /// [`max_wait`](Self::max_wait) limits the time until the lock is held. A caller that fails with [`ErrorKind::Busy`]
+    /// does not take over if the holder then fails. If the [delay](Slot::retry_after) after a failure would outlast the
+    /// limit, the call fails at once with [`ErrorKind::TooSoon`].
     ///
     /// Do not combine this with [`min_hold`](Self::min_hold), which would delay waiters and the retry of a failure.
     ///
@@ -61,50 +66,23 @@ impl Lock {
         F: FnOnce(Held) -> W,
         W: Future<Output = Result<T, E>>,
     {
-        self.run_once(slot, true, work).await
-    }
-
-    /// Like [`once`](Self::once), but returns [`Once::Busy`] instead of waiting for the lock.
-    ///
-    /// This suits a job that a scheduler starts on every machine. If the holder then fails, the skipped callers do not
-    /// retry the slot.
-    ///
-    /// # Errors
-    ///
-    /// See [`once`](Self::once). It also fails if the server cannot be reached in three attempts, and with
-    /// [`ErrorKind::TooSoon`](crate::ErrorKind::TooSoon) during the [delay](Slot::retry_after) after a failure.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`once`](Self::once).
-    pub async fn try_once<T, E, F, W>(&self, slot: &Slot, work: F) -> Result<Once<T, E>, Error>
-    where
-        F: FnOnce(Held) -> W,
-        W: Future<Output = Result<T, E>>,
-    {
-        self.run_once(slot, false, work).await
-    }
-
-    async fn run_once<T, E, F, W>(&self, slot: &Slot, waits: bool, work: F) -> Result<Once<T, E>, Error>
-    where
-        F: FnOnce(Held) -> W,
-        W: Future<Output = Result<T, E>>,
-    {
-        match self.enter_slot(slot, waits).await? {
+        match self.enter_slot(slot).await? {
             Entry::Started(run) => run.execute(work).await,
             Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
-            Entry::Busy(busy) => Ok(Once::Busy(busy)),
         }
     }
 
     /// Acquires the lock if the slot is open, and starts an attempt.
-    pub(crate) async fn enter_slot(&self, slot: &Slot, waits: bool) -> Result<Entry, Error> {
+    pub(crate) async fn enter_slot(&self, slot: &Slot) -> Result<Entry, Error> {
         let (mut slot, mut retry) = (slot.clone(), 0_u32);
+        let deadline = Deadline::start(self);
         let open = loop {
-            match self.check_and_pin(&mut slot).await {
+            match deadline.reply(Box::pin(self.check_and_pin(&mut slot))).await {
                 Ok(SlotState::Open(open)) => break open,
                 Ok(SlotState::Closed(success)) => return Ok(Entry::Closed(success)),
-                Err(error) if waits && error.is_temporary() => self.driver.context.back_off(retry).await,
+                Err(error) if error.is_temporary() && !deadline.has_passed() => {
+                    deadline.cut_off(self.driver.context.back_off(retry)).await.ok_or(error)?;
+                }
                 Err(error) => return Err(error),
             }
             retry = retry.saturating_add(1);
@@ -112,17 +90,12 @@ impl Lock {
         let mut delay = open.retry_in();
         loop {
             if delay > Duration::ZERO {
-                if !waits {
+                if deadline.left().is_some_and(|left| left < delay) {
                     return Err(open.too_soon(delay));
                 }
                 tokio::time::sleep(delay).await;
             }
-            let attempt =
-                if waits { Attempt::Acquired(self.acquire().await?) } else { self.try_acquire().await? };
-            let guard = match attempt {
-                Attempt::Acquired(guard) => guard,
-                Attempt::Busy(busy) => return Ok(Entry::Busy(busy)),
-            };
+            let guard = deadline.apply(self).acquire().await?;
             let start = open.start(&guard).await;
             if let Ok(Start::Attempt(attempt)) = start {
                 return Ok(Entry::Started(SlotRun { guard, slot: open, attempt }));
@@ -141,7 +114,6 @@ impl Lock {
 pub(crate) enum Entry {
     Started(SlotRun),
     Closed(Success),
-    Busy(Busy),
 }
 
 /// An attempt that has been counted, and the hold under which its work must run.
@@ -203,11 +175,7 @@ pub(crate) async fn record_completion(
     attempt: &SlotAttempt,
     held: &Held,
 ) -> Result<Success, Error> {
-    let Some(reason) = held.record.stop().heeded_reason() else { return slot.record_success(held).await };
-    let message = match reason {
-        "" => "the work was asked to stop".to_owned(),
-        _ => format!("the work was asked to stop: {reason:?}"),
-    };
+    let Some(message) = held.stop_message() else { return slot.record_success(held).await };
     slot.record_failure_or_warn(attempt, &message).await;
     Err(Error::new(ErrorKind::Stopped, message).with_lock(held.lock()))
 }

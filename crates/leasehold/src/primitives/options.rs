@@ -9,6 +9,54 @@ use crate::lease::LeaseKind;
 use crate::types::{Busy, Error, limits};
 
 impl Lock {
+    /// Returns a handle whose calls wait for the lock for at most `limit` each, and then fail with
+    /// [`ErrorKind::Busy`](crate::ErrorKind::Busy). By default there is no limit. Zero means [`no_wait`](Self::no_wait).
+    ///
+    /// It borrows this handle, so it suits a single call as well as a handle that is stored. It does not limit the work;
+    /// [`max_hold`](Self::max_hold) does.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let lock = &client.lock("product:7")?;
+    /// for order in 1..=3 {
+    ///     let guard = lock.max_wait(std::time::Duration::from_secs(1)).acquire().await?;
+    ///     println!("order {order} has token {}", guard.token());
+    ///     guard.release().await?.into_result()?;
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # At the limit
+    ///
+    /// The waiter asks the server to remove it unless it has been granted the lock, and accepts a grant that came first.
+    /// Overload therefore costs waiting time and not throughput, but a call can end after its limit:
+    ///
+    /// - A connected client returns at most four round trips later, or five on a quorum. A multi-lock needs one more for
+    ///   each remaining lock.
+    /// - A server that does not reply extends the call by at most 0.5 s and five round trips, plus the
+    ///   [acknowledgement's timeout](crate::Ack::timeout) if replicas must acknowledge.
+    ///
+    /// Against a healthy server the result is the hold or `Busy`, however short the limit.
+    /// [`TimedOut`](crate::ErrorKind::TimedOut) means that the server was late.
+    #[doc(alias("try_lock_for", "lock_timeout", "timeout", "waitTime"))]
+    #[must_use = "this returns a new handle and leaves the original unchanged"]
+    pub fn max_wait(&self, limit: Duration) -> Self {
+        Self { max_wait: Some(limit), ..self.clone() }
+    }
+
+    /// Returns a handle whose calls fail with [`ErrorKind::Busy`](crate::ErrorKind::Busy) unless the lock is free and has
+    /// no waiters. See [`Error`] for an example.
+    ///
+    /// An acquisition then sends one command, and fails if the server cannot be reached in three attempts. A missing
+    /// reply is never reported as busy, and anything that the request may have written is removed in the background.
+    #[doc(alias("try_lock", "tryLock"))]
+    #[must_use = "this returns a new handle and leaves the original unchanged"]
+    pub fn no_wait(&self) -> Self {
+        self.max_wait(Duration::ZERO)
+    }
+
     /// Renews each hold every third of `lease` while its guard lives. This is the default, with the client's
     /// [`lease`](crate::ClientBuilder::lease).
     ///
@@ -88,8 +136,8 @@ impl Lock {
 
     /// Makes this handle fail instead of joining a queue that already has `limit` waiters. By default there is no limit.
     ///
-    /// [`acquire`](Self::acquire) then returns [`ErrorKind::QueueFull`](crate::ErrorKind::QueueFull), and
-    /// [`acquire_within`](Self::acquire_within) returns [`Busy`] with [`is_queue_full`](Busy::is_queue_full) set.
+    /// [`acquire`](Self::acquire) then returns [`ErrorKind::QueueFull`](crate::ErrorKind::QueueFull), or with
+    /// [`max_wait`](Self::max_wait) a busy error that has [`is_queue_full`](Busy::is_queue_full) set.
     /// Waiters of disconnected clients do not count, and queued waiters keep their positions.
     ///
     /// # Errors
@@ -98,7 +146,7 @@ impl Lock {
     pub fn max_waiters(self, limit: u32) -> Result<Self, Error> {
         if limit == 0 {
             return Err(
-                self.invalid("max_waiters must be at least 1; use `try_acquire` to never wait".to_owned())
+                self.invalid("max_waiters must be at least 1; use `no_wait` to never wait".to_owned())
             );
         }
         Ok(self.with(|spec| spec.max_waiters = limit))

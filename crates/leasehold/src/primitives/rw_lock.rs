@@ -6,7 +6,7 @@ use super::lock::Lock;
 use super::shared_options::{HoldOptions, MapLocks, shared_holds, shared_options};
 use crate::backend::api::Share;
 use crate::engine;
-use crate::guard::{Attempt, Guard, Held, Owner};
+use crate::guard::{Guard, Held, Owner};
 use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 
 /// A distributed read-write lock: many readers, or one writer. Created by [`Client::rw_lock`](crate::Client::rw_lock).
@@ -55,18 +55,6 @@ impl RwLock {
         self.lock.acquire().await
     }
 
-    /// Acquires shared access unless a writer holds the lock or waits for it.
-    #[doc = behaves_like!("Lock::try_acquire")]
-    pub async fn try_read(&self) -> Result<Attempt, Error> {
-        self.lock.try_acquire().await
-    }
-
-    /// Waits for shared access for at most `within`.
-    #[doc = behaves_like!("Lock::acquire_within")]
-    pub async fn read_within(&self, within: Duration) -> Result<Attempt, Error> {
-        self.lock.acquire_within(within).await
-    }
-
     /// Waits for exclusive access.
     ///
     /// In the [scope](Held::scope) of a reader it would deadlock, so it fails at once with
@@ -76,19 +64,7 @@ impl RwLock {
         self.writer().acquire().await
     }
 
-    /// Acquires exclusive access if that needs no wait.
-    #[doc = behaves_like!("Lock::try_acquire")]
-    pub async fn try_write(&self) -> Result<Attempt, Error> {
-        self.writer().try_acquire().await
-    }
-
-    /// Waits for exclusive access for at most `within`.
-    #[doc = behaves_like!("Lock::acquire_within")]
-    pub async fn write_within(&self, within: Duration) -> Result<Attempt, Error> {
-        self.writer().acquire_within(within).await
-    }
-
-    /// Runs `work` with shared access. To limit the wait, acquire a guard and call [`Guard::run`].
+    /// Runs `work` with shared access.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_reading<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where
@@ -98,7 +74,7 @@ impl RwLock {
         self.lock.run(work).await
     }
 
-    /// Runs `work` with exclusive access. To limit the wait, acquire a guard and call [`Guard::run`].
+    /// Runs `work` with exclusive access.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_writing<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where

@@ -13,7 +13,7 @@ use super::once::SlotRun;
 use super::open_slot::{OpenSlot, SCHEDULE_LOG, SlotState, Start};
 use super::rw_lock::RwLock;
 use crate::base::Kind;
-use crate::guard::{Attempt, Guard, Held};
+use crate::guard::{Guard, Held};
 use crate::types::fixed_slot::timestamp;
 use crate::types::{Error, ErrorKind, FailedAttempt, JobStatus, Once, Ran, Schedule, Slot, SlotAttempt};
 
@@ -35,8 +35,14 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Invalid`] if `slot` has no schedule or is [forced](Slot::force).
+    /// [`ErrorKind::Invalid`] if `slot` has no schedule or is [forced](Slot::force), or if this handle has a
+    /// [`max_wait`](Self::max_wait). [`Scheduler::max_lateness`] limits how long an occurrence waits.
     pub fn scheduler(&self, slot: Slot) -> Result<Scheduler, Error> {
+        if self.max_wait.is_some() {
+            let message =
+                "a scheduler cannot use `max_wait` or `no_wait`; limit its wait with `max_lateness`";
+            return Err(self.invalid(message.to_owned()));
+        }
         let schedule = match slot.schedule() {
             None => return Err(self.invalid("a scheduler needs a slot from `Slot::cron`".to_owned())),
             Some(_) if slot.rules().force => {
@@ -294,22 +300,20 @@ impl Scheduler {
             return Ok(None);
         };
         // With no time left, the client would try the lock again and again without waiting.
-        match self.acquire_within(time_left.min(between(now, next)).max(FIRST_RETRY_DELAY)).await? {
-            Attempt::Acquired(guard) => Ok(Some((open, guard))),
-            Attempt::Busy(busy) if busy.is_queue_full() => {
-                Err(Error::new(ErrorKind::QueueFull, busy.to_string()).with_lock(self.lock.name()))
-            }
-            Attempt::Busy(_) => Ok(None),
+        match self.acquire(time_left.min(between(now, next)).max(FIRST_RETRY_DELAY)).await {
+            Ok(guard) => Ok(Some((open, guard))),
+            Err(error) if error.busy().is_some_and(|busy| !busy.is_queue_full()) => Ok(None),
+            Err(error) => Err(error),
         }
     }
 
     /// Waits for the lock or, if readers use the name, for the write side. Overlapping readers would never leave the
     /// name free for an exclusive lock.
-    async fn acquire_within(&self, limit: Duration) -> Result<Attempt, Error> {
-        match self.lock.acquire_within(limit).await {
+    async fn acquire(&self, limit: Duration) -> Result<Guard, Error> {
+        match self.lock.max_wait(limit).acquire().await {
             Err(error) if error.other_kind() == Some(Kind::RwLock) && self.lock.spec.min_hold.is_zero() => {
                 let keys = self.lock.spec.keys.clone().of_kind(Kind::RwLock);
-                RwLock::new(&self.lock.clone().with(|spec| spec.keys = keys)).write_within(limit).await
+                RwLock::new(&self.lock.clone().with(|spec| spec.keys = keys)).max_wait(limit).write().await
             }
             result => result,
         }
@@ -375,8 +379,8 @@ async fn start(slot: OpenSlot, guard: Guard) -> Result<Option<SlotRun>, Error> {
 
 /// Returns `true` if the cause of `error` can end without a change to this program's configuration.
 fn may_pass(error: &Error) -> bool {
-    use ErrorKind::{Lost, QueueFull, ServerFull, WrongKind};
-    error.is_temporary() || matches!(error.kind(), Lost | QueueFull | ServerFull | WrongKind)
+    use ErrorKind::{Busy, Lost, ServerFull, WrongKind};
+    error.is_temporary() || matches!(error.kind(), Busy | Lost | ServerFull | WrongKind)
 }
 
 fn between(earlier: SystemTime, later: SystemTime) -> Duration {

@@ -6,8 +6,8 @@ use super::lock::Lock;
 use super::shared_options::{HoldOptions, MapLocks, shared_holds, shared_options};
 use crate::backend::api::{ChangeOp, Share};
 use crate::engine;
-use crate::guard::{Attempt, Guard, Held, Owner};
-use crate::types::{Busy, Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
+use crate::guard::{Guard, Held, Owner};
+use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 
 /// A distributed semaphore. Created by [`Client::semaphore`](crate::Client::semaphore). Cheap to clone.
 ///
@@ -78,30 +78,6 @@ impl Semaphore {
         self.lock_for(count)?.acquire().await
     }
 
-    /// Acquires one permit if one is free and no earlier request is waiting.
-    #[doc = behaves_like!("Lock::try_acquire")]
-    pub async fn try_acquire(&self) -> Result<Attempt, Error> {
-        self.lock.try_acquire().await
-    }
-
-    /// Acquires `count` permits if that needs no wait. See [`acquire_many`](Self::acquire_many) for valid counts.
-    #[doc = behaves_like!("Lock::try_acquire")]
-    pub async fn try_acquire_many(&self, count: u32) -> Result<Attempt, Error> {
-        self.lock_for(count)?.try_acquire().await
-    }
-
-    /// Waits for one permit for at most `within`.
-    #[doc = behaves_like!("Lock::acquire_within")]
-    pub async fn acquire_within(&self, within: Duration) -> Result<Attempt, Error> {
-        self.lock.acquire_within(within).await
-    }
-
-    /// Waits for `count` permits for at most `within`. See [`acquire_many`](Self::acquire_many) for valid counts.
-    #[doc = behaves_like!("Lock::acquire_within")]
-    pub async fn acquire_many_within(&self, count: u32, within: Duration) -> Result<Attempt, Error> {
-        self.lock_for(count)?.acquire_within(within).await
-    }
-
     /// Runs `work` with one permit.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
@@ -110,30 +86,6 @@ impl Semaphore {
         W: Future,
     {
         self.lock.run(work).await
-    }
-
-    /// Runs `work` with one permit if that needs no wait.
-    #[doc = behaves_like!("Lock::try_run")]
-    pub async fn try_run<F, W>(&self, work: F) -> Result<Result<Done<W::Output>, Busy>, Error>
-    where
-        F: FnOnce(Held) -> W,
-        W: Future,
-    {
-        self.lock.try_run(work).await
-    }
-
-    /// Waits for one permit for at most `within`, and runs `work`.
-    #[doc = behaves_like!("Lock::run_within")]
-    pub async fn run_within<F, W>(
-        &self,
-        within: Duration,
-        work: F,
-    ) -> Result<Result<Done<W::Output>, Busy>, Error>
-    where
-        F: FnOnce(Held) -> W,
-        W: Future,
-    {
-        self.lock.run_within(within, work).await
     }
 
     /// Runs `work` with `count` permits. See [`acquire_many`](Self::acquire_many) for valid counts.
@@ -186,7 +138,7 @@ impl Semaphore {
     }
 
     /// Returns the number of free permits. It can be outdated at once, so use
-    /// [`try_acquire`](Self::try_acquire) to act on it.
+    /// [`no_wait`](Self::no_wait) to act on it.
     #[doc = behaves_like!("Lock::inspect")]
     pub async fn available(&self) -> Result<u64, Error> {
         let seen = self.inspect().await?;

@@ -22,6 +22,18 @@ macro_rules! shared_options {
         shared_options!(@fallible $($visibility)? fn max_waiters(limit: u32), "Limits the length of the queue.");
         shared_options!(@fallible $($visibility)? fn label(label: &str), "Sets the label that other clients see while a hold lasts.");
 
+        /// Returns a handle whose calls wait for at most `limit`, and then fail as busy. See [`Lock::max_wait`].
+        #[must_use = "this returns a new handle and leaves the original unchanged"]
+        $($visibility)? fn max_wait(&self, limit: Duration) -> Self {
+            self.clone().map_locks(|lock| Lock { max_wait: Some(limit), ..lock })
+        }
+
+        /// Returns a handle whose calls fail as busy instead of waiting. See [`Lock::no_wait`].
+        #[must_use = "this returns a new handle and leaves the original unchanged"]
+        $($visibility)? fn no_wait(&self) -> Self {
+            self.max_wait(Duration::ZERO)
+        }
+
         /// Hides the holder's process, host and label from other clients. See [`Lock::anonymous`].
         #[must_use]
         $($visibility)? fn anonymous(self) -> Self {
@@ -72,7 +84,7 @@ pub trait HoldOptions: MapLocks {
 
 /// Gives access to the locks from which a primitive is built. Other crates cannot name it, which seals
 /// [`HoldOptions`].
-pub trait MapLocks: Sized {
+pub trait MapLocks: Clone {
     #[doc(hidden)]
     fn try_map_locks<E>(self, change: impl Fn(Lock) -> Result<Lock, E>) -> Result<Self, E>;
 

@@ -7,8 +7,9 @@ use crate::base::{ServerTime, holder_info};
 
 /// Describes why a lock was not acquired: its holder, the remaining lease, and the position in the queue.
 ///
-/// This is a snapshot from the last reply of the server, intended for logs and messages. It implements
-/// [`Error`](std::error::Error), so `?` passes it on where a busy lock is a failure.
+/// This is a snapshot from the last reply of the server, intended for logs and messages. It comes from
+/// [`Error::busy`](crate::Error::busy). Behind other waiters of the same client, it can date from when the call joined
+/// the queue.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -16,7 +17,8 @@ use crate::base::{ServerTime, holder_info};
 /// # let client = leasehold::memory::Store::new().client();
 /// # let lock = client.lock("report")?;
 /// # let _holder = lock.acquire().await?;
-/// if let leasehold::Attempt::Busy(busy) = lock.try_acquire().await? {
+/// let result = lock.no_wait().acquire().await;
+/// if let Some(busy) = result.as_ref().err().and_then(leasehold::Error::busy) {
 ///     println!("skipped: {busy}");
 ///     if let Some(holder) = busy.holder().and_then(leasehold::Holder::client) {
 ///         println!("host {:?}, {}", holder.host(), busy.remaining());

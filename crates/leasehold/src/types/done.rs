@@ -1,6 +1,6 @@
 //! The result of work that ran under a lock.
 
-use super::error::Error;
+use super::error::{Error, ErrorKind};
 use crate::base::Outcome;
 
 /// The result of [`Lock::run`](crate::Lock::run): the output of the work, and the outcome of the release.
@@ -17,9 +17,18 @@ pub struct Done<T> {
     pub release: Result<Outcome, Error>,
     /// The name for the error of a loss.
     pub(crate) lock: String,
+    /// The message for the error, if the work may have returned early on request.
+    pub(crate) stopped: Option<String>,
 }
 
 impl<T> Done<T> {
+    /// Returns `true` if the work looked for a [request to stop](crate::Held::stop_requested) and there was one, so that
+    /// its output may be incomplete.
+    #[must_use]
+    pub fn is_stopped(&self) -> bool {
+        self.stopped.is_some()
+    }
+
     /// Returns the output of the work, if the lock was held to the end.
     ///
     /// ```
@@ -34,11 +43,17 @@ impl<T> Done<T> {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the work may have overlapped with another holder's, and the error
+    /// [`ErrorKind::Lost`] if the work may have overlapped with another holder's, and the error
     /// of the release if the server refused it. The work has run to its end in both cases. An
     /// [unknown](Outcome::Unknown) outcome is not an error, because the work finished within its lease.
+    ///
+    /// Otherwise [`ErrorKind::Stopped`] if the work [was stopped](Self::is_stopped).
     pub fn into_output(self) -> Result<T, Error> {
-        check_release(self.release, &self.lock).map(|()| self.output)
+        check_release(self.release, &self.lock)?;
+        match self.stopped {
+            Some(message) => Err(Error::new(ErrorKind::Stopped, message).with_lock(&self.lock)),
+            None => Ok(self.output),
+        }
     }
 }
 
@@ -63,16 +78,27 @@ impl<T, E: From<Error>> Done<Result<T, E>> {
     ///
     /// The error of the work, or else that of [`into_output`](Self::into_output).
     pub fn into_result(self) -> Result<T, E> {
-        let value = self.output?;
-        check_release(self.release, &self.lock)?;
-        Ok(value)
+        let Self { output, release, lock, stopped } = self;
+        Ok(Done { output: output?, release, lock, stopped }.into_output()?)
+    }
+}
+
+impl Outcome {
+    /// Turns a loss into an error, as in `guard.release().await?.into_result()?`.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`] if the work may have overlapped with another holder's. An [unknown](Self::Unknown) outcome is
+    /// not an error, because the work finished within its lease.
+    pub fn into_result(self) -> Result<(), Error> {
+        match self {
+            Self::Lost(reason) => Err(Error::lost(reason)),
+            Self::Released | Self::Unknown | Self::StillHeld => Ok(()),
+        }
     }
 }
 
 /// Fails if the release of `lock` failed or found the lock lost.
 pub(super) fn check_release(release: Result<Outcome, Error>, lock: &str) -> Result<(), Error> {
-    match release? {
-        Outcome::Lost(reason) => Err(Error::lost(reason).with_lock(lock)),
-        Outcome::Released | Outcome::Unknown | Outcome::StillHeld => Ok(()),
-    }
+    release?.into_result().map_err(|error| error.with_lock(lock))
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
+use super::busy::Busy;
 use crate::base::{Kind, LostReason};
 
 /// The category of an [`Error`], which determines how to handle it. See [`Error`] for an example.
@@ -28,7 +29,8 @@ pub enum ErrorKind {
     Foreign,
     /// The server is out of memory. Nothing was written.
     ServerFull,
-    /// The queue has reached [`max_waiters`](crate::Lock::max_waiters). Nothing was written.
+    /// The queue has reached [`max_waiters`](crate::Lock::max_waiters). Nothing was written. A wait with a time limit
+    /// reports this as [`Busy`](Self::Busy).
     QueueFull,
     /// The client was closed, or this process is a forked child of the one that created it. Create a new client.
     Closed,
@@ -41,9 +43,12 @@ pub enum ErrorKind {
     Exhausted,
     /// An attempt has failed and the slot's [delay](crate::Slot::retry_after) has not passed, so the work did not run.
     TooSoon,
-    /// The work of a slot returned after it was [asked to stop](crate::Held::stop_requested), so its attempt has
-    /// failed.
+    /// The work returned after it was [asked to stop](crate::Held::stop_requested), so it may be incomplete. In a slot,
+    /// its attempt has failed.
     Stopped,
+    /// The lock was not acquired within [`max_wait`](crate::Lock::max_wait), because others hold it or wait for it.
+    /// [`Error::busy`] has the details.
+    Busy,
 }
 
 /// The operation that failed, from [`Error::phase`]. See [`Error`] for an example.
@@ -92,8 +97,9 @@ impl fmt::Display for Phase {
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
 /// # let lock = client.lock("report")?;
-/// match lock.try_acquire().await {
-///     Ok(attempt) => println!("busy: {}", attempt.is_busy()),
+/// match lock.no_wait().acquire().await {
+///     Ok(guard) => println!("running with token {}", guard.token()),
+///     Err(error) if error.kind() == leasehold::ErrorKind::Busy => println!("skipped: {error}"),
 ///     Err(error) if error.is_temporary() => eprintln!("will retry: {error}"),
 ///     Err(error) => eprintln!("giving up after {:?} in phase {:?}: {error}", error.kind(), error.phase()),
 /// }
@@ -117,6 +123,7 @@ struct Inner {
 pub(crate) enum Detail {
     Lost(LostReason),
     OtherKind(Kind),
+    Busy(Box<Busy>),
     /// The wrapper keeps [`Error`] unwind safe, which holds because the cause is never changed.
     Io(Arc<AssertUnwindSafe<io::Error>>),
 }
@@ -179,6 +186,15 @@ impl Error {
         self.0.context.as_ref().map(|context| context.elapsed)
     }
 
+    /// Returns the holder and the position in the queue, if the kind is [`ErrorKind::Busy`]. See [`Busy`] for an example.
+    #[must_use]
+    pub fn busy(&self) -> Option<&Busy> {
+        match &self.0.detail {
+            Some(Detail::Busy(busy)) => Some(busy),
+            _ => None,
+        }
+    }
+
     /// Returns why the hold was lost, if the kind is [`ErrorKind::Lost`].
     #[must_use]
     pub fn lost_reason(&self) -> Option<LostReason> {
@@ -195,7 +211,7 @@ impl Error {
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
     /// let _reader = client.rw_lock("schema")?.read().await?;
-    /// let error = client.lock("schema")?.try_acquire().await.unwrap_err();
+    /// let error = client.lock("schema")?.no_wait().acquire().await.unwrap_err();
     /// assert_eq!(error.other_kind(), Some(leasehold::Kind::RwLock));
     /// # Ok(()) }
     /// ```
@@ -217,6 +233,8 @@ impl Error {
 
     /// Returns `true` if the server was [unavailable](ErrorKind::Unavailable) or [too slow](ErrorKind::TimedOut), so
     /// that the same call may succeed later without intervention.
+    ///
+    /// It is `false` for a [busy](ErrorKind::Busy) lock, which is no fault of the server. A retry would defeat the limit.
     #[doc(alias("is_retryable", "is_transient"))]
     #[must_use]
     pub fn is_temporary(&self) -> bool {
@@ -225,6 +243,10 @@ impl Error {
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Invalid, message)
+    }
+
+    pub(crate) fn from_busy(busy: Busy) -> Self {
+        Self::new(ErrorKind::Busy, busy.to_string()).with_detail(Some(Detail::Busy(Box::new(busy))))
     }
 
     pub(crate) fn lost(reason: LostReason) -> Self {
@@ -270,6 +292,7 @@ impl From<Error> for io::Error {
             ErrorKind::Invalid => io::ErrorKind::InvalidInput,
             ErrorKind::TimedOut => io::ErrorKind::TimedOut,
             ErrorKind::Denied => io::ErrorKind::PermissionDenied,
+            ErrorKind::Busy => io::ErrorKind::ResourceBusy,
             _ => io::ErrorKind::Other,
         };
         Self::new(kind, error)
@@ -301,7 +324,7 @@ impl std::error::Error for Error {
         match self.0.detail.as_ref()? {
             Detail::Lost(reason) => Some(reason),
             Detail::Io(cause) => Some(&cause.0),
-            Detail::OtherKind(_) => None,
+            Detail::OtherKind(_) | Detail::Busy(_) => None,
         }
     }
 }
