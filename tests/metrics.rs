@@ -9,7 +9,7 @@ use leasehold::{LostReason, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, own_process, until_push_works};
+use leasehold_tests::{Limited, acquire_free, client, own_process, until_push_works};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
 
 /// Long enough to survive a stall on a busy machine. The test waits for a third of it.
@@ -87,7 +87,7 @@ async fn trigger_every_metric(totals: &mut Totals) {
     totals.wait_for("leasehold_holds{class=orders}", 1.0).await;
     totals.wait_for_nonzero("leasehold_script_calls_total{script=take,outcome=answered}").await;
 
-    assert!(lock.try_acquire().await.unwrap().is_busy());
+    assert!(lock.no_wait().acquire().await.is_busy());
     totals.wait_for("leasehold_acquisitions_total{class=orders,outcome=busy}", 1.0).await;
     let waiter = tokio::spawn({
         let lock = lock.clone();
@@ -115,7 +115,7 @@ async fn trigger_every_metric(totals: &mut Totals) {
     totals.wait_for("leasehold_waiters{class=orders}", 0.0).await;
 
     admin.call(&["SET", &inspector.key("text"), "x"]).await;
-    client.lock("text").unwrap().try_acquire().await.unwrap_err();
+    client.lock("text").unwrap().no_wait().acquire().await.unwrap_err();
     totals.wait_for("leasehold_acquisitions_total{outcome=failed}", 1.0).await;
 
     let newer = guard.reissue(&guard.token(), guard.token().mark()).await.unwrap();

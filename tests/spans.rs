@@ -63,7 +63,7 @@ async fn each_acquisition_has_a_debug_span() {
     own_process!();
     let (log, _capture) = Log::capture(Level::DEBUG, FmtSpan::NEW);
     let client = Store::new().client();
-    let _tried = client.lock("a").unwrap().try_acquire().await.unwrap();
+    let _tried = client.lock("a").unwrap().no_wait().acquire().await.unwrap();
     let _waited = client.lock("b").unwrap().acquire().await.unwrap();
     let log = log.take();
     let spans: Vec<_> = log.lines().filter_map(|line| line.strip_suffix(": new")).collect();
@@ -107,7 +107,7 @@ fn the_logs_of_blocking_work_carry_the_lock_and_the_token() -> anyhow::Result<()
         log_token(held.as_async());
         io::Result::Ok(())
     };
-    client.lock("run")?.run_within(Duration::from_secs(60), work)??.into_result()?;
+    client.lock("run")?.max_wait(Duration::from_secs(60)).run(work)?.into_result()?;
     log.assert_work_in_span("run");
     client.lock("once")?.once(&Slot::named("today")?, work)?.into_result()?;
     log.assert_work_in_span("once");

@@ -7,7 +7,7 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use leasehold::{Client, Held, Token};
+use leasehold::{Client, ErrorKind, Held, Token};
 use tokio::net::TcpListener;
 
 /// Call this from `main`.
@@ -53,8 +53,8 @@ async fn serve(
 async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<StatusCode, StatusCode> {
     let lock = client.lock(&format!("order:{id}")).map_err(status)?;
     // If the caller disconnects, axum drops this future, which releases the lock.
-    let shipped = lock.run_within(Duration::from_secs(2), |held| mark_shipped(id, held.token())).await;
-    shipped.map_err(status)?.map_err(|_busy| StatusCode::CONFLICT)?.into_output().map_err(status)?;
+    let shipped = lock.max_wait(Duration::from_secs(2)).run(|held| mark_shipped(id, held.token())).await;
+    shipped.map_err(status)?.into_output().map_err(status)?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -64,6 +64,9 @@ async fn ready(State(client): State<Client>) -> (StatusCode, String) {
 }
 
 fn status(error: leasehold::Error) -> StatusCode {
+    if error.kind() == ErrorKind::Busy {
+        return StatusCode::CONFLICT;
+    }
     eprintln!("{error}");
     if error.is_temporary() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::INTERNAL_SERVER_ERROR }
 }

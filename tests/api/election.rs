@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Election, ErrorKind, Leader, Leadership, LostReason, Outcome, Watch};
 use leasehold_testkit::{Server, eventually, keys};
-use leasehold_tests::{acquire_free, client, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, ms, redis_only};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -62,19 +62,19 @@ async fn a_limited_campaign_reports_the_leader_and_leaves_the_queue() {
     let server = Server::start().await;
     let (one, two) = (election(&server).await, election(&server).await);
     let lock = client(&server).await.lock("a").unwrap();
-    let first = one.try_campaign("one").await.unwrap().unwrap();
-    let busy = two.try_campaign("two").await.unwrap().unwrap_err();
+    let first = one.no_wait().campaign("one").await.unwrap();
+    let busy = two.no_wait().campaign("two").await.unwrap_busy();
     assert_eq!(busy.holder().unwrap().client().unwrap().token(), first.term());
-    assert!(two.campaign_within("two", ms(1_000)).await.unwrap().is_err());
+    assert!(two.max_wait(ms(1_000)).campaign("two").await.is_busy());
     until_queued(&lock, 0).await;
-    assert_eq!(two.try_campaign(&"x".repeat(1_025)).await.unwrap_err().kind(), ErrorKind::Invalid);
+    assert_eq!(two.no_wait().campaign(&"x".repeat(1_025)).await.unwrap_err().kind(), ErrorKind::Invalid);
 
     let resign = async {
         until_queued(&lock, 1).await;
         drop(first);
     };
-    let (second, ()) = tokio::join!(two.campaign_within("two", Duration::MAX), resign);
-    let (second, leader) = (second.unwrap().unwrap(), one.leader().await.unwrap().unwrap());
+    let (second, ()) = tokio::join!(async { two.max_wait(Duration::MAX).campaign("two").await }, resign);
+    let (second, leader) = (second.unwrap(), one.leader().await.unwrap().unwrap());
     assert_eq!((leader.term(), leader.value()), (second.term(), "two"));
 }
 
@@ -131,7 +131,7 @@ async fn a_minimum_hold_delays_the_next_term() {
     let election = election(&server).await.min_hold(Duration::from_secs(3_600)).unwrap();
     assert_eq!(election.campaign("one").await.unwrap().resign().await.unwrap(), Outcome::Released);
     assert!(election.leader().await.unwrap().is_none());
-    assert!(election.try_campaign("two").await.unwrap().is_err());
+    assert!(election.no_wait().campaign("two").await.is_busy());
 }
 
 #[tokio::test]

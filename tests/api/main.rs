@@ -7,12 +7,14 @@
 mod all_kinds;
 mod barrier;
 mod cancel;
+mod deprecated;
 mod docs;
 mod election;
 mod health;
 mod latch;
 mod listing;
 mod lock;
+mod max_wait;
 mod memory;
 mod multi;
 mod numbered;

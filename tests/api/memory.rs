@@ -6,11 +6,11 @@ use leasehold::memory::Store;
 use leasehold::{Client, ErrorKind, Guard, HoldState, Lock, LostReason, Once, Outcome, Slot};
 use leasehold_testkit::Server;
 use leasehold_tests::kinds::{KINDS, Kind};
-use leasehold_tests::{acquire_free, client, current_thread_runtime, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, current_thread_runtime, ms, redis_only};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, advance, sleep};
 
-use crate::support::{TIMEOUT, expect_busy, within};
+use crate::support::{TIMEOUT, within};
 
 const SECOND: Duration = Duration::from_secs(1);
 const LEASE: Duration = Duration::from_secs(30);
@@ -42,7 +42,7 @@ async fn every_kind_is_renewed_for_an_hour_of_paused_time() {
         let store = Store::new();
         let (handle, rival) = (kind.handle(&store.client(), "a"), kind.rival(&store.client(), "a"));
         let hold = handle.acquire_free().await;
-        assert!(takes(HOUR, rival.acquire_within(HOUR)).await.unwrap().is_none());
+        assert!(takes(HOUR, rival.max_wait(HOUR).acquire()).await.is_busy());
         assert_eq!(hold.state(), HoldState::Safe);
         assert!(store.holds("a")[0].holder().held_for().unwrap() >= HOUR);
         assert_eq!(hold.release().await.unwrap(), Outcome::Released);
@@ -64,9 +64,9 @@ async fn disconnected_holder_is_lost_before_a_waiter_takes_over() {
     let left = store.holds("a")[0].renewed_ago().map(|ago| LEASE.saturating_sub(ago)).unwrap();
     let second = takes(left, waiter).await.unwrap();
     assert!(second.token().sequence() > first.token().sequence());
-    assert_eq!(lock(&one).try_acquire().await.unwrap_err().kind(), ErrorKind::Unavailable);
+    assert_eq!(lock(&one).no_wait().acquire().await.unwrap_err().kind(), ErrorKind::Unavailable);
     assert!(store.reconnect(&one));
-    expect_busy(lock(&one).try_acquire().await.unwrap());
+    lock(&one).no_wait().acquire().await.unwrap_busy();
 }
 
 #[tokio::test(start_paused = true)]
@@ -81,7 +81,7 @@ async fn hold_survives_a_short_outage_of_the_store() {
     store.reconnect_all();
     sleep(HOUR).await;
     assert_eq!(guard.state(), HoldState::Safe);
-    expect_busy(lock(&late.await.unwrap().unwrap()).try_acquire().await.unwrap());
+    lock(&late.await.unwrap().unwrap()).no_wait().acquire().await.unwrap_busy();
 }
 
 #[tokio::test(start_paused = true)]
@@ -197,7 +197,7 @@ async fn controls_need_the_full_name_and_a_client_of_the_store() {
     assert!(!Store::new().disconnect(&client));
     assert_eq!((store.names(), guard.is_held()), (vec!["app:a".to_owned()], true));
     assert!(store.steal(guard.lock(), Duration::MAX).is_some());
-    assert!(lock(&client).acquire_within(HOUR).await.unwrap().acquired().is_none());
+    assert!(lock(&client).max_wait(HOUR).acquire().await.is_busy());
     assert!(store.expire("app:a"));
     assert_eq!(store.builder().lease(ms(1)).connect().await.unwrap_err().kind(), ErrorKind::Invalid);
     client.close_within(SECOND).await;
@@ -251,7 +251,7 @@ fn blocking_clients_need_no_runtime() {
     let (one, two) = (connect(), connect());
     let first = one.lock("a").unwrap().acquire().unwrap();
     assert!(store.disconnect(one.as_async()));
-    let second = two.lock("a").unwrap().acquire_within(TIMEOUT).unwrap().acquired().unwrap();
+    let second = two.lock("a").unwrap().max_wait(TIMEOUT).acquire().unwrap();
     assert!(!first.is_held() && second.token().sequence() > first.token().sequence());
     // Dropping a blocking guard waits for its release.
     assert!(store.reconnect(one.as_async()));

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use leasehold::{AllAttempt, ErrorKind, Held, Holder, Outcome};
+use leasehold::{ErrorKind, Held, Holder, Outcome};
 use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually, stats};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
 use leasehold_tests::{
-    acquire_free, builder_through, builder_via, client, client_without_push, own_process, redis_only,
+    Limited, acquire_free, builder_through, builder_via, client, client_without_push, own_process, redis_only,
 };
 use tokio::task::JoinSet;
 
@@ -22,9 +22,9 @@ async fn multi_acquires_all_or_none_in_one_command() {
     let b = beside_a(&server, "b");
     let both = client.all([b.as_str(), "a"]).unwrap();
     // Load the script, so that the next acquire is a single call.
-    let _ = both.try_acquire().await.unwrap().acquired().unwrap().release().await.unwrap();
+    let _ = both.no_wait().acquire().await.unwrap().release().await.unwrap();
     let before = stats(&mut admin).await.scripts();
-    let Some(guard) = both.try_acquire().await.unwrap().acquired() else { panic!("both are free") };
+    let Some(guard) = both.no_wait().acquire().await.unless_busy() else { panic!("both are free") };
     assert_eq!(stats(&mut admin).await.scripts() - before, 1);
     let tokens: Vec<_> = guard.holds().map(Held::token).collect();
     assert_eq!(tokens.len(), 2);
@@ -32,7 +32,7 @@ async fn multi_acquires_all_or_none_in_one_command() {
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
     let one = acquire_free(&client.lock(&b).unwrap()).await;
-    let AllAttempt::Busy(busy) = both.try_acquire().await.unwrap() else { panic!("b is held") };
+    let busy = both.no_wait().acquire().await.unwrap_busy();
     assert!(busy.holder().unwrap().client().is_some());
     assert!(client.lock("a").unwrap().inspect().await.unwrap().is_free(), "a was not acquired");
     drop(one);
@@ -65,7 +65,7 @@ async fn multi_timeout_covers_all_locks_and_releases_them() {
     let client = client(&server).await;
     let blocker = acquire_free(&client.lock("c").unwrap()).await;
     let all = client.all(["a", "b", "c"]).unwrap();
-    assert!(all.acquire_within(Duration::from_secs(2)).await.unwrap().is_busy());
+    assert!(all.max_wait(Duration::from_secs(2)).acquire().await.is_busy());
     for name in ["a", "b"] {
         let lock = client.lock(name).unwrap();
         let _free =
@@ -84,16 +84,16 @@ async fn multi_timeout_on_a_slow_link_reports_the_busy_lock() {
     let [b, c, d] = ["b", "c", "d"].map(|name| beside_a(&server, name));
     let all = slow.all([&b, &c, &d]).unwrap();
     let blocker = acquire_free(&client(&server).await.lock(&d).unwrap()).await;
-    assert!(all.try_acquire().await.unwrap().is_busy());
+    assert!(all.no_wait().acquire().await.is_busy());
 
     relay.delay(Direction::ToClient, Duration::from_secs(1));
-    let attempt = all.acquire_within(Duration::from_millis(2_900)).await.unwrap();
-    let AllAttempt::Busy(busy) = attempt else { panic!("d is held") };
+    let attempt = all.max_wait(Duration::from_millis(2_900)).acquire().await;
+    let busy = attempt.unwrap_busy();
     assert_eq!(busy.holder().unwrap().client().unwrap().owner(), blocker.owner_id());
 
     // Without any reply, the state of the locks is unknown.
     relay.pause(Direction::ToClient);
-    let error = all.acquire_within(Duration::from_millis(100)).await.unwrap_err();
+    let error = all.max_wait(Duration::from_millis(100)).acquire().await.unwrap_err();
     assert!(error.kind() == ErrorKind::TimedOut && error.to_string().contains("time limit"), "{error}");
 }
 
@@ -106,17 +106,17 @@ async fn multi_reports_obstacles_like_a_single_lock() {
     let all = client.all(["a", "b", "c"]).unwrap();
     let resting = client.lock("b").unwrap().min_hold(TIMEOUT).unwrap();
     assert_eq!(acquire_free(&resting).await.release().await.unwrap(), Outcome::Released);
-    let AllAttempt::Busy(busy) = all.try_acquire().await.unwrap() else { panic!("b is resting") };
+    let busy = all.no_wait().acquire().await.unwrap_busy();
     assert!(matches!(busy.holder(), Some(Holder::Resting(_))), "{busy}");
 
     let (b, c) = (inspector.key("b"), inspector.key("c"));
     inspector.admin.call(&["DEL", &b]).await;
     inspector.admin.call(&["SET", &c, "x"]).await;
-    let error = all.try_acquire().await.unwrap_err();
+    let error = all.no_wait().acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.lock()), (ErrorKind::Foreign, Some(&*c)));
     inspector.admin.call(&["DEL", &c]).await;
     let _permit = client.semaphore("b", 1).unwrap().acquire().await.unwrap();
-    let error = all.try_acquire().await.unwrap_err();
+    let error = all.no_wait().acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.lock()), (ErrorKind::WrongKind, Some(&*b)));
 }
 
@@ -164,7 +164,7 @@ async fn multi_timeout_holds_on_a_silent_server() {
     let builder = builder_through(proxy.detour(), &server).command_timeout(TIMEOUT);
     let both = builder.connect().await.unwrap().all(["a", "b"]).unwrap();
     proxy.on_request(|request| request.script.map(|_| Fault::Delayed(4 * TIMEOUT)));
-    let result = tokio::time::timeout(TIMEOUT, both.acquire_within(Duration::from_millis(300))).await;
+    let result = tokio::time::timeout(TIMEOUT, both.max_wait(Duration::from_millis(300)).acquire()).await;
     assert_eq!(result.expect("the acquire times out").unwrap_err().kind(), ErrorKind::TimedOut);
 }
 
@@ -176,12 +176,12 @@ async fn one_of_ten_concurrent_multi_attempts_wins() {
     let mut tries = JoinSet::new();
     for _ in 0..10 {
         let all = all.clone();
-        tries.spawn(async move { all.try_acquire().await.unwrap().acquired() });
+        tries.spawn(async move { all.no_wait().acquire().await.unless_busy() });
     }
     let won: Vec<_> = tries.join_all().await.into_iter().flatten().collect();
     assert_eq!(won.len(), 1);
     for _ in 0..2 {
-        assert!(all.try_acquire().await.unwrap().is_busy());
+        assert!(all.no_wait().acquire().await.is_busy());
     }
 }
 
@@ -251,6 +251,6 @@ async fn multi_try_skips_dead_waiters() {
     })
     .await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    let both = client.all(["a", "b"]).unwrap().try_acquire().await.unwrap().acquired();
+    let both = client.all(["a", "b"]).unwrap().no_wait().acquire().await.unless_busy();
     assert!(both.expect("both locks are available").is_held());
 }

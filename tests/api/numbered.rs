@@ -6,7 +6,7 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
 use leasehold_tests::store::Store;
 use leasehold_tests::topology::{skip_on, until_quiet};
-use leasehold_tests::{client, ms, own_process, redis_only};
+use leasehold_tests::{Limited, client, ms, own_process, redis_only};
 
 use crate::support::{TIMEOUT, idle_client, key, side_key, within};
 
@@ -15,7 +15,7 @@ fn permits(client: &Client, size: u32) -> NumberedPermits {
 }
 
 async fn take(permits: &NumberedPermits) -> Permit {
-    permits.try_acquire().await.unwrap().expect("no number is free")
+    permits.no_wait().acquire().await.expect("no number is free")
 }
 
 async fn take_many(permits: &NumberedPermits, count: usize) -> Vec<Permit> {
@@ -46,7 +46,7 @@ async fn number_that_has_been_free_longest_is_taken_first() {
     }
     let held = take_many(&gpus, 4).await;
     assert_eq!(numbers(&held), [3, 1, 2, 0]);
-    assert!(gpus.try_acquire().await.unwrap().is_err());
+    assert!(gpus.no_wait().acquire().await.is_busy());
     let seen = gpus.inspect().await.unwrap();
     for permit in &held {
         let hold = seen.holds().iter().find(|hold| hold.holder().owner() == permit.owner_id());
@@ -125,7 +125,7 @@ async fn clients_with_different_sizes_never_share_a_number() {
             continue;
         }
         let (size, before) = (u32::try_from(1 + rng.below(8)).unwrap(), numbers(&held));
-        match permits(&client, size).try_acquire().await.unwrap() {
+        match permits(&client, size).no_wait().acquire().await.or_busy() {
             Ok(permit) => {
                 assert!(
                     permit.number() < size && !before.contains(&permit.number()),
@@ -161,7 +161,7 @@ async fn commands_do_not_grow_with_the_size() {
     until_quiet(&mut inspector.admin).await;
 
     let before = inspector.stats().await;
-    assert!(gpus.try_acquire().await.unwrap().is_err());
+    assert!(gpus.no_wait().acquire().await.is_busy());
     release(held.remove(3_000)).await;
     assert_eq!(take(&gpus).await.number(), 3_001);
     let calls = inspector.stats().await - before;
@@ -178,7 +178,7 @@ async fn numbers_stay_exclusive_when_either_key_is_lost() {
     let first = take_many(&gpus, 2).await;
     assert_eq!(admin.call(&["DEL", &side_key(&server, "a", "permits")]).await.int(), 1);
     let third = take(&gpus).await;
-    assert!(third.number() == 2 && gpus.try_acquire().await.unwrap().is_err());
+    assert!(third.number() == 2 && gpus.no_wait().acquire().await.is_busy());
     first[0].confirm().await.unwrap();
 
     assert_eq!(admin.call(&["DEL", &key(&server, "a")]).await.int(), 1);
@@ -197,7 +197,7 @@ async fn another_value_at_the_order_key_is_reported_and_kept() {
     for write in [["RPUSH", &order, "1", "2"], ["ZADD", &order, "1", "theirs"]] {
         admin.call(&write).await;
         let before = admin.call(&["DUMP", &order]).await;
-        let error = gpus.try_acquire().await.unwrap_err();
+        let error = gpus.no_wait().acquire().await.unwrap_err();
         assert!(error.to_string().contains(&order), "{error}");
         assert_eq!(admin.call(&["DUMP", &order]).await, before);
         assert_eq!(admin.call(&["DEL", &order]).await.int(), 1);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Error, HoldOptions, Outcome, Seen};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{Limited, acquire_free, client, ms};
 
 use crate::support::until_queued;
 
@@ -50,7 +50,7 @@ async fn a_multi_lock_reserves_its_locks_only_if_it_got_all_of_them() {
     let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
     let all = client.all(["a", "b"]).unwrap().min_hold(HOUR).unwrap();
     let holder = acquire_free(&b).await;
-    assert!(all.acquire_within(ms(1_000)).await.unwrap().is_busy());
+    assert!(all.max_wait(ms(1_000)).acquire().await.is_busy());
     assert_eq!(acquire_free(&a).await.release().await.unwrap(), Outcome::Released);
 
     let release = async {

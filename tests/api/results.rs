@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, Evicted, Held, Kind, Lock, LostReason, Refused, Slot};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{Limited, acquire_free, client, ms};
 
 use crate::support::{TIMEOUT, until_queued};
 
@@ -61,11 +61,11 @@ async fn the_result_of_a_slot_tells_whether_the_work_ran() {
     let lock = client(&server).await.lock("a").unwrap();
     let slot = Slot::named("monday").unwrap();
     let once = async |result: Result<u32, AppError>| {
-        lock.try_once(&slot, async |_| result).await.unwrap().into_result()
+        lock.no_wait().once(&slot, async |_| result).await?.into_result()
     };
     assert!(matches!(once(Err(AppError::OutOfStock)).await, Err(AppError::OutOfStock)));
     let holder = acquire_free(&lock).await;
-    assert_eq!(once(Ok(1)).await.unwrap(), None);
+    assert!(matches!(once(Ok(1)).await, Err(AppError::Lock(error)) if error.kind() == ErrorKind::Busy));
     drop(holder);
     assert_eq!(once(Ok(2)).await.unwrap(), Some(2));
     assert_eq!(once(Ok(3)).await.unwrap(), None);
@@ -95,14 +95,14 @@ async fn try_run_skips_the_work_while_the_primitive_is_busy() {
     let (lock, permit) = (client.lock("a").unwrap(), client.semaphore("b", 1).unwrap());
     let all = client.all(["a", "c"]).unwrap();
     let holders = (acquire_free(&lock).await, permit.acquire().await.unwrap());
-    let busy = lock.try_run(must_not_run).await.unwrap().unwrap_err();
+    let busy = lock.no_wait().run(must_not_run).await.unwrap_busy();
     assert_eq!(busy.holder().unwrap().client().unwrap().token(), holders.0.token().sequence());
-    assert!(permit.try_run(must_not_run).await.unwrap().is_err());
-    assert!(all.try_run(must_not_run).await.unwrap().is_err());
+    assert!(permit.no_wait().run(must_not_run).await.is_busy());
+    assert!(all.no_wait().run(must_not_run).await.is_busy());
     drop(holders);
-    assert!(lock.try_run(async |held| held.is_held()).await.unwrap().unwrap().into_output().unwrap());
-    assert!(permit.try_run(async |held| held.is_held()).await.unwrap().unwrap().into_output().unwrap());
-    assert!(all.try_run(async |held| held.is_held()).await.unwrap().unwrap().into_output().unwrap());
+    assert!(lock.no_wait().run(async |held| held.is_held()).await.unwrap().into_output().unwrap());
+    assert!(permit.no_wait().run(async |held| held.is_held()).await.unwrap().into_output().unwrap());
+    assert!(all.no_wait().run(async |held| held.is_held()).await.unwrap().into_output().unwrap());
 }
 
 #[tokio::test]
@@ -111,13 +111,14 @@ async fn run_within_waits_in_the_queue_until_its_limit() {
     let lock = client(&server).await.lock("a").unwrap();
     let holder = acquire_free(&lock).await;
     let first = holder.token();
-    assert!(lock.run_within(ms(1_000), must_not_run).await.unwrap().is_err());
+    assert!(lock.max_wait(ms(1_000)).run(must_not_run).await.is_busy());
     let release = async {
         until_queued(&lock, 1).await;
         drop(holder);
     };
-    let (done, ()) = tokio::join!(lock.run_within(TIMEOUT, async |held| held.token()), release);
-    assert!(done.unwrap().unwrap().into_output().unwrap() > first);
+    let limited = lock.max_wait(TIMEOUT);
+    let (done, ()) = tokio::join!(limited.run(async |held| held.token()), release);
+    assert!(done.unwrap().into_output().unwrap() > first);
 }
 
 #[tokio::test]
@@ -129,7 +130,7 @@ async fn a_guard_stops_its_work_when_the_lock_is_lost() {
         drop(held.confirm().await);
         std::future::pending::<()>().await;
     };
-    let guard = lock.try_acquire().await.unwrap().into_result().unwrap();
+    let guard = lock.no_wait().acquire().await.unwrap();
     let error = guard.run(work).await.unwrap_err();
     assert_eq!((error.kind(), error.lock()), (ErrorKind::Lost, Some(lock.name())));
 }
@@ -168,7 +169,7 @@ async fn a_wrong_kind_error_tells_the_other_kind() {
     for (name, kind) in [("rw", Kind::RwLock), ("semaphore", Kind::Semaphore), ("latch", Kind::Latch)] {
         assert_eq!(client.lock(name).unwrap().acquire().await.unwrap_err().other_kind(), Some(kind));
     }
-    let error = client.rw_lock("lock").unwrap().try_read().await.unwrap_err();
+    let error = client.rw_lock("lock").unwrap().no_wait().read().await.unwrap_err();
     assert_eq!((error.other_kind(), error.is_temporary()), (Some(Kind::Lock), false));
     assert_eq!(Error::from(LostReason::Taken).other_kind(), None);
 }

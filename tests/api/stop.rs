@@ -140,3 +140,25 @@ async fn stopped_work_does_not_close_its_slot() {
     let Once::Ran(ran) = lock.once(&slot, finishes).await.unwrap() else { panic!("the slot is closed") };
     assert_eq!(ran.record.unwrap().attempt(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_run_fails_only_if_its_work_has_heeded_the_request() -> anyhow::Result<()> {
+    let client = leasehold::memory::Store::new().client();
+    let (lock, all) = (client.lock("b")?, client.all(["a", "b"])?);
+    for heeds in [true, false] {
+        let work = async |held: Held| {
+            assert_eq!(ask(&lock, "why").await, StopOutcome::Requested);
+            held.confirm().await?;
+            Ok::<_, leasehold::Error>(heeds && held.is_stop_requested())
+        };
+        for done in [lock.run(&work).await?, all.run(|all| work(all.holds().last().unwrap().clone())).await?]
+        {
+            assert_eq!(done.is_stopped(), heeds);
+            assert_eq!(
+                done.into_result().err().map(|error| error.kind()),
+                heeds.then_some(ErrorKind::Stopped)
+            );
+        }
+    }
+    Ok(())
+}

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use leasehold::{Attempt, Busy, Client, Guard, Held, Lock, LostReason, Outcome, RwLock, SeenHold, Semaphore};
+use leasehold::{Client, Held, Lock, LostReason, Outcome, RwLock, SeenHold, Semaphore};
 use leasehold_testkit::{Admin, Relay, Server, eventually, scale_timeout};
 use leasehold_tests::kinds::{Hold, Kind};
 use leasehold_tests::memory::store_of;
@@ -61,22 +61,6 @@ pub(crate) async fn pttl(admin: &mut Admin, key: &str) -> i64 {
 /// Returns the number of live tasks on the current runtime.
 pub(crate) fn task_count() -> usize {
     tokio::runtime::Handle::current().metrics().num_alive_tasks()
-}
-
-#[track_caller]
-pub(crate) fn acquired(attempt: Attempt) -> Guard {
-    match attempt {
-        Attempt::Acquired(guard) => guard,
-        Attempt::Busy(busy) => panic!("busy: {busy}"),
-    }
-}
-
-#[track_caller]
-pub(crate) fn expect_busy(attempt: Attempt) -> Busy {
-    match attempt {
-        Attempt::Acquired(guard) => panic!("not busy: {guard:?}"),
-        Attempt::Busy(busy) => busy,
-    }
 }
 
 /// Waits until the hold is reported lost and returns the reason.

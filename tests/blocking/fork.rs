@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::blocking::Client;
 use leasehold::{ErrorKind, HoldState, LostReason, Outcome, Slot};
 use leasehold_testkit::Server;
-use leasehold_tests::own_process;
+use leasehold_tests::{Limited, own_process};
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, alarm, fork};
 
@@ -26,7 +26,7 @@ fn a_forked_child_is_told_to_create_a_new_client() {
         let checks = std::panic::AssertUnwindSafe(|| {
             let slot = Slot::named("x").unwrap();
             for error in [
-                lock.acquire_within(Duration::from_secs(1)).unwrap_err(),
+                lock.max_wait(Duration::from_secs(1)).acquire().unwrap_err(),
                 lock.inspect().unwrap_err(),
                 lock.once(&slot, |_| Ok::<_, ()>(())).unwrap_err(),
                 lock.watch().next().unwrap().unwrap_err(),
@@ -49,7 +49,7 @@ fn a_forked_child_is_told_to_create_a_new_client() {
             assert_eq!(guard.release().unwrap(), Outcome::Lost(LostReason::Closed));
             drop(dropped);
             client.close_within(Duration::MAX);
-            assert!(Client::connect(url).unwrap().lock("a").unwrap().try_acquire().unwrap().is_busy());
+            assert!(Client::connect(url).unwrap().lock("a").unwrap().no_wait().acquire().is_busy());
         });
         std::process::exit(std::panic::catch_unwind(checks).is_err().into())
     };

@@ -13,8 +13,8 @@ use std::{env, fs, thread};
 use leasehold::blocking::{Client, QuorumClient};
 use leasehold::{ClientBuilder, ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server};
-use leasehold_tests::current_thread_runtime;
 use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{Limited, current_thread_runtime};
 
 const LEASE: Duration = Duration::from_millis(1_500);
 const SOON: Duration = Duration::from_secs(20);
@@ -42,7 +42,7 @@ fn a_job_keeps_its_lock_for_several_leases_and_then_hands_it_over() {
     let (server, one, two) = two_clients();
     let rival = two.lock("a").unwrap();
     let job = |held: leasehold::blocking::Held| {
-        assert!(rival.acquire_within(Duration::from_millis(500)).unwrap().is_busy());
+        assert!(rival.max_wait(Duration::from_millis(500)).acquire().is_busy());
         run(async { Inspector::on(&server).await.wait_for_queue_len("a", 0).await });
         let rival = rival.clone();
         let waiter = thread::spawn(move || rival.acquire().unwrap());
@@ -89,12 +89,12 @@ fn a_hold_is_re_entered_by_scope_guard_and_owner() {
     let (_server, one, two) = two_clients();
     let lock = one.lock("a").unwrap();
     let guard = lock.acquire().unwrap();
-    let scoped = guard.scope(|| lock.try_acquire().unwrap().acquired().unwrap());
+    let scoped = guard.scope(|| lock.no_wait().acquire().unwrap());
     for inner in [scoped, guard.reenter(), lock.acquire_as(&guard.owner()).unwrap()] {
         assert_eq!(inner.token(), guard.token());
         assert_eq!(inner.release().unwrap(), Outcome::StillHeld);
     }
-    assert!(lock.try_acquire().unwrap().is_busy(), "the scope has ended");
+    assert!(lock.no_wait().acquire().is_busy(), "the scope has ended");
     let adopted = two.adopt(&guard.hand_off().unwrap()).unwrap();
     assert!(adopted.token() > guard.token());
 }
@@ -103,18 +103,18 @@ fn a_hold_is_re_entered_by_scope_guard_and_owner() {
 fn the_other_primitives_work() {
     let (server, one, two) = two_clients();
     let reader = one.rw_lock("rw").unwrap().read().unwrap();
-    assert!(two.rw_lock("rw").unwrap().try_write().unwrap().is_busy());
+    assert!(two.rw_lock("rw").unwrap().no_wait().write().is_busy());
     assert!(reader.try_upgrade().unwrap().is_ok());
-    assert!(two.rw_lock("rw").unwrap().try_read().unwrap().is_busy());
+    assert!(two.rw_lock("rw").unwrap().no_wait().read().is_busy());
 
     let permits = two.semaphore("permits", 3).unwrap();
     let free = one.semaphore("permits", 3).unwrap().run_many(2, |_| permits.available().unwrap()).unwrap();
     assert_eq!((free.output, permits.available().unwrap()), (1, 3));
 
     let both = one.all(["x", "y"]).unwrap().acquire().unwrap();
-    assert!(two.lock("y").unwrap().try_acquire().unwrap().is_busy());
+    assert!(two.lock("y").unwrap().no_wait().acquire().is_busy());
     drop(both);
-    assert!(!two.all(["x", "y"]).unwrap().try_acquire().unwrap().is_busy(), "the drop waits for the release");
+    assert!(!two.all(["x", "y"]).unwrap().no_wait().acquire().is_busy(), "the drop waits for the release");
 
     assert!(one.latch("latch").unwrap().try_close(1).unwrap().is_ok());
     thread::scope(|threads| {
@@ -136,7 +136,7 @@ fn a_quorum_client_works() {
         builder.settle(Duration::ZERO).command_timeout(SOON).connect().unwrap().lock("a").unwrap()
     };
     let guard = connect().acquire().unwrap();
-    assert!(connect().try_acquire().unwrap().is_busy());
+    assert!(connect().no_wait().acquire().is_busy());
     assert_eq!(guard.release().unwrap(), Outcome::Released);
 }
 
@@ -149,7 +149,7 @@ fn closing_the_client_ends_a_wait_on_another_thread() {
     until_queued(&server, "a");
     two.close_within(SOON);
     assert_eq!(waiter.join().unwrap(), ErrorKind::Closed);
-    assert_eq!(two.lock("a").unwrap().try_acquire().unwrap_err().kind(), ErrorKind::Closed);
+    assert_eq!(two.lock("a").unwrap().no_wait().acquire().unwrap_err().kind(), ErrorKind::Closed);
 }
 
 /// Makes more calls than a task's cooperative budget allows without yielding.
@@ -189,7 +189,7 @@ fn a_busy_multi_lock_has_released_the_other_locks_when_it_returns() {
     relay.delay(Direction::ToServer, Duration::from_millis(40));
     let distant = Client::builder(&relay.url()).prefix(server.prefix()).connect().unwrap();
     let _second = one.lock("b").unwrap().acquire().unwrap();
-    assert!(distant.all(["a", "b"]).unwrap().acquire_within(Duration::from_secs(2)).unwrap().is_busy());
+    assert!(distant.all(["a", "b"]).unwrap().max_wait(Duration::from_secs(2)).acquire().is_busy());
     assert!(one.lock("a").unwrap().inspect().unwrap().is_free());
 }
 
@@ -253,10 +253,10 @@ fn work_runs_until_it_succeeds_in_a_slot() {
     assert!(matches!(lock.once(&slot, |_| Err::<(), _>(7)), Ok(Once::Failed(7))));
     // The output does not have to be `Send`.
     let work = |_| {
-        assert!(matches!(rival.try_once(&slot, |_| Ok::<_, ()>(())), Ok(Once::Busy(_))));
+        assert!(rival.no_wait().once(&slot, |_| Ok::<_, ()>(())).is_busy());
         Ok::<_, ()>(std::rc::Rc::new(3))
     };
-    let Once::Ran(ran) = lock.try_once(&slot, work).unwrap() else { panic!("the work did not run") };
+    let Once::Ran(ran) = lock.no_wait().once(&slot, work).unwrap() else { panic!("the work did not run") };
     let token = ran.record.unwrap().token();
     assert_eq!((*ran.output, ran.release.unwrap()), (3, Outcome::Released));
 
@@ -340,7 +340,7 @@ fn the_in_memory_store_works_inside_an_async_task() {
             let lock =
                 leasehold::memory::Store::new().blocking_builder().connect().unwrap().lock("a").unwrap();
             let guard = lock.acquire().unwrap();
-            assert!(lock.acquire_within(Duration::from_millis(20)).unwrap().is_busy());
+            assert!(lock.max_wait(Duration::from_millis(20)).acquire().is_busy());
             finished.send(guard.release().unwrap()).unwrap();
         };
         std::thread::spawn(move || runtime.block_on(runtime.spawn(task)));
@@ -352,8 +352,8 @@ fn the_in_memory_store_works_inside_an_async_task() {
 fn a_limited_campaign_and_a_new_value_work_without_async() {
     let (_server, one, two) = two_clients();
     let (one, two) = (one.election("a").unwrap(), two.election("a").unwrap());
-    let mut leadership = one.try_campaign("starting").unwrap().unwrap();
-    assert!(two.campaign_within("two", LEASE).unwrap().is_err());
+    let mut leadership = one.no_wait().campaign("starting").unwrap();
+    assert!(two.max_wait(LEASE).campaign("two").is_busy());
     leadership.set_value("ready").unwrap();
     assert_eq!((two.leader().unwrap().unwrap().value(), leadership.value()), ("ready", "ready"));
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Ack, Client, ErrorKind, Guard, Lock, LostReason, Outcome, QuorumClient};
 use leasehold_testkit::{Cluster, Failover, Relay, Replicated, Sentinel, Server, eventually, stats};
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, ms};
 use tokio::time::sleep;
 
 use crate::cluster::support::{
@@ -77,7 +77,7 @@ async fn a_frozen_replica_prevents_every_new_hold() {
 
     for kind in KINDS {
         let handle = kind.handle(&client, &format!("{kind:?}")).renewed(LONG);
-        assert_unacknowledged(&handle.try_acquire().await.map(drop).unwrap_err());
+        assert_unacknowledged(&handle.no_wait().acquire().await.map(drop).unwrap_err());
         eventually("the hold is removed", TIMEOUT, async || !exists(primary, handle.name()).await).await;
     }
     assert_unacknowledged(&reader.try_upgrade().await.unwrap_err());
@@ -148,7 +148,7 @@ async fn cluster_failovers_give_no_second_holder() {
             "partitioned" => {
                 // The old primary keeps granting locks that its replica never receives.
                 new.cut_replication().await;
-                let error = clients[0].lock("during").unwrap().try_acquire().await.unwrap_err();
+                let error = clients[0].lock("during").unwrap().no_wait().acquire().await.unwrap_err();
                 assert!(error.to_string().contains("0 of 1 replicas acknowledged"), "{error}");
             }
             "killed" => old.kill().await,
@@ -162,7 +162,7 @@ async fn cluster_failovers_give_no_second_holder() {
         }
         cluster.wait_until_settled().await;
         wait_for_primary(&clients[1], new).await;
-        assert!(clients[1].lock(fault).unwrap().try_acquire().await.unwrap().is_busy(), "{fault}");
+        assert!(clients[1].lock(fault).unwrap().no_wait().acquire().await.is_busy(), "{fault}");
         assert_eq!(before.release().await.unwrap(), Outcome::Released, "{fault}");
     }
     workload.wait_for_progress().await;
@@ -181,10 +181,10 @@ async fn sentinel_failover_gives_no_second_holder() {
     workload.wait_for_progress().await;
 
     let new = group.fail_over().await;
-    let error = clients[1].lock("only-on-the-old-primary").unwrap().try_acquire().await.unwrap_err();
+    let error = clients[1].lock("only-on-the-old-primary").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
     wait_for_primary(&clients[0], new).await;
-    assert!(connect(&url, prefix).await.lock("job").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(connect(&url, prefix).await.lock("job").unwrap().no_wait().acquire().await.is_busy());
     group.wait_until_settled().await;
     workload.wait_for_progress().await;
     workload.finish().await;

@@ -57,7 +57,7 @@ async fn announced_addresses_are_translated() {
 
     for map in [(|_| "no port".to_owned()) as fn(&str) -> String, |_| panic!("the user's function fails")] {
         let client = builder(&relays[0].url(), cluster.prefix()).map_address(map).connect().await.unwrap();
-        let error = client.lock("job").unwrap().try_acquire().await.unwrap_err();
+        let error = client.lock("job").unwrap().no_wait().acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Invalid, "{error}");
         assert!(error.to_string().contains("`map_address` did not return host:port"), "{error}");
     }
@@ -80,7 +80,7 @@ async fn nodes_announced_by_ip_are_verified_with_the_name_of_the_seed() {
 
     let lock =
         connect_to("127.0.0.1").await.lock(&cluster.name_on(&cluster.nodes()[1], "job").await).unwrap();
-    let error = lock.try_acquire().await.unwrap_err();
+    let error = lock.no_wait().acquire().await.unwrap_err();
     assert!(error.to_string().contains("issued for another host name"), "{error}");
 }
 
@@ -102,7 +102,7 @@ async fn an_unreachable_address_is_traced_to_the_cluster() {
     let name = cluster.name_on(seed, "job").await;
     configure(&cluster, "cluster-announce-port", &CLOSED_PORT.to_string()).await;
     let client = connect(&cluster.url(), cluster.prefix()).await;
-    let error = client.lock(&name).unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock(&name).unwrap().no_wait().acquire().await.unwrap_err();
     assert_explained(&error, &format!("the cluster at {} announces", seed.address()), "cluster-announce-ip");
 }
 
@@ -120,6 +120,6 @@ async fn an_unreachable_address_is_traced_to_the_sentinel() {
     group.monitor(CLOSED_PORT).await;
     assert_explained(&builder().connect().await.unwrap_err(), &announcer, "replica-announce-ip");
     let lazy = builder().connect_lazy().unwrap();
-    let error = lazy.lock("job").unwrap().try_acquire().await.unwrap_err();
+    let error = lazy.lock("job").unwrap().no_wait().acquire().await.unwrap_err();
     assert_explained(&error, &announcer, "replica-announce-ip");
 }

@@ -60,7 +60,7 @@ async fn clusterdown_replies_cause_no_stream_of_connections() {
     let (before, started) = (relay.accepted(), Instant::now());
     let callers = join_all((0..4).map(async |_| {
         loop {
-            lock.try_acquire().await.unwrap_err();
+            lock.no_wait().acquire().await.unwrap_err();
         }
     }));
     let _ = timeout(ms(4_000), callers).await;

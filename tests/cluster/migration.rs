@@ -86,7 +86,7 @@ async fn a_stalled_migration_keeps_the_hold_and_blocks_acquisitions() {
     }
     let tries = cases.iter().map(|(name, ..)| other.lock(name).unwrap());
     let tries: Vec<_> =
-        tries.map(|lock| tokio::spawn(async move { lock.try_acquire().await.unwrap_err() })).collect();
+        tries.map(|lock| tokio::spawn(async move { lock.no_wait().acquire().await.unwrap_err() })).collect();
     sleep(ms(6_000)).await;
     for (error, (name, guard, ..)) in tries.into_iter().zip(&cases) {
         let error = error.await.unwrap();

@@ -3,9 +3,9 @@
 use futures_util::future::join_all;
 use leasehold::{Client, HandOff, Outcome};
 use leasehold_testkit::{Cluster, Server, eventually};
-use leasehold_tests::acquire_free;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
+use leasehold_tests::{Limited, acquire_free};
 
 use crate::cluster::support::{LONG, TIMEOUT, builder, connect, finish, spawn_waiter};
 
@@ -52,7 +52,7 @@ async fn use_other_primitives(one: &Client, two: &Client, name: &str) {
     for kind in KINDS {
         let hold = kind.handle(one, name).acquire_free().await;
         let rival = kind.rival(two, name);
-        assert!(rival.try_acquire().await.unwrap().is_none());
+        assert!(rival.no_wait().acquire().await.is_busy());
         let (next, released) = tokio::join!(rival.acquire(), hold.release());
         assert_eq!(released.unwrap(), Outcome::Released);
         assert_eq!(next.unwrap().release().await.unwrap(), Outcome::Released);

@@ -79,9 +79,9 @@ async fn a_contender_is_not_told_busy_while_a_required_replica_is_missing() {
     eventually("the primary has the hold", TIMEOUT, async || exists(servers.primary(), lock.name()).await)
         .await;
     for error in [
-        lock.try_acquire().await.unwrap_err(),
-        lock.acquire_within(ms(1_000)).await.unwrap_err(),
-        contender.all(["{a}", "{a}b"]).unwrap().try_acquire().await.unwrap_err(),
+        lock.no_wait().acquire().await.unwrap_err(),
+        lock.max_wait(ms(1_000)).acquire().await.unwrap_err(),
+        contender.all(["{a}", "{a}b"]).unwrap().no_wait().acquire().await.unwrap_err(),
     ] {
         assert!(
             error.kind() == ErrorKind::Unavailable && error.to_string().contains("0 of 1 replicas"),
@@ -92,7 +92,7 @@ async fn a_contender_is_not_told_busy_while_a_required_replica_is_missing() {
     replica.resume().await;
     let _guard = finish("the first client", first).await.unwrap();
     eventually("the lock is busy", TIMEOUT, async || {
-        lock.try_acquire().await.is_ok_and(|found| found.is_busy())
+        lock.no_wait().acquire().await.is_err_and(|error| error.busy().is_some())
     })
     .await;
 }
@@ -111,9 +111,9 @@ async fn a_replica_never_reports_a_lock_as_busy() {
     let last = format!("{}permits", servers.prefix());
     eventually("the replica has the holds", TIMEOUT, async || exists(replica, &last).await).await;
     for error in [
-        misdirected.lock("lock").unwrap().try_acquire().await.unwrap_err(),
-        misdirected.semaphore("permits", 1).unwrap().try_acquire().await.unwrap_err(),
-        misdirected.all(["lock", "other"]).unwrap().try_acquire().await.unwrap_err(),
+        misdirected.lock("lock").unwrap().no_wait().acquire().await.unwrap_err(),
+        misdirected.semaphore("permits", 1).unwrap().no_wait().acquire().await.unwrap_err(),
+        misdirected.all(["lock", "other"]).unwrap().no_wait().acquire().await.unwrap_err(),
     ] {
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
     }

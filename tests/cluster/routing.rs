@@ -3,9 +3,9 @@
 use fred::types::Builder;
 use fred::types::config::Config;
 use futures_util::future::join_all;
-use leasehold::{AllAttempt, Client, ErrorKind, LostReason, Outcome, Topology};
+use leasehold::{Client, ErrorKind, LostReason, Outcome, Topology};
 use leasehold_testkit::{Cluster, Server, eventually, stats};
-use leasehold_tests::{acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, ms};
 use tokio::task::JoinSet;
 
 use crate::cluster::support::{
@@ -113,7 +113,7 @@ async fn overlapping_multi_locks_across_shards_do_not_deadlock() {
 
     let client = connect(&cluster.url(), cluster.prefix()).await;
     let _last = acquire_free(&client.lock(&names[2]).unwrap()).await;
-    assert!(matches!(client.all(&names).unwrap().try_acquire().await.unwrap(), AllAttempt::Busy(_)));
+    assert!(client.all(&names).unwrap().no_wait().acquire().await.is_busy());
     for name in &names[..2] {
         let lock = client.lock(name).unwrap();
         eventually("the busy try has left nothing", TIMEOUT, async || {
@@ -127,7 +127,7 @@ async fn overlapping_multi_locks_across_shards_do_not_deadlock() {
     let _ = same_tag.acquire().await.unwrap().release().await;
     let mut admin = cluster.primary_of("{order}").await.admin().await;
     let before = stats(&mut admin).await.scripts();
-    let _both = same_tag.try_acquire().await.unwrap().acquired().unwrap();
+    let _both = same_tag.no_wait().acquire().await.unwrap();
     assert!(stats(&mut admin).await.scripts() - before <= 2, "one acquisition, and perhaps a renewal");
 }
 

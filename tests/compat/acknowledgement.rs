@@ -2,6 +2,7 @@
 
 use leasehold::{Ack, Outcome};
 use leasehold_testkit::Replicated;
+use leasehold_tests::Limited;
 use leasehold_tests::inspector::Inspector;
 
 use crate::compat::old::{AcquireResult, OldClient, Resource};
@@ -19,7 +20,7 @@ async fn versions_take_turns_in_order_and_by_push() {
         let lock = builder.acknowledge(Ack::replicas(1)).connect().await.unwrap().lock("job").unwrap();
 
         let (first, first_token) = old.acquire(&job).await;
-        assert!(lock.try_acquire().await.unwrap().is_busy());
+        assert!(lock.no_wait().acquire().await.is_busy());
         let second = spawn_waiter(&mut old, &job, async move { lock.acquire().await.unwrap() }).await;
         Inspector::on(server).await.wait_until_subscribed(&job.name).await;
         let third = old.enqueue(&job).await;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Holder, Outcome};
+use leasehold::{Holder, Outcome};
 use leasehold_testkit::{eventually, scale_timeout};
-use leasehold_tests::{acquire_free, wait_for_waiters};
+use leasehold_tests::{Limited, acquire_free, wait_for_waiters};
 use tokio::task::JoinSet;
 
 use crate::compat::old::{AcquireResult, LEASE, Resource};
@@ -16,7 +16,7 @@ async fn old_holder_excludes_new_client() {
         let (job, lock) = (Resource::lock("job"), new.lock("job").unwrap());
         let (owner, token) = old.acquire(&job).await;
 
-        let Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
+        let busy = lock.no_wait().acquire().await.unwrap_busy();
         let seen = lock.inspect().await.unwrap();
         for holder in [busy.holder().and_then(Holder::client).unwrap(), seen.held().unwrap().holder()] {
             assert_eq!((holder.owner(), holder.token()), (&*owner.id, token));
@@ -96,14 +96,15 @@ async fn old_waiters_are_served_in_order_after_a_limited_wait_between_them_ends(
         let (mut holder, _) = old.acquire(&job).await;
         let first = old.enqueue(&job).await;
         // The call is not polled while the last waiter joins, so it cannot leave before that.
-        let mut limited = Box::pin(lock.acquire_within(scale_timeout(Duration::from_millis(500))));
+        let mut limited =
+            Box::pin(async { lock.max_wait(scale_timeout(Duration::from_millis(500))).acquire().await });
         tokio::select! {
             result = &mut limited => panic!("the wait ended before it was seen in the queue: {result:?}"),
             () = wait_for_waiters(&lock, 2, TIMEOUT) => {}
         }
         let last = old.enqueue(&job).await;
         assert_eq!(old.inspect(&job).await.waiters, 3);
-        assert!(limited.await.unwrap().is_busy());
+        assert!(limited.await.is_busy());
         eventually("the new waiter has left", TIMEOUT, async || old.inspect(&job).await.waiters == 2).await;
 
         for waiter in [first, last] {
@@ -146,7 +147,7 @@ async fn concurrent_new_operations_respect_old_holders_and_waiters() {
         let mut attempts = JoinSet::new();
         for (index, name) in names.iter().enumerate() {
             let lock = new.lock(name).unwrap();
-            attempts.spawn(async move { (index, lock.try_acquire().await.unwrap().acquired()) });
+            attempts.spawn(async move { (index, lock.no_wait().acquire().await.unless_busy()) });
         }
 
         let (mut guards, mut waiters) = (Vec::new(), Vec::new());
@@ -174,7 +175,7 @@ async fn overlapping_lock_sets_exclude_each_other() {
         let [a, b, c] = ["a", "b", "c"].map(Resource::lock);
         let set = new.all(["b", "c"]).unwrap();
 
-        let guard = set.try_acquire().await.unwrap().acquired().unwrap();
+        let guard = set.no_wait().acquire().await.unwrap();
         let first = old.inspect(&b).await.holders[0].token;
         let owners = [old.owner(&a), old.owner(&b)];
         assert_eq!(old.take_all(&owners).await, AcquireResult::Busy);
@@ -184,11 +185,11 @@ async fn overlapping_lock_sets_exclude_each_other() {
         let owners = [old.owner(&b), old.owner(&a)];
         let second = old.take_all(&owners).await.token();
         assert!(second > first);
-        assert!(set.try_acquire().await.unwrap().is_busy());
+        assert!(set.no_wait().acquire().await.is_busy());
         assert!(old.inspect(&c).await.holders.is_empty());
         assert!(old.release(&owners[0]).await);
 
-        let _guard = set.try_acquire().await.unwrap().acquired().unwrap();
+        let _guard = set.no_wait().acquire().await.unwrap();
         assert!(old.inspect(&b).await.holders[0].token > second);
     }
 }
@@ -258,8 +259,8 @@ async fn minimum_hold_time_applies_to_both_versions() {
     for Pair { mut old, new, server: _server } in Pair::per_release().await {
         let (owner, _) = old.acquire(&Resource::lock("a")).await;
         assert!(old.release_with_min_hold(&owner, LEASE).await);
-        let attempt = new.lock("a").unwrap().try_acquire().await.unwrap();
-        assert!(matches!(attempt, Attempt::Busy(busy) if matches!(busy.holder(), Some(Holder::Resting(_)))));
+        let attempt = new.lock("a").unwrap().no_wait().acquire().await;
+        assert!(matches!(attempt.unwrap_busy().holder(), Some(Holder::Resting(_))));
 
         let lock = new.lock("b").unwrap().min_hold(Duration::from_secs(600)).unwrap();
         assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Outcome, QuorumClient};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::acquire_free;
+use leasehold_tests::{Limited, acquire_free};
 
 use crate::compat::old::{AcquireResult, OldClient, Owner, Resource};
 use crate::compat::snapshot::Snapshot;
@@ -80,7 +80,7 @@ async fn old_majority_excludes_new_client() {
         let owner = old.0[0].owner(&job);
         let token = old.acquire(&owner).await;
         old.raise(&owner, token + HOUR).await;
-        assert!(lock.try_acquire().await.unwrap().is_busy());
+        assert!(lock.no_wait().acquire().await.is_busy());
         assert_eq!(lock.inspect().await.unwrap().held().unwrap().holder().owner(), owner.id);
 
         let waiter = spawn_waiter(&mut old.0[0], &job, async move { lock.acquire().await.unwrap() }).await;

@@ -1,7 +1,7 @@
 //! The read-write lock, the semaphore, the latch and the barrier.
 
 use leasehold::{ErrorKind, Evicted, Outcome};
-use leasehold_tests::acquire_free;
+use leasehold_tests::{Limited, acquire_free};
 
 use crate::compat::old::{AcquireResult, Resource, WRITER};
 use crate::compat::{HOUR, Pair, finish, join, raise, spawn_waiter};
@@ -12,8 +12,8 @@ async fn readers_share_and_writers_exclude() {
         let (read, write, lock) =
             (Resource::reader("rw"), Resource::writer("rw"), new.rw_lock("rw").unwrap());
         let (reader, token) = old.acquire(&read).await;
-        assert!(lock.try_write().await.unwrap().is_busy());
-        let guard = lock.try_read().await.unwrap().acquired().unwrap();
+        assert!(lock.no_wait().write().await.is_busy());
+        let guard = lock.no_wait().read().await.unwrap();
         guard.confirm().await.unwrap();
         assert_eq!(old.renew(&reader).await, Some(token));
         assert_eq!(lock.inspect().await.unwrap().holds().len(), 2);
@@ -23,11 +23,11 @@ async fn readers_share_and_writers_exclude() {
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
         let (writer, _) = old.acquire(&write).await;
-        assert!(lock.try_read().await.unwrap().is_busy());
+        assert!(lock.no_wait().read().await.is_busy());
         assert!(lock.inspect().await.unwrap().is_written());
         assert!(old.release(&writer).await);
 
-        let _guard = lock.try_write().await.unwrap().acquired().unwrap();
+        let _guard = lock.no_wait().write().await.unwrap();
         assert_eq!(old.try_acquire(&read).await, AcquireResult::Busy);
     }
 }
@@ -39,7 +39,7 @@ async fn queued_writer_blocks_later_readers_of_the_other_version() {
             (Resource::reader("rw"), Resource::writer("rw"), new.rw_lock("rw").unwrap());
         let guard = lock.read().await.unwrap();
         let writer = old.enqueue(&write).await;
-        assert!(lock.try_read().await.unwrap().is_busy());
+        assert!(lock.no_wait().read().await.is_busy());
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
         assert!(old.claim(&writer).await.is_some());
         assert!(old.release(&writer).await);
@@ -58,7 +58,7 @@ async fn upgrade_and_downgrade_account_for_the_other_version() {
         let (read, lock) = (Resource::reader("rw"), new.rw_lock("rw").unwrap());
         let (owner, _) = old.acquire(&Resource::writer("rw")).await;
         assert!(old.change_share(&owner, 1, 1).await);
-        let guard = lock.try_read().await.unwrap().acquired().unwrap();
+        let guard = lock.no_wait().read().await.unwrap();
         assert_eq!(lock.inspect().await.unwrap().holds().len(), 2);
         assert!(!old.change_share(&owner, WRITER, 2).await);
         assert!(guard.try_upgrade().await.unwrap().is_err());
@@ -78,8 +78,8 @@ async fn semaphore_counts_permits_of_both_versions() {
         let permits = |count| Resource::permits("pool", count, 5);
         let semaphore = new.semaphore("pool", 5).unwrap();
         let (owner, token) = old.acquire(&permits(2)).await;
-        assert!(semaphore.try_acquire_many(4).await.unwrap().is_busy());
-        let guard = semaphore.try_acquire_many(3).await.unwrap().acquired().unwrap();
+        assert!(semaphore.no_wait().acquire_many(4).await.is_busy());
+        let guard = semaphore.no_wait().acquire_many(3).await.unwrap();
         assert_eq!(old.try_acquire(&permits(1)).await, AcquireResult::Busy);
         assert_eq!(old.inspect(&permits(1)).await.used, 5);
 
@@ -103,7 +103,7 @@ async fn semaphore_size_applies_to_both_versions() {
         let (permit, semaphore) = (Resource::permits("pool", 1, 1), new.semaphore("pool", 1).unwrap());
         old.acquire(&permit).await;
         old.resize(&permit, 2).await;
-        let _guard = semaphore.try_acquire().await.unwrap().acquired().unwrap();
+        let _guard = semaphore.no_wait().acquire().await.unwrap();
 
         let waiter = old.enqueue(&permit).await;
         semaphore.resize(4).await.unwrap();
@@ -184,9 +184,9 @@ async fn name_in_use_by_another_kind_is_refused() {
     for Pair { mut old, new, server: _server } in Pair::per_release().await {
         old.acquire(&Resource::lock("old-lock")).await;
         old.acquire(&Resource::reader("old-rw")).await;
-        let error = new.rw_lock("old-lock").unwrap().try_read().await.unwrap_err();
+        let error = new.rw_lock("old-lock").unwrap().no_wait().read().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::WrongKind);
-        let error = new.lock("old-rw").unwrap().try_acquire().await.unwrap_err();
+        let error = new.lock("old-rw").unwrap().no_wait().acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::WrongKind);
 
         let _lock = acquire_free(&new.lock("new-lock").unwrap()).await;

@@ -8,7 +8,9 @@ use leasehold::{Client, HoldState, LostReason, Outcome, QuorumClient};
 use leasehold_testkit::{Direction, Relay, Server, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, current_thread_runtime, ms};
+use leasehold_tests::{
+    Limited, acquire_free, builder_via, client, client_builder, current_thread_runtime, ms,
+};
 
 use crate::long_jobs::{SOON, acquire_by_hand_over, with_timeout};
 
@@ -33,7 +35,7 @@ async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
     }
     thread::sleep(LEASE * 3);
     for (kind, hold) in KINDS.into_iter().zip(holds) {
-        let attempt = kind.rival(&rival, &format!("{kind:?}")).try_acquire().await.unwrap();
+        let attempt = kind.rival(&rival, &format!("{kind:?}")).no_wait().acquire().await.unless_busy();
         assert!(attempt.is_none(), "{kind:?} has two holders");
         assert_eq!(hold.release().await.unwrap(), Outcome::Released, "{kind:?}");
     }
@@ -64,7 +66,7 @@ async fn a_job_that_waited_outlasts_the_claim_time_without_yielding() {
     let lock = client(&server).await.lock("a").unwrap();
     let guard = acquire_by_hand_over(&server, &lock).await;
     thread::sleep(Duration::from_secs(6));
-    assert!(client(&server).await.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(client(&server).await.lock("a").unwrap().no_wait().acquire().await.is_busy());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }
 

@@ -72,7 +72,7 @@ async fn multi_lock_leaves_the_terms_of_a_reentered_hold() {
 async fn assert_1000_names_work(client: &Client, stem: &str) -> AllLocks {
     let all = client.all((0..1_000).map(|n| format!("{stem}{n}"))).unwrap();
     let all = all.fixed(Duration::from_secs(120)).unwrap();
-    let guard = all.try_acquire().await.unwrap().acquired().unwrap();
+    let guard = all.no_wait().acquire().await.unwrap();
     assert_eq!(guard.holds().count(), 1_000);
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     all

@@ -5,7 +5,7 @@ use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{KINDS, Kind};
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, client, ms, time_out_in_queue};
+use leasehold_tests::{Limited, acquire_free, client, ms, time_out_in_queue};
 
 use crate::long_jobs::with_timeout;
 
@@ -16,7 +16,7 @@ async fn a_try_after_a_drop_acquires() {
     for kind in KINDS.map(Kind::exclusive) {
         let handle = kind.handle(&client, &format!("{kind:?}"));
         for round in 0..200 {
-            let hold = handle.try_acquire().await.unwrap();
+            let hold = handle.no_wait().acquire().await.unless_busy();
             assert!(hold.is_some(), "{kind:?} is busy with its own dropped hold in round {round}");
         }
     }
@@ -29,7 +29,7 @@ async fn a_try_after_a_cancelled_try_acquires() {
     for _ in 0..50 {
         tokio::select! {
             biased;
-            _ = lock.try_acquire() => {}
+            _ = async { lock.no_wait().acquire().await } => {}
             () = std::future::ready(()) => {}
         }
         assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::Released);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Guard, Outcome};
 use leasehold_testkit::{Server, ShardingProxy};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{Limited, acquire_free, client, ms};
 use tokio::task::JoinSet;
 
 use crate::long_jobs::SOON;
@@ -33,7 +33,7 @@ async fn concurrently_acquired_locks_are_exclusive_renewed_and_released() {
     for pause in [Duration::ZERO, LEASE * 2] {
         tokio::time::sleep(pause).await;
         for n in 0..40 {
-            let attempt = two.lock(&format!("job:{n}")).unwrap().try_acquire().await.unwrap();
+            let attempt = two.lock(&format!("job:{n}")).unwrap().no_wait().acquire().await;
             assert!(attempt.is_busy(), "job:{n} has two holders after {pause:?}");
         }
     }
@@ -60,14 +60,14 @@ async fn holds_that_are_due_together_are_renewed_on_their_own_shards() {
 async fn a_multi_lock_acquires_each_name_on_its_own_shard() {
     let (_shards, _proxy, [one, two]) = cluster().await;
     let both = one.all(["job:0", "job:1"]).unwrap();
-    let guard = both.try_acquire().await.unwrap().acquired().unwrap();
+    let guard = both.no_wait().acquire().await.unwrap();
     for name in ["job:0", "job:1"] {
-        assert!(two.lock(name).unwrap().try_acquire().await.unwrap().is_busy(), "{name} has two holders");
+        assert!(two.lock(name).unwrap().no_wait().acquire().await.is_busy(), "{name} has two holders");
     }
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
     let _second = acquire_free(&two.lock("job:1").unwrap()).await;
-    assert!(both.try_acquire().await.unwrap().is_busy());
+    assert!(both.no_wait().acquire().await.is_busy());
     assert!(
         one.lock("job:0").unwrap().inspect().await.unwrap().is_free(),
         "a failed attempt kept one of the locks"

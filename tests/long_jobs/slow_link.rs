@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Conn, Direction, Relay, Server};
-use leasehold_tests::{acquire_free, builder_via, ms, wait_for_waiters};
+use leasehold_tests::{Limited, acquire_free, builder_via, ms, wait_for_waiters};
 
 use crate::long_jobs::{SOON, with_timeout};
 
@@ -37,6 +37,6 @@ async fn a_distant_server_with_a_password_and_a_database_works_with_defaults() {
         first.release().await.unwrap()
     };
     let guard = with_timeout(async { tokio::join!(far.acquire(), release) }).await.0.unwrap();
-    assert!(near.try_acquire().await.unwrap().is_busy());
+    assert!(near.no_wait().acquire().await.is_busy());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::client;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
+use leasehold_tests::{Limited, client};
 
 use crate::long_jobs::{SOON, with_timeout};
 
@@ -17,16 +17,12 @@ async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
     let mut inspector = Inspector::on(&server).await;
     for kind in KINDS {
         let name = format!("{kind:?}");
-        let hold = kind
-            .handle(&one, &name)
-            .acquire_within(Duration::ZERO)
-            .await
-            .unwrap()
-            .expect("a free lock is busy");
+        let hold =
+            kind.handle(&one, &name).max_wait(Duration::ZERO).acquire().await.expect("a free lock is busy");
         assert_eq!(hold.release().await.unwrap(), Outcome::Released);
         let rival = kind.rival(&two, &name).acquire_free().await;
         let before = inspector.stats().await.of("zadd");
-        assert!(kind.handle(&one, &name).acquire_within(Duration::ZERO).await.unwrap().is_none(), "{kind:?}");
+        assert!(kind.handle(&one, &name).max_wait(Duration::ZERO).acquire().await.is_busy(), "{kind:?}");
         assert_eq!(inspector.stats().await.of("zadd"), before, "{kind:?}");
         assert_eq!(rival.release().await.unwrap(), Outcome::Released);
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{Limited, acquire_free, client, ms};
 
 use crate::smoke::SOON;
 
@@ -60,7 +60,7 @@ async fn re_entry_keeps_the_token_and_the_last_guard_releases() {
     assert_eq!((inner.token(), by_owner.token()), (outer.token(), outer.token()));
     assert_eq!(outer.release().await.unwrap(), Outcome::StillHeld);
     drop(inner);
-    assert!(lock.try_acquire().await.unwrap().is_busy());
+    assert!(lock.no_wait().acquire().await.is_busy());
     assert_eq!(by_owner.release().await.unwrap(), Outcome::Released);
     assert!(lock.inspect().await.unwrap().is_free());
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Client, ErrorKind, Holder, Remaining, Seen};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, client_builder};
+use leasehold_tests::{Limited, acquire_free, client, client_builder};
 
 #[tokio::test]
 async fn inspect_and_busy_describe_the_holder() {
@@ -19,7 +19,7 @@ async fn inspect_and_busy_describe_the_holder() {
     assert_eq!((holder.process(), hold.waiters()), (Some(std::process::id()), 0));
     assert!(holder.held_for().is_some() && holder.since().is_some() && hold.renewed_ago().is_some());
     assert!(matches!(hold.remaining(), Remaining::For(remaining) if remaining > Duration::from_secs(15)));
-    let leasehold::Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
+    let busy = lock.no_wait().acquire().await.unwrap_busy();
     assert_eq!(busy.holder().and_then(Holder::client).unwrap().owner(), guard.owner_id());
     assert!(busy.to_string().contains("web-3"), "{busy}");
 }
@@ -32,7 +32,7 @@ async fn waits_for_a_foreign_lock_but_not_for_foreign_data() {
     let foreign = client.lock("foreign").unwrap();
     admin.call(&["HSET", foreign.name(), "285475da-9152-4c83-822a-67ee2f116a79:52", "1"]).await;
     admin.call(&["PEXPIRE", foreign.name(), "1500"]).await;
-    assert!(foreign.try_acquire().await.unwrap().is_busy());
+    assert!(foreign.no_wait().acquire().await.is_busy());
     assert!(matches!(foreign.inspect().await.unwrap(), Seen::Foreign(seen) if seen.kind() == "hash"));
     let guard = tokio::time::timeout(Duration::from_secs(8), foreign.acquire())
         .await
@@ -48,7 +48,7 @@ async fn waits_for_a_foreign_lock_but_not_for_foreign_data() {
 async fn a_missing_permission_is_named() {
     let server = Server::start().await;
     let client = Client::builder(&server.url()).prefix("elsewhere:").connect().await.unwrap();
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
     let patterns = server.adapt_acl("~elsewhere:* ~{elsewhere:* &elsewhere:push:*");
     assert!(error.to_string().contains(&patterns), "{error}");

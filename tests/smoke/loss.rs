@@ -86,7 +86,7 @@ async fn unresponsive_server_causes_an_error() {
     let builder = builder_via(&relay, &server).command_timeout(Duration::from_millis(150));
     let client = builder.connect().await.unwrap();
     relay.pause(Direction::ToClient);
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Acquire)), "{error}");
     assert!(error.may_have_changed_server(), "{error}");
     relay.resume();

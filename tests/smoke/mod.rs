@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, time_out_in_queue, wait_for_waiters};
+use leasehold_tests::{Limited, acquire_free, client, time_out_in_queue, wait_for_waiters};
 
 /// Much longer than any step takes, and shorter than the default lease.
 const SOON: Duration = Duration::from_secs(8);
@@ -22,10 +22,10 @@ async fn one_of_twenty_concurrent_attempts_acquires() {
     let mut tries = tokio::task::JoinSet::new();
     for _ in 0..20 {
         let lock = lock.clone();
-        tries.spawn(async move { lock.try_acquire().await.unwrap() });
+        tries.spawn(async move { lock.no_wait().acquire().await.unless_busy() });
     }
     let attempts = tries.join_all().await;
-    assert_eq!(attempts.iter().filter(|attempt| !attempt.is_busy()).count(), 1);
+    assert_eq!(attempts.iter().flatten().count(), 1);
 }
 
 #[tokio::test]

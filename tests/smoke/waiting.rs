@@ -2,7 +2,7 @@
 
 use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{acquire_free, client, time_out_in_queue, wait_for_waiters};
+use leasehold_tests::{Limited, acquire_free, client, time_out_in_queue, wait_for_waiters};
 
 use crate::smoke::SOON;
 
@@ -81,8 +81,8 @@ async fn closing_ends_waits_and_frees_holds() {
     two.close_within(SOON).await;
     assert_eq!(waiter.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
     assert_eq!(held.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
-    assert_eq!(two.lock("b").unwrap().try_acquire().await.unwrap_err().kind(), ErrorKind::Closed);
+    assert_eq!(two.lock("b").unwrap().no_wait().acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     wait_for_waiters(&one.lock("a").unwrap(), 0, SOON).await;
-    assert!(!one.lock("held").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(!one.lock("held").unwrap().no_wait().acquire().await.is_busy());
     drop(guard);
 }

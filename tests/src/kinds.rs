@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use leasehold::{
-    AllAttempt, AllGuard, AllLocks, Attempt, Client, Done, Error, Evicted, Guard, Held, HoldState, Lock,
-    LostReason, NumberedPermits, Outcome, Permit, RwLock, Seen, SeenHold, Semaphore, StopOutcome,
+    AllGuard, AllLocks, Client, Done, Error, Evicted, Guard, Held, HoldState, Lock, LostReason,
+    NumberedPermits, Outcome, Permit, RwLock, Seen, SeenHold, Semaphore, StopOutcome,
 };
 
 /// A primitive and the mode in which it is acquired.
@@ -181,20 +181,19 @@ impl Handle {
         map_handle!(self, inner => inner.metrics_class(class))
     }
 
-    /// Acquires without waiting. Returns `None` if the primitive is busy.
-    pub async fn try_acquire(&self) -> Result<Option<Hold>, Error> {
-        let attempt = match self {
-            Self::Lock(lock) => lock.try_acquire().await,
-            Self::Reader(lock) => lock.try_read().await,
-            Self::Writer(lock) => lock.try_write().await,
-            Self::Permits(semaphore, count) => semaphore.try_acquire_many(*count).await,
-            Self::Numbered(permits) => return Ok(permits.try_acquire().await?.ok().map(Hold::from)),
-            Self::All(all) => return Ok(all.try_acquire().await?.acquired().map(Hold::All)),
-        };
-        Ok(attempt?.acquired().map(Hold::One))
+    /// Limits the wait.
+    #[must_use]
+    pub fn max_wait(&self, limit: Duration) -> Self {
+        map_handle!(self.clone(), inner => inner.max_wait(limit))
     }
 
-    /// Acquires, waiting without a time limit.
+    /// Does not wait.
+    #[must_use]
+    pub fn no_wait(&self) -> Self {
+        map_handle!(self.clone(), inner => inner.no_wait())
+    }
+
+    /// Acquires the primitive.
     pub async fn acquire(&self) -> Result<Hold, Error> {
         let guard = match self {
             Self::Lock(lock) => lock.acquire().await,
@@ -207,33 +206,9 @@ impl Handle {
         guard.map(Hold::One)
     }
 
-    /// Acquires, waiting at most `timeout`. Returns `None` if the primitive stays busy.
-    pub async fn acquire_within(&self, timeout: Duration) -> Result<Option<Hold>, Error> {
-        let attempt = match self {
-            Self::Lock(lock) => lock.acquire_within(timeout).await,
-            Self::Reader(lock) => lock.read_within(timeout).await,
-            Self::Writer(lock) => lock.write_within(timeout).await,
-            Self::Permits(semaphore, count) => semaphore.acquire_many_within(*count, timeout).await,
-            Self::Numbered(permits) => {
-                return Ok(permits.acquire_within(timeout).await?.ok().map(Hold::from));
-            }
-            Self::All(all) => {
-                return Ok(match all.acquire_within(timeout).await? {
-                    AllAttempt::Acquired(guard) => Some(Hold::All(guard)),
-                    AllAttempt::Busy(_) => None,
-                });
-            }
-        };
-        Ok(match attempt? {
-            Attempt::Acquired(guard) => Some(Hold::One(guard)),
-            Attempt::Busy(_) => None,
-        })
-    }
-
     /// Acquires a primitive that is expected to be free.
     pub async fn acquire_free(&self) -> Hold {
-        let attempt = self.try_acquire().await.unwrap_or_else(|error| panic!("{error}"));
-        attempt.unwrap_or_else(|| panic!("{self:?} is busy"))
+        self.no_wait().acquire().await.unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Runs `work` while holding the primitive.

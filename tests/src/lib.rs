@@ -6,6 +6,7 @@ pub mod child;
 pub mod elections;
 pub mod inspector;
 pub mod kinds;
+mod limited;
 pub mod log;
 pub mod memory;
 pub mod own_process;
@@ -18,9 +19,11 @@ pub mod topology;
 use std::time::Duration;
 
 use leasehold::memory::Store;
-use leasehold::{Attempt, Busy, Client, ClientBuilder, Guard, Lock};
+use leasehold::{Busy, Client, ClientBuilder, Guard, Lock};
 use leasehold_testkit::{Conn, Detour, Relay, Server, eventually};
 use tokio::runtime::{Builder, Runtime};
+
+pub use limited::{Limited, busy_as_none};
 
 /// Shorthand for [`Duration::from_millis`].
 #[must_use]
@@ -121,17 +124,14 @@ pub fn is_full_run() -> bool {
 ///
 /// If the lock is busy or the request fails.
 pub async fn acquire_free(lock: &Lock) -> Guard {
-    let attempt = match lock.try_acquire().await {
+    let attempt = match lock.no_wait().acquire().await {
         // On a busy machine, several replies in a row can be too late for a short lease. A wait keeps trying.
         Err(error) if error.to_string().contains("use a longer lease") => {
-            lock.acquire_within(Duration::from_secs(30)).await
+            lock.max_wait(Duration::from_secs(30)).acquire().await
         }
         attempt => attempt,
     };
-    match attempt.unwrap_or_else(|error| panic!("{error}")) {
-        Attempt::Acquired(guard) => guard,
-        Attempt::Busy(busy) => panic!("busy: {busy}"),
-    }
+    attempt.unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Joins the queue of a held lock and lets the wait time out. Retries with longer timeouts if the machine is
@@ -142,10 +142,9 @@ pub async fn acquire_free(lock: &Lock) -> Guard {
 /// If the lock is acquired, or the waiter is not queued within a minute.
 pub async fn time_out_in_queue(lock: &Lock) -> Busy {
     for millis in [300, 3_000, 60_000] {
-        match lock.acquire_within(Duration::from_millis(millis)).await {
-            Ok(Attempt::Busy(busy)) if busy.place().is_some() => return busy,
-            Ok(Attempt::Acquired(_)) => panic!("two holders"),
-            _ => {}
+        let error = lock.max_wait(ms(millis)).acquire().await.expect_err("two holders");
+        if let Some(busy) = error.busy().filter(|busy| busy.place().is_some()) {
+            return busy.clone();
         }
     }
     panic!("the waiter never joined the queue")

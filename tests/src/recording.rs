@@ -5,6 +5,7 @@ use std::time::Duration;
 use leasehold::{Error, Guard, HoldState, Outcome};
 use leasehold_testkit::{Event, Recorder};
 
+use crate::busy_as_none;
 use crate::kinds::{Handle, Hold, Kind};
 use crate::store::Store;
 
@@ -57,7 +58,7 @@ impl RecordingLock {
         let mut pending =
             PendingAcquire { recorder: &self.recorder, op: &op, reason: Some("cancelled".to_owned()) };
         let attempt = match mode {
-            AcquireMode::Within(limit) => self.lock.acquire_within(limit).await,
+            AcquireMode::Within(limit) => busy_as_none(self.lock.max_wait(limit).acquire().await),
             AcquireMode::Wait => self.lock.acquire().await.map(Some),
         };
         match attempt {

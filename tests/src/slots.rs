@@ -176,8 +176,9 @@ impl Shared {
         let cancel_after = if rng.once_in(6) { ms(rng.below(20)) } else { Duration::MAX };
         let (named, started) = (numbered(slot), AtomicBool::new(false));
         let work = |held| self.work(held, (&op, &started), slot, duration, succeeds);
-        let call =
-            async { if waits { lock.once(&named, work).await } else { lock.try_once(&named, work).await } };
+        let call = async {
+            if waits { lock.once(&named, work).await } else { lock.no_wait().once(&named, work).await }
+        };
         let result = timeout(cancel_after, call).await;
         if !started.into_inner() {
             self.recorder.record(&op, Event::GaveUp { why: format!("{result:?}") });

@@ -24,7 +24,7 @@ async fn set_rule(nodes: &[Server], rule: &str) {
 /// Leaves the user only `INFO`, and then gives it exactly the rule that the resulting error prints.
 async fn apply_printed_rule(nodes: &[Server], builder: impl Fn() -> ClientBuilder) {
     set_rule(nodes, "+info").await;
-    let attempt = async { builder().connect().await?.lock("a")?.try_acquire().await };
+    let attempt = async { builder().connect().await?.lock("a")?.no_wait().acquire().await };
     let error: Error = attempt.await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
     let message = error.to_string();

@@ -91,8 +91,8 @@ async fn the_source_of_a_refused_connection_is_its_io_error() {
         format!("redis-cluster://{address}"),
         format!("redis-sentinel://{address}?sentinelServiceName=main"),
     ] {
-        let lazy = Client::builder(&url).connect_lazy().unwrap().lock("a").unwrap();
-        let (at_connect, at_call) = tokio::join!(Client::connect(&url), lazy.acquire_within(ms(3_000)));
+        let lazy = Client::builder(&url).connect_lazy().unwrap().lock("a").unwrap().max_wait(ms(3_000));
+        let (at_connect, at_call) = tokio::join!(Client::connect(&url), lazy.acquire());
         for error in [at_connect.unwrap_err(), at_call.unwrap_err()] {
             assert_eq!(io_cause(&error).kind(), io::ErrorKind::ConnectionRefused, "{url}: {error}");
         }
@@ -121,7 +121,7 @@ async fn command_timeout() {
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).command_timeout(ms(300)).connect().await.unwrap();
     relay.pause(Direction::Both);
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_message(&error, &format!("{} did not reply in time; check", relay.address()));
 }
 
@@ -210,7 +210,7 @@ async fn server_out_of_memory() {
     let server = Server::dedicated().await;
     let client = client(&server).await;
     assert_eq!(server.admin().await.call(&["CONFIG", "SET", "maxmemory", "1"]).await.error(), None);
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_message(&error, &format!("{} is out of memory (OOM); free some memory", server.address()));
 }
 
@@ -225,8 +225,8 @@ async fn quorum_lists_its_unreachable_servers() {
     servers[4].kill().await;
     let down: Vec<_> = servers[2..].iter().map(Server::address).collect();
     let expected = format!("3 of 5 servers are unreachable ({}), and 3 are needed", down.join(", "));
-    assert_message(&lock.try_acquire().await.unwrap_err(), &expected);
-    assert_message(&lock.acquire_within(ms(3_000)).await.unwrap_err(), &expected);
+    assert_message(&lock.no_wait().acquire().await.unwrap_err(), &expected);
+    assert_message(&lock.max_wait(ms(3_000)).acquire().await.unwrap_err(), &expected);
     assert_message(&lock.inspect().await.unwrap_err(), &expected);
 
     let error = quorum_builder(&servers).connect().await.unwrap_err();
@@ -253,7 +253,7 @@ async fn quorum_states_each_cause_once() {
 async fn quorum_reports_servers_that_cannot_vote_yet() {
     let servers = sorted_servers(3).await;
     let client = quorum_builder(&servers).settle(SOON).connect().await.unwrap();
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_message(&error, "3 of 3 servers cannot vote yet");
     assert_message(&error, "was started or emptied recently, so try again in");
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Admin, eventually, print_notice};
-use leasehold_tests::{acquire_free, ms, until_push_works, wait_for_waiters};
+use leasehold_tests::{Limited, acquire_free, ms, until_push_works, wait_for_waiters};
 use tokio::time::{sleep, timeout};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -101,7 +101,7 @@ async fn holds_are_renewed_and_their_loss_is_reported() {
     let renewed = acquire_free(&client.lock("renewed").unwrap().renewed(ms(2_000)).unwrap()).await;
     sleep(ms(3_000)).await;
     drop(acquire_free(&other.lock("fixed").unwrap()).await);
-    assert!(renewed.is_held() && other.lock("renewed").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(renewed.is_held() && other.lock("renewed").unwrap().no_wait().acquire().await.is_busy());
     server.call(&["DEL", "renewed"]).await;
     timeout(TIMEOUT, renewed.lost()).await.unwrap();
 }
@@ -110,14 +110,14 @@ async fn holds_are_renewed_and_their_loss_is_reported() {
 async fn semaphore_admits_only_its_size() {
     let Some(server) = Kvrocks::start().await else { return };
     let semaphore = server.client().await.semaphore("s", 2).unwrap();
-    let attempts = join_all((0..6).map(async |_| semaphore.try_acquire().await.unwrap())).await;
-    assert_eq!(attempts.iter().filter(|attempt| !attempt.is_busy()).count(), 2);
+    let attempts = join_all((0..6).map(async |_| semaphore.no_wait().acquire().await.unless_busy())).await;
+    assert_eq!(attempts.iter().flatten().count(), 2);
 }
 
 #[tokio::test]
 async fn value_of_another_library_is_respected() {
     let Some(server) = Kvrocks::start().await else { return };
     server.call(&["SET", "a", "theirs", "PX", "600000"]).await;
-    let attempt = server.client().await.lock("a").unwrap().try_acquire().await;
-    assert!(attempt.unwrap().is_busy());
+    let attempt = server.client().await.lock("a").unwrap().no_wait().acquire().await;
+    assert!(attempt.is_busy());
 }

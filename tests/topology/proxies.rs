@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Ack, Client, ClientBuilder, ErrorKind, Guard, Outcome, Topology};
 use leasehold_testkit::{ACL_RULE, Proxy, Restriction, Server, VirtualCluster, eventually, scale_timeout};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, ms};
+use leasehold_tests::{Limited, acquire_free, ms};
 use tokio::task::JoinSet;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -64,7 +64,7 @@ fn names() -> impl Iterator<Item = String> {
 
 async fn assert_busy(client: &Client, names: impl IntoIterator<Item = String>) {
     for name in names {
-        assert!(client.lock(&name).unwrap().try_acquire().await.unwrap().is_busy(), "{name} has two holders");
+        assert!(client.lock(&name).unwrap().no_wait().acquire().await.is_busy(), "{name} has two holders");
     }
 }
 
@@ -91,12 +91,12 @@ async fn assert_concurrent_acquisitions_work(service: &Service) -> Client {
 async fn assert_multi_locks_work(service: &Service) {
     let (one, two) = (service.client(LONG_LEASE).await, service.client(LONG_LEASE).await);
     let all = one.all(names().take(3)).unwrap();
-    let guard = all.try_acquire().await.unwrap().acquired().unwrap();
+    let guard = all.no_wait().acquire().await.unwrap();
     assert_busy(&two, names().take(3)).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
     let last = acquire_free(&two.lock("job:2").unwrap()).await;
-    assert!(all.try_acquire().await.unwrap().is_busy());
+    assert!(all.no_wait().acquire().await.is_busy());
     for name in names().take(2) {
         assert!(two.lock(&name).unwrap().inspect().await.unwrap().is_free(), "a busy attempt kept {name}");
     }

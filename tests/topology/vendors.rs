@@ -74,7 +74,7 @@ async fn call_that_gets_noauth_may_have_run() {
     let proxy = Proxy::to(&server);
     let client = builder(&proxy, &server).command_timeout(TIMEOUT).connect().await.unwrap();
     answer(&proxy, &["EVAL"], "-NOAUTH Authentication required.\r\n", 1);
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::Denied, true), "{error}");
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Busy, Client, ErrorKind, Guard, HoldOptions, Kind};
+use leasehold::{Busy, Client, Guard, HoldOptions, Kind};
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{debug, info, warn};
 
@@ -16,9 +16,6 @@ pub(crate) const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// The interval between attempts on a name that is held as another kind of lock, whose queue cannot be joined.
 const OTHER_KIND_RETRY_DELAY: Duration = Duration::from_millis(200);
-
-/// A wait that may be too short for a working server to reply.
-const SHORT_WAIT: Duration = Duration::from_secs(1);
 
 /// Connects, and returns the client and the remainder of `wait`. [`UNLIMITED`] means no limit.
 ///
@@ -133,21 +130,15 @@ impl Request<'_> {
         let mut is_first_try = self.lock_options.wait_limit().is_none();
         loop {
             let limit = if is_first_try { Duration::ZERO } else { remaining() };
-            let attempt = match self.attempt(current, limit).await {
-                // A short wait can end before the first reply, which does not make the server unavailable.
-                Err(error)
-                    if error.kind() == ErrorKind::TimedOut && !limit.is_zero() && limit < SHORT_WAIT =>
-                {
-                    self.attempt(current, Duration::ZERO).await
-                }
-                attempt => attempt,
-            };
-            let error = match attempt {
-                Ok(Attempt::Acquired(guard)) => return Ok(Ok(guard)),
-                Ok(Attempt::Busy(_)) if std::mem::take(&mut is_first_try) => continue,
-                Ok(Attempt::Busy(busy)) => return Ok(Err(busy.to_string())),
+            let error = match self.attempt(current, limit).await {
+                Ok(guard) => return Ok(Ok(guard)),
                 Err(error) => error,
             };
+            match error.busy() {
+                Some(_) if std::mem::take(&mut is_first_try) => continue,
+                Some(busy) => return Ok(Err(busy.to_string())),
+                None => {}
+            }
             let holder = match (mode, error.other_kind()) {
                 (Mode::Permit(_) | Mode::OneOf(_), _) => return Err(error),
                 (Mode::LockOrWrite, Some(kind @ (Kind::Lock | Kind::RwLock))) => {
@@ -169,7 +160,7 @@ impl Request<'_> {
     }
 
     /// An [`UNLIMITED`] wait never ends.
-    async fn attempt(&self, mode: Mode, wait: Duration) -> Result<Attempt, leasehold::Error> {
+    async fn attempt(&self, mode: Mode, wait: Duration) -> Result<Guard, leasehold::Error> {
         let Self { client, name, .. } = *self;
         match mode {
             Mode::Lock { .. } | Mode::LockOrWrite => {
@@ -177,18 +168,18 @@ impl Request<'_> {
                 // The job must be stopped before the lease expires, so it needs a confirmed lease when it
                 // starts. The other primitives always confirm first.
                 let lock = self.configure(client.lock(name)?)?.confirm_first().min_hold(min_hold)?;
-                Box::pin(lock.acquire_within(wait)).await
+                Box::pin(lock.max_wait(wait).acquire()).await
             }
-            Mode::Read => Box::pin(self.configure(client.rw_lock(name)?)?.read_within(wait)).await,
-            Mode::Write => Box::pin(self.configure(client.rw_lock(name)?)?.write_within(wait)).await,
+            Mode::Read => Box::pin(self.configure(client.rw_lock(name)?)?.max_wait(wait).read()).await,
+            Mode::Write => Box::pin(self.configure(client.rw_lock(name)?)?.max_wait(wait).write()).await,
             Mode::Permit(size) => {
-                Box::pin(self.configure(client.semaphore(name, size)?)?.acquire_within(wait)).await
+                Box::pin(self.configure(client.semaphore(name, size)?)?.max_wait(wait).acquire()).await
             }
             Mode::OneOf(size) => {
                 let permit =
-                    Box::pin(self.configure(client.numbered_permits(name, size)?)?.acquire_within(wait))
+                    Box::pin(self.configure(client.numbered_permits(name, size)?)?.max_wait(wait).acquire())
                         .await?;
-                Ok(permit.map_or_else(Attempt::Busy, |permit| Attempt::Acquired(permit.into_guard())))
+                Ok(permit.into_guard())
             }
         }
     }

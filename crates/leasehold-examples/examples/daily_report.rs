@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, Held};
+use leasehold::{Client, ErrorKind, Held};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -23,13 +23,13 @@ async fn replica(name: &str, url: &str) -> Result<(), Box<dyn std::error::Error>
     // Create one client per process. If the process dies, its locks expire after the lease (30 s by default).
     let client = Client::builder(url).label(name).lease(Duration::from_secs(2)).connect().await?;
 
-    // `try_run` does not wait. To wait in a queue for the lock, use `run`.
-    match client.lock("lock:daily-report")?.try_run(|held| write_report(name, held)).await? {
-        Ok(done) => {
-            done.into_result()?; // fails if the report failed or the lock was lost
+    // Without `no_wait`, this would wait in a queue for the lock.
+    match client.lock("lock:daily-report")?.no_wait().run(|held| write_report(name, held)).await {
+        Err(error) if error.kind() == ErrorKind::Busy => println!("{name} skips the report: {error}"),
+        done => {
+            done?.into_result()?; // fails if the report failed or the lock was lost
             println!("{name} released the lock");
         }
-        Err(busy) => println!("{name} skips the report: {busy}"),
     }
     Ok(())
 }

@@ -9,7 +9,7 @@
 use std::error::Error;
 use std::time::Duration;
 
-use leasehold::{Attempt, Client};
+use leasehold::Client;
 use leasehold_testkit::Cluster;
 
 /// A hold outlasts an outage of about half its lease, and this cluster needs up to 5 s to replace a primary.
@@ -40,9 +40,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
             println!("waiting for the new primary; the lock is safe for another {:.1?}", held.remaining());
         }
         println!("renewed the lock there, with the same token {}", held.token().sequence());
-        match rival.lock("lock:import")?.try_acquire().await? {
-            Attempt::Busy(busy) => println!("another client finds it {busy}"),
-            Attempt::Acquired(_) => return Err("another client acquired the lock".into()),
+        match rival.lock("lock:import")?.no_wait().acquire().await {
+            Err(error) => match error.busy() {
+                Some(busy) => println!("another client finds it {busy}"),
+                None => return Err(error.into()),
+            },
+            Ok(_) => return Err("another client acquired the lock".into()),
         }
         Ok(())
     });

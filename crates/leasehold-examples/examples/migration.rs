@@ -38,7 +38,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     // Verify the result under a read lock: the services can continue, but no other migration can start.
     writer.downgrade().await?;
     println!("migration: finished, and downgraded to a read lock");
-    let _ = writer.release().await?;
+    writer.release().await?.into_result()?;
     println!("migration: released the lock");
 
     while let Some(result) = services.join_next().await {
@@ -54,7 +54,7 @@ async fn serve(name: &'static str, lock: RwLock, schema: Schema) -> Result<(), l
         tokio::time::sleep(Duration::from_millis(80)).await;
         assert_eq!(schema.load(Ordering::SeqCst), version, "the schema changed while a read lock was held");
         println!("{name}: served a request with schema version {version}");
-        let _ = guard.release().await?;
+        guard.release().await?.into_result()?;
     }
     Ok(())
 }

@@ -32,7 +32,7 @@ async fn replica(name: &str, url: &str, slot: &Slot) -> Result<(), Box<dyn Error
     let lock =
         client.lock("lock:nightly-report")?.on_wait(|_| println!("another replica waits for the lock"));
 
-    // `once` waits for the lock, so it takes over if the holder fails. `try_once` skips a busy lock instead.
+    // `once` waits for the lock, so it takes over if the holder fails. With `no_wait`, it fails as busy instead.
     match lock.once(slot, |held| write_report(name, held)).await?.into_result()? {
         Some(pages) => println!("{name} wrote {pages} pages and closed the slot"),
         None => println!("{name} skips the report, which another replica has written"),

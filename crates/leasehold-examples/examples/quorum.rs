@@ -41,16 +41,16 @@ async fn main() -> Result<(), Box<dyn Error>> {
         return Err("the lock was lost although three of five servers are running".into());
     }
     println!("still held after two leases, renewed on the three remaining servers");
-    let _ = guard.release().await?;
+    guard.release().await?.into_result()?;
     let guard = lock.acquire().await?;
     println!("released the lock and acquired it again with token {}", guard.token().sequence());
 
     kill(&servers[2..3]).await;
     let reason = guard.lost().await;
     println!("lost the lock (reported before another client can acquire it): {reason}");
-    match lock.try_acquire().await {
+    match lock.no_wait().acquire().await {
         Err(error) => println!("acquiring it now fails: {error}"),
-        Ok(_) => return Err("try_acquire returned no error although only two servers are running".into()),
+        Ok(_) => return Err("the lock was acquired although only two servers are running".into()),
     }
     Ok(())
 }

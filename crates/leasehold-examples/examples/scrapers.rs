@@ -35,13 +35,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
             println!("scraper {n:2}: acquired {count}; {total} of {PERMITS} permits are in use");
             tokio::time::sleep(Duration::from_millis(100)).await;
             in_use.fetch_sub(count, Ordering::SeqCst);
-            permits.release().await
+            permits.release().await?.into_result()
         });
         // Stagger the scrapers so that they arrive in order.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     while let Some(result) = scrapers.join_next().await {
-        let _ = result??;
+        result??;
     }
     println!(
         "permits available at the end: {}",

@@ -36,7 +36,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
                 tokio::time::sleep(Duration::from_millis(2)).await;
                 payer.store(debited, Ordering::SeqCst);
                 payee.store(credited, Ordering::SeqCst);
-                let _ = guard.release().await?;
+                guard.release().await?.into_result()?;
             }
             println!("finished ten transfers from account {from} to account {to}");
             Ok::<_, leasehold::Error>(())

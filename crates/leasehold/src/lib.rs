@@ -8,9 +8,9 @@
 //! let lock = client.lock("daily-report")?;
 //!
 //! // One replica runs the report and the others skip it. The lease is renewed meanwhile.
-//! match lock.try_run(|held| write_report(held.token())).await? {
-//!     Ok(done) => done.into_result()?, // fails if the report failed or the lock was lost
-//!     Err(busy) => println!("skipped: {busy}"),
+//! match lock.no_wait().run(|held| write_report(held.token())).await {
+//!     Err(error) if error.kind() == leasehold::ErrorKind::Busy => println!("skipped: {error}"),
+//!     done => done?.into_result()?, // fails if the report failed or the lock was lost
 //! }
 //! # Ok(()) }
 //! ```

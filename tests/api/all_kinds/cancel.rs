@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use leasehold_testkit::Server;
+use leasehold_tests::Limited;
 use leasehold_tests::cancel::{CancelPoint, Sweep, poll_up_to};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::KINDS;
@@ -37,7 +38,7 @@ async fn every_kind_cancels_at_any_poll_when_free() {
             loop {
                 let handle = fixture.handle();
                 let done = poll_up_to(sweep.polls(), when, async {
-                    drop(handle.try_acquire().await.unwrap());
+                    drop(handle.no_wait().acquire().await.unless_busy());
                     handle.acquire().await.unwrap().release().await.unwrap()
                 });
                 let done = done.await.is_some();

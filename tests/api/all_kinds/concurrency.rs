@@ -7,7 +7,7 @@ use std::time::Duration;
 use leasehold_testkit::Server;
 use leasehold_tests::kinds::{Kind, PERMITS};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{client, own_process};
+use leasehold_tests::{Limited, client, own_process};
 use tokio::task::JoinSet;
 
 /// The share of the name that is in use, and a counter that only exclusive holders update.
@@ -32,7 +32,7 @@ async fn assert_no_lost_update(kinds: &'static [Kind]) {
                     let kind = *rng.one_of(kinds);
                     let handle = kind.handle(&client, "a");
                     let hold = if rng.once_in(2) {
-                        handle.try_acquire().await.unwrap()
+                        handle.no_wait().acquire().await.unless_busy()
                     } else {
                         Some(handle.acquire().await.unwrap())
                     };

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use leasehold::{Evicted, HoldState, Outcome};
 use leasehold_testkit::eventually;
+use leasehold_tests::Limited;
 
 use crate::all_kinds::support::{Fixture, for_each_kind, tokens};
 use crate::support::TIMEOUT;
@@ -17,7 +18,7 @@ async fn every_kind_acquires_excludes_and_releases() {
             assert!(handle.inspect_holds().await.is_empty() && rival.inspect_holds().await.is_empty());
             let hold = handle.acquire_free().await;
             assert_eq!((hold.is_held(), hold.state()), (true, HoldState::Safe));
-            assert!(rival.try_acquire().await.unwrap().is_none());
+            assert!(rival.no_wait().acquire().await.is_busy());
             let holds = hold.holds();
             assert_eq!(handle.inspect_holds().await.len(), holds.len());
             assert!(tokens(&hold) > last, "tokens increase");
@@ -27,7 +28,7 @@ async fn every_kind_acquires_excludes_and_releases() {
             assert!(holds.iter().all(|held| held.state() == HoldState::Released));
         }
         let conflicting = rival.acquire_free().await;
-        assert!(handle.try_acquire().await.unwrap().is_none());
+        assert!(handle.no_wait().acquire().await.is_busy());
         assert_eq!(conflicting.release().await.unwrap(), Outcome::Released);
     })
     .await;

@@ -123,7 +123,7 @@ async fn close_ends_holds_and_waits_of_every_kind() {
         assert_eq!(waiter.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
         assert_eq!(hold.lost().await, LostReason::Closed);
         // The hold was released and not left to expire after 30 s.
-        assert!(fixture.rival().try_acquire().await.unwrap().is_some());
+        assert!(fixture.rival().no_wait().acquire().await.is_ok());
         assert_eq!(fixture.handle().acquire().await.unwrap_err().kind(), ErrorKind::Closed);
         drop(conflicting);
     })

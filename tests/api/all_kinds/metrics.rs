@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use leasehold_testkit::Server;
 use leasehold_tests::kinds::KINDS;
-use leasehold_tests::{client, current_thread_runtime};
+use leasehold_tests::{Limited, client, current_thread_runtime};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder};
 
 /// Counts by class, then by metric name and outcome.
@@ -57,7 +57,7 @@ async fn exercise_every_kind() {
         let hold = handle.acquire_free().await;
         let _ = hold.release().await.unwrap();
         let conflicting = kind.exclusive().handle(&two, &name).acquire_free().await;
-        assert!(handle.try_acquire().await.unwrap().is_none());
+        assert!(handle.no_wait().acquire().await.is_busy());
         let _ = conflicting.release().await.unwrap();
         let _ = handle.acquire().await.unwrap().release().await.unwrap();
     }

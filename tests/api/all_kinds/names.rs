@@ -2,8 +2,8 @@
 
 use leasehold::{Client, Error, ErrorKind, Guard, Permit};
 use leasehold_testkit::{Server, keys};
-use leasehold_tests::client;
 use leasehold_tests::kinds::KINDS;
+use leasehold_tests::{busy_as_none, client};
 
 const PRIMITIVES: [(&str, &str); 6] = [
     ("lock", "a lock"),
@@ -17,14 +17,14 @@ const PRIMITIVES: [(&str, &str); 6] = [
 /// Uses the name as the given primitive, and returns the guard if the primitive has one.
 async fn use_as(client: &Client, kind: &str, waits: bool) -> Result<Option<Guard>, Error> {
     let attempt = match (kind, waits) {
-        ("lock", false) => client.lock("name")?.try_acquire().await?,
-        ("rw_lock", false) => client.rw_lock("name")?.try_read().await?,
-        ("semaphore", false) => client.semaphore("name", 3)?.try_acquire().await?,
+        ("lock", false) => client.lock("name")?.no_wait().acquire().await,
+        ("rw_lock", false) => client.rw_lock("name")?.no_wait().read().await,
+        ("semaphore", false) => client.semaphore("name", 3)?.no_wait().acquire().await,
         ("lock", true) => return client.lock("name")?.acquire().await.map(Some),
         ("rw_lock", true) => return client.rw_lock("name")?.write().await.map(Some),
         ("semaphore", true) => return client.semaphore("name", 3)?.acquire().await.map(Some),
         ("numbered", false) => {
-            return Ok(client.numbered_permits("name", 3)?.try_acquire().await?.ok().map(Permit::into_guard));
+            client.numbered_permits("name", 3)?.no_wait().acquire().await.map(Permit::into_guard)
         }
         ("numbered", true) => {
             return Ok(Some(client.numbered_permits("name", 3)?.acquire().await?.into_guard()));
@@ -33,7 +33,7 @@ async fn use_as(client: &Client, kind: &str, waits: bool) -> Result<Option<Guard
         ("latch", true) => return client.latch("name")?.wait().await.map(|()| None),
         _ => return client.barrier("name", 2)?.wait().await.map(|()| None),
     };
-    Ok(attempt.acquired())
+    busy_as_none(attempt)
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use leasehold::{ErrorKind, Outcome, Remaining};
+use leasehold_tests::Limited;
 use leasehold_tests::kinds::{Hold, Kind};
 
 use crate::all_kinds::support::{Fixture, for_each_kind, tokens};
@@ -15,11 +16,11 @@ async fn last_guard_releases_a_reentered_hold() {
         let again = hold.reenter();
         assert_eq!(tokens(&again), tokens(&hold));
         assert_eq!(hold.release().await.unwrap(), Outcome::StillHeld, "one guard remains");
-        assert!(fixture.rival().try_acquire().await.unwrap().is_none());
+        assert!(fixture.rival().no_wait().acquire().await.is_busy());
         let third = again.reenter();
         drop(again);
         assert_eq!(third.release().await.unwrap(), Outcome::Released, "this was the last guard");
-        assert!(fixture.rival().try_acquire().await.unwrap().is_some());
+        assert!(fixture.rival().no_wait().acquire().await.is_ok());
     })
     .await;
 }
@@ -29,7 +30,7 @@ async fn last_guard_releases_a_reentered_hold() {
 async fn acquire_reenters_only_inside_a_scope() {
     for_each_kind(|fixture: Fixture| async move {
         let hold = fixture.handle().acquire_free().await;
-        let again = fixture.handle().try_acquire().await.unwrap();
+        let again = fixture.handle().no_wait().acquire().await.unless_busy();
         assert_eq!(again.is_some(), matches!(fixture.kind, Kind::Reader | Kind::Permit));
         assert!(
             again.is_none_or(|again| tokens(&again) != tokens(&hold)),
@@ -39,7 +40,7 @@ async fn acquire_reenters_only_inside_a_scope() {
             for again in [
                 fixture.handle().acquire_free().await,
                 fixture.handle().acquire().await.unwrap(),
-                fixture.handle().acquire_within(TIMEOUT).await.unwrap().unwrap(),
+                fixture.handle().max_wait(TIMEOUT).acquire().await.unwrap(),
             ] {
                 assert_eq!(tokens(&again), tokens(&hold));
                 assert_eq!(again.release().await.unwrap(), Outcome::StillHeld);

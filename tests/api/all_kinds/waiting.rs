@@ -7,7 +7,7 @@ use leasehold_testkit::{Server, Stats, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::topology::{is_cluster, until_quiet};
-use leasehold_tests::{client_builder, redis_only, until_push_works};
+use leasehold_tests::{Limited, client_builder, redis_only, until_push_works};
 use tokio::time::Instant;
 
 use crate::all_kinds::support::{Fixture, for_each_kind};
@@ -19,7 +19,7 @@ async fn timed_out_wait_leaves_the_queue() {
         let conflicting = fixture.rival().acquire_free().await;
         let start = Instant::now();
         let limit = Duration::from_secs(3);
-        assert!(fixture.handle().acquire_within(limit).await.unwrap().is_none());
+        assert!(fixture.handle().max_wait(limit).acquire().await.is_busy());
         assert!(start.elapsed() >= limit, "{:?}", start.elapsed());
         fixture.inspector.wait_for_queue_len(&fixture.kind.queue_name("a"), 0).await;
         assert!(conflicting.confirm().await.is_ok());
@@ -33,7 +33,7 @@ async fn waiter_acquires_on_release() {
         // The lease is long enough that only the release can admit the waiter.
         let conflicting = fixture.rival().fixed(Duration::from_secs(3_600)).acquire_free().await;
         let handle = fixture.handle();
-        let waiter = tokio::spawn(async move { handle.acquire_within(TIMEOUT * 4).await.unwrap() });
+        let waiter = tokio::spawn(async move { handle.max_wait(TIMEOUT * 4).acquire().await.unless_busy() });
         fixture.until_queued().await;
         let released = Instant::now();
         assert_eq!(conflicting.release().await.unwrap(), Outcome::Released);

@@ -8,7 +8,7 @@ use leasehold::{Client, Lock, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::cancel::{CancelPoint, Sweep, poll_up_to};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_without_push};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push};
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
 use crate::support::task_count;
@@ -26,9 +26,9 @@ const CALLS: [Call; 4] = [Call::TryAcquire, Call::Acquire, Call::AcquireWithin, 
 /// Makes the call and releases the guard that it returns, if any.
 async fn make_call(call: Call, lock: &Lock) {
     let guard = match call {
-        Call::TryAcquire => lock.try_acquire().await.unwrap().acquired(),
+        Call::TryAcquire => lock.no_wait().acquire().await.unless_busy(),
         Call::Acquire => Some(lock.acquire().await.unwrap()),
-        Call::AcquireWithin => lock.acquire_within(TIMEOUT * 6).await.unwrap().acquired(),
+        Call::AcquireWithin => lock.max_wait(TIMEOUT * 6).acquire().await.unless_busy(),
         Call::WaitUntilFree => {
             lock.wait_until_free().await.unwrap();
             None

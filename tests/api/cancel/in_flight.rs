@@ -34,12 +34,12 @@ async fn cancel_acquire(method: Method, lock: &Lock) {
         }
         Method::Timeout => {
             assert!(
-                tokio::time::timeout(CANCEL_AFTER, lock.try_acquire()).await.is_err(),
+                tokio::time::timeout(CANCEL_AFTER, lock.no_wait().acquire()).await.is_err(),
                 "the acquire is still pending"
             );
         }
         Method::Select => tokio::select! {
-            attempt = lock.acquire_within(TIMEOUT) => panic!("the acquire returned early: {attempt:?}"),
+            attempt = async { lock.max_wait(TIMEOUT).acquire().await } => panic!("the acquire returned early: {attempt:?}"),
             () = tokio::time::sleep(CANCEL_AFTER) => {}
         },
         Method::Abort => {
@@ -126,7 +126,7 @@ async fn cleanup_outlasts_the_callers_deadline() {
 
     let _ = acquire_free(&lock).await.release().await.unwrap();
     relay.pause(Direction::ToClient);
-    let error = lock.acquire_within(CANCEL_AFTER).await.unwrap_err();
+    let error = lock.max_wait(CANCEL_AFTER).acquire().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::TimedOut, "{error}");
     tokio::time::sleep(Duration::from_secs(1)).await;
     relay.cut();
@@ -146,7 +146,7 @@ async fn timed_out_acquire_is_undone() {
     drop(acquire_free(&waiting.lock("warm").unwrap()).await);
     inspector.wait_until_clean(TIMEOUT).await;
     relay.pause(Direction::ToClient);
-    let error = waiting.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = waiting.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     println!("{error}");
     assert_eq!(error.kind(), ErrorKind::TimedOut, "{error}");
     assert!(error.may_have_changed_server(), "{error}");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Outcome};
+use leasehold::Outcome;
 use leasehold_testkit::{Direction, Server, eventually};
 use leasehold_tests::cancel::{CancelPoint, poll_up_to};
 use leasehold_tests::inspector::Inspector;
@@ -24,7 +24,7 @@ async fn cancelled_calls_do_not_shift_replies() {
     let lock = |n: usize| two.lock(&format!("a{}", n % 20)).unwrap();
     for n in 0..1_000 {
         drop(poll_up_to(1 + n % 2, CancelPoint::AfterPoll, lock(n * 7).inspect()).await);
-        drop(poll_up_to(1 + n % 3, CancelPoint::AfterPoll, lock(n * 3).try_acquire()).await);
+        drop(poll_up_to(1 + n % 3, CancelPoint::AfterPoll, lock(n * 3).no_wait().acquire()).await);
         let seen = lock(n).inspect().await.unwrap();
         let label = seen.held().and_then(|hold| hold.holder().label().map(str::to_owned));
         assert_eq!(label, Some(format!("l{}", n % 20)), "{n}");
@@ -47,15 +47,16 @@ async fn late_reply_never_yields_an_expired_guard() {
         let _ = acquire_free(&lock).await.release().await.unwrap();
         relay.pause(Direction::ToClient);
         let lock = lock.clone();
-        let acquire = tokio::spawn(async move {
-            if waits { lock.acquire().await.map(Attempt::Acquired) } else { lock.try_acquire().await }
-        });
+        let acquire =
+            tokio::spawn(
+                async move { if waits { lock.acquire().await } else { lock.no_wait().acquire().await } },
+            );
         eventually("the server grants the lock", TIMEOUT, async || inspector.holder("a").await.is_some())
             .await;
         eventually("the lease expires", TIMEOUT, async || inspector.holder("a").await.is_none()).await;
         relay.resume();
         match acquire.await.unwrap() {
-            Ok(Attempt::Acquired(guard)) => assert!(guard.remaining() > Duration::ZERO, "{guard:?}"),
+            Ok(guard) => assert!(guard.remaining() > Duration::ZERO, "{guard:?}"),
             other => assert!(!waits, "{other:?}"),
         }
         inspector.wait_until_clean(TIMEOUT).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Outcome};
 use leasehold_testkit::{Direction, Fault, Proxy, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_through, client, client_builder, redis_only};
+use leasehold_tests::{Limited, acquire_free, builder_through, client, client_builder, redis_only};
 
 use crate::cancel::support::{TIMEOUT, client_with_relay};
 use crate::support::load_scripts;
@@ -92,7 +92,7 @@ async fn release_in_flight_admits_no_waiter() {
     let releasing = tokio::spawn(guard.release());
     tokio::time::sleep(Duration::from_millis(300)).await;
     assert!(!waiter.is_finished() && !releasing.is_finished());
-    assert!(other.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(other.lock("a").unwrap().no_wait().acquire().await.is_busy());
     relay.resume();
     assert_eq!(releasing.await.unwrap().unwrap(), Outcome::Released);
     let next = tokio::time::timeout(TIMEOUT, waiter).await.expect("the waiter acquires").unwrap();

@@ -7,7 +7,7 @@ use leasehold::{Client, Error, ErrorKind, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{acquire_free, client, own_process, redis_only};
+use leasehold_tests::{acquire_free, busy_as_none, client, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::cancel::support::{TIMEOUT, until_tasks_at_most};
@@ -34,8 +34,8 @@ async fn acquire_once(client: &Client, rng: &mut Rng, lock_index: usize, killed:
             assert!(killed == Killed::Everything && error.kind() == ErrorKind::Unavailable, "{error}");
         };
         match method {
-            0 => lock.try_acquire().await.map_err(may_fail).ok()?.acquired(),
-            1 => lock.acquire_within(TIMEOUT).await.map_err(may_fail).ok()?.acquired(),
+            0 => busy_as_none(lock.no_wait().acquire().await).map_err(may_fail).ok()?,
+            1 => busy_as_none(lock.max_wait(TIMEOUT).acquire().await).map_err(may_fail).ok()?,
             2 => lock.wait_until_free().await.map(|()| None).unwrap(),
             _ => Some(lock.acquire().await.unwrap()),
         }

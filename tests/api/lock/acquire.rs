@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, ErrorKind, Outcome};
+use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::{Relay, Server, eventually, stats};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{
-    acquire_free, builder_via, client, client_builder, client_without_push, ms, redis_only,
+    Limited, acquire_free, builder_via, busy_as_none, client, client_builder, client_without_push, ms,
+    redis_only,
 };
 use tokio::time::Instant;
 
@@ -30,9 +31,7 @@ async fn acquire_within_returns_busy_at_its_timeout() {
     let (one, two) = (client(&server).await, client(&server).await);
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let start = Instant::now();
-    let Attempt::Busy(_) = two.lock("a").unwrap().acquire_within(ms(900)).await.unwrap() else {
-        panic!("two holders")
-    };
+    let _ = two.lock("a").unwrap().max_wait(ms(900)).acquire().await.unwrap_busy();
     let waited = start.elapsed();
     assert!(waited >= ms(900) && waited < TIMEOUT, "{waited:?}");
     assert!(guard.confirm().await.is_ok());
@@ -49,7 +48,7 @@ async fn aborted_acquire_is_not_renewed() {
     for polls in 0..20 {
         let acquire = tokio::spawn({
             let lock = lock.clone();
-            async move { lock.acquire_within(TIMEOUT).await.map(Attempt::acquired) }
+            async move { busy_as_none(lock.max_wait(TIMEOUT).acquire().await) }
         });
         for _ in 0..polls {
             tokio::task::yield_now().await;
@@ -68,9 +67,9 @@ async fn acquire_fails_when_the_server_is_down() {
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     server.kill().await;
-    let error = lock.acquire_within(ms(600)).await.unwrap_err();
+    let error = lock.max_wait(ms(600)).acquire().await.unwrap_err();
     assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
-    let error = lock.try_acquire().await.unwrap_err();
+    let error = lock.no_wait().acquire().await.unwrap_err();
     assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
 }
 
@@ -114,7 +113,7 @@ async fn hold_of_a_disconnected_client_expires() {
     let key = key(&server, "a");
     eventually("the key expires within one lease", TIMEOUT, async || !exists(&mut admin, &key).await).await;
     assert!(!guard.is_held(), "the holder saw the loss before the key expired");
-    assert!(!other.try_acquire().await.unwrap().is_busy());
+    assert!(!other.no_wait().acquire().await.is_busy());
 }
 
 #[tokio::test]
@@ -154,7 +153,7 @@ async fn waits_for_different_locks_share_one_channel() {
     let held = [acquire_free(&one.lock("a").unwrap()).await, acquire_free(&one.lock("b").unwrap()).await];
     let waiters = ["a", "b"].map(|name| {
         let lock = two.lock(name).unwrap();
-        tokio::spawn(async move { lock.acquire_within(TIMEOUT).await.unwrap() })
+        tokio::spawn(async move { lock.max_wait(TIMEOUT).acquire().await.unwrap() })
     });
     for name in ["a", "b"] {
         until_queued(&one.lock(name).unwrap(), 1).await;
@@ -165,7 +164,7 @@ async fn waits_for_different_locks_share_one_channel() {
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
     for waiter in waiters {
-        assert!(!waiter.await.unwrap().is_busy());
+        assert!(waiter.await.unwrap().is_held());
     }
 }
 
@@ -203,10 +202,8 @@ async fn dropping_an_unread_attempt_releases_the_lock() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
-    drop(lock.try_acquire().await.unwrap());
+    drop(lock.no_wait().acquire().await.unless_busy());
     until_free(&lock).await;
-    eventually("the lock can be acquired again", TIMEOUT, async || {
-        !lock.try_acquire().await.unwrap().is_busy()
-    })
-    .await;
+    eventually("the lock can be acquired again", TIMEOUT, async || !lock.no_wait().acquire().await.is_busy())
+        .await;
 }

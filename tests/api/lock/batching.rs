@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use leasehold::Outcome;
 use leasehold_testkit::{Server, stats};
 use leasehold_tests::topology::is_sharded;
-use leasehold_tests::{client, own_process, redis_only};
+use leasehold_tests::{Limited, client, own_process, redis_only};
 use tokio::task::JoinSet;
 
 const TASKS: usize = 256;
@@ -25,7 +25,7 @@ async fn concurrent_operations_are_batched_and_stay_exclusive() {
         let lock = client.lock(&format!("own-{n}")).unwrap();
         tasks.spawn(async move {
             for _ in 0..ROUNDS {
-                let guard = lock.try_acquire().await.unwrap().acquired().expect("the lock is uncontended");
+                let guard = lock.no_wait().acquire().await.expect("the lock is uncontended");
                 assert_eq!(guard.release().await.unwrap(), Outcome::Released);
             }
         });
@@ -45,7 +45,7 @@ async fn concurrent_operations_are_batched_and_stay_exclusive() {
         tasks.spawn(async move {
             for round in 0..ROUNDS {
                 let guard = if round % 3 == 2 {
-                    let Some(guard) = lock.try_acquire().await.unwrap().acquired() else { continue };
+                    let Some(guard) = lock.no_wait().acquire().await.unless_busy() else { continue };
                     guard
                 } else {
                     lock.acquire().await.unwrap()

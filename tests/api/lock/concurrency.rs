@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use leasehold::{Attempt, Lock, Outcome};
+use leasehold::{Lock, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, is_full_run, ms, own_process, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, is_full_run, ms, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::lock::support::TIMEOUT;
@@ -98,7 +98,7 @@ async fn concurrent_tries_lose_no_update() {
         let (count, won) = (count.clone(), won.clone());
         tasks.spawn(async move {
             for _ in 0..rounds {
-                if let Attempt::Acquired(guard) = lock.try_acquire().await.unwrap() {
+                if let Ok(guard) = lock.no_wait().acquire().await.or_busy() {
                     won.0.fetch_add(1, Ordering::Relaxed);
                     count.add_one(Duration::ZERO).await;
                     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -133,9 +133,9 @@ async fn heavy_contention_uses_one_channel_per_client() {
             for op in 0..(5_000_usize.div_ceil(32)) {
                 let lock = client.lock(&format!("a{}", (n + op) % 5)).unwrap();
                 // Only a timeout can make this attempt fail.
-                match lock.acquire_within(Duration::from_secs(20)).await.unwrap() {
-                    Attempt::Acquired(guard) => assert_eq!(guard.release().await.unwrap(), Outcome::Released),
-                    Attempt::Busy(_) => busy += 1,
+                match lock.max_wait(Duration::from_secs(20)).acquire().await.or_busy() {
+                    Ok(guard) => assert_eq!(guard.release().await.unwrap(), Outcome::Released),
+                    Err(_) => busy += 1,
                 }
             }
             busy

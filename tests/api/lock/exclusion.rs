@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, ErrorKind, LostReason, Outcome};
+use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, client_without_push, ms};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push, ms};
 use tokio::task::JoinSet;
 
 use crate::lock::support::{TIMEOUT, assert_busy, record};
@@ -19,13 +19,13 @@ async fn one_of_twenty_concurrent_tries_wins() {
         let mut tries = JoinSet::new();
         for n in 0..20 {
             let lock = clients[n % clients.len()].lock("a").unwrap();
-            tries.spawn(async move { lock.try_acquire().await.unwrap() });
+            tries.spawn(async move { lock.no_wait().acquire().await.or_busy() });
         }
         let (mut won, mut lost) = (Vec::new(), Vec::new());
         for attempt in tries.join_all().await {
             match attempt {
-                Attempt::Acquired(guard) => won.push(guard),
-                Attempt::Busy(busy) => lost.push(busy),
+                Ok(guard) => won.push(guard),
+                Err(busy) => lost.push(busy),
             }
         }
         assert_eq!((won.len(), lost.len()), (1, 19), "round {round}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Evicted, HoldState, LostReason, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_without_push, ms};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push, ms};
 
 use crate::lock::support::{TIMEOUT, record};
 use crate::support::{exists, key, until_queued};
@@ -20,7 +20,7 @@ async fn force_release_lets_another_client_acquire() {
     let next = acquire_free(&lock).await;
     assert!(matches!(held.release().await.unwrap(), Outcome::Lost(_)));
     assert_eq!(next.release().await.unwrap(), Outcome::Released);
-    assert!(!one.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(!one.lock("a").unwrap().no_wait().acquire().await.is_busy());
 }
 
 #[tokio::test]

@@ -1,9 +1,9 @@
 //! Keys that hold something other than a leasehold record, such as application data or a Redisson lock. They
 //! are never overwritten, waited for without limit, or reported as free.
 
-use leasehold::{Attempt, ErrorKind, Evicted, Holder, Outcome, Remaining, Seen};
+use leasehold::{ErrorKind, Evicted, Holder, Outcome, Remaining, Seen};
 use leasehold_testkit::{Admin, Server, eventually, keys};
-use leasehold_tests::{acquire_free, client, ms, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, ms, redis_only};
 
 use crate::lock::support::{TIMEOUT, record};
 use crate::support::{exists, key, pttl, side_key, until_queued};
@@ -34,9 +34,9 @@ async fn data_at_the_name_is_an_error() {
         let before = admin.call(&["DUMP", &key]).await;
         let attempts = async {
             [
-                lock.try_acquire().await.unwrap_err(),
+                lock.no_wait().acquire().await.unwrap_err(),
                 lock.acquire().await.unwrap_err(),
-                lock.acquire_within(TIMEOUT * 10).await.unwrap_err(),
+                lock.max_wait(TIMEOUT * 10).acquire().await.unwrap_err(),
                 lock.wait_until_free().await.unwrap_err(),
             ]
         };
@@ -85,7 +85,7 @@ async fn side_key_of_the_wrong_type_is_named_in_the_error() {
 
     let fence = side("a", "fence");
     set(&mut admin, &fence).await;
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::WrongKind, "{error}");
     assert!(error.to_string().contains(&fence), "{error}");
     assert!(!exists(&mut admin, &key(&server, "a")).await, "no holder is written without a token");
@@ -163,9 +163,7 @@ async fn every_key_has_an_expiry_at_every_stage() {
     assert_all_expire(&mut admin, "claim").await;
     next.confirm().await.unwrap();
     assert_all_expire(&mut admin, "renew").await;
-    let Attempt::Busy(_) = one.lock("a").unwrap().acquire_within(ms(200)).await.unwrap() else {
-        panic!("two holders")
-    };
+    let _ = one.lock("a").unwrap().max_wait(ms(200)).acquire().await.unwrap_busy();
     assert_all_expire(&mut admin, "timeout").await;
     assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), leasehold::Evicted::Freed);
     assert_all_expire(&mut admin, "force").await;
@@ -186,7 +184,7 @@ async fn redisson_lock_is_respected_and_waited_for() {
     admin.call(&["HSET", &key, redisson_owner, "1"]).await;
     admin.call(&["PEXPIRE", &key, "2500"]).await;
     let lock = client.lock("a").unwrap();
-    let Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
+    let busy = lock.no_wait().acquire().await.unwrap_busy();
     assert_eq!(busy.holder(), Some(&Holder::Foreign { kind: "hash".to_owned() }));
     assert!(matches!(busy.remaining(), Remaining::For(span) if span <= ms(2_500)));
     let Seen::Foreign(seen) = lock.inspect().await.unwrap() else { panic!("foreign") };
@@ -226,7 +224,7 @@ async fn force_release_rejects_a_record_of_another_kind() {
     let server = Server::start().await;
     let client = client(&server).await;
     let permits = client.semaphore("a", 5).unwrap();
-    let permit = permits.try_acquire().await.unwrap().acquired().unwrap();
+    let permit = permits.no_wait().acquire().await.unwrap();
     let lock = client.lock("a").unwrap();
     let error = lock.force_release(&lock.inspect().await.unwrap()).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::WrongKind, "{error}");

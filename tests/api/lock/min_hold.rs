@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Client, Evicted, Holder, LostReason, Outcome, Remaining, Seen};
+use leasehold::{Client, Evicted, Holder, LostReason, Outcome, Remaining, Seen};
 use leasehold_testkit::{Direction, Relay, Server};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::beside_a;
@@ -59,13 +59,11 @@ async fn waiter_acquires_when_min_hold_ends() {
         let guard = acquire_free(&lock).await;
         let waiter = tokio::spawn({
             let lock = waiting.lock(name).unwrap();
-            async move { lock.acquire_within(TIMEOUT).await.unwrap() }
+            async move { lock.max_wait(TIMEOUT).acquire().await.unwrap() }
         });
         until_queued(&lock, 1).await;
         drop(guard);
-        let Attempt::Acquired(next) = waiter.await.unwrap() else {
-            panic!("{name}: the waiter was not notified")
-        };
+        let next = waiter.await.unwrap();
         assert!(start.elapsed() + ms(20) >= min_hold, "{name}: after {:?}", start.elapsed());
         // The second hold has no minimum, so its release frees the lock immediately.
         let lock = waiting.lock(name).unwrap();
@@ -123,7 +121,7 @@ async fn expired_lease_ignores_min_hold() {
         } else {
             assert_eq!(guard.lost().await, LostReason::Expired);
         }
-        let next = two.lock("report").unwrap().acquire_within(TIMEOUT).await.unwrap();
-        assert!(matches!(next, Attempt::Acquired(_)), "{handed_off}: {next:?}");
+        let next = two.lock("report").unwrap().max_wait(TIMEOUT).acquire().await;
+        assert!(next.is_ok(), "{handed_off}: {next:?}");
     }
 }

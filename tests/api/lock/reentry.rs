@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use leasehold::{ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Server, stats};
-use leasehold_tests::{acquire_free, client, ms};
+use leasehold_tests::{Limited, acquire_free, client, ms};
 
 use crate::lock::support::{TIMEOUT, assert_busy};
 use crate::support::{key, loss_reason, pttl};
@@ -30,7 +30,7 @@ async fn reentry_is_explicit_and_counted_locally() {
     assert!(inner.is_held() && inner.confirm().await.is_ok());
     assert_busy(&two.lock("a").unwrap()).await;
     assert_eq!(inner.release().await.unwrap(), Outcome::Released);
-    assert!(!two.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(!two.lock("a").unwrap().no_wait().acquire().await.is_busy());
 }
 
 #[tokio::test]
@@ -87,7 +87,7 @@ async fn acquire_inside_a_scope_reenters_the_hold() {
         let inner = lock.acquire().await.unwrap();
         assert_eq!(inner.token(), token);
         assert_eq!(acquire_free(&lock).await.release().await.unwrap(), Outcome::StillHeld);
-        let again = lock.acquire_within(TIMEOUT).await.unwrap().acquired().unwrap();
+        let again = lock.max_wait(TIMEOUT).acquire().await.unwrap();
         drop((inner, again));
         let done = lock.run(async |held| held.token()).await.unwrap();
         assert_eq!((done.output, done.release.unwrap()), (token.clone(), Outcome::StillHeld));

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use leasehold::{Busy, Lock, QuorumClient, SeenHold};
 use leasehold_testkit::{Admin, Server, eventually};
-use leasehold_tests::ms;
+use leasehold_tests::{Limited, ms};
 
-use crate::support::{expect_busy, side_key};
+use crate::support::side_key;
 
 /// Far longer than any operation takes, and far shorter than the default 30 s lease.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(8);
@@ -30,7 +30,7 @@ pub(crate) async fn current_hold(lock: &Lock) -> SeenHold {
 
 /// Asserts that an attempt to acquire the lock fails, and returns the reason.
 pub(crate) async fn assert_busy(lock: &Lock) -> Busy {
-    expect_busy(lock.try_acquire().await.unwrap())
+    lock.no_wait().acquire().await.unwrap_busy()
 }
 
 pub(crate) async fn until_free(lock: &Lock) {

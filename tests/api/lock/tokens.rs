@@ -151,7 +151,7 @@ async fn plain_tokens_count_from_one() {
             1 | 2 => acquire_free(&lock).await,
             3 => lock.acquire().await.unwrap(),
             4 => lock.clone().fixed(ms(10_000)).unwrap().acquire().await.unwrap(),
-            _ => lock.acquire_within(ms(10_000)).await.unwrap().acquired().unwrap(),
+            _ => lock.max_wait(ms(10_000)).acquire().await.unwrap(),
         };
         assert_eq!(guard.token().sequence(), n);
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);

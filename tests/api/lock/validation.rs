@@ -89,7 +89,7 @@ async fn boundary_values_are_accepted() {
         lock.clone().max_hold(ms(200)).unwrap(),
     ] {
         let start = Instant::now();
-        let guard = lock.acquire_within(Duration::MAX).await.unwrap().acquired().unwrap();
+        let guard = lock.max_wait(Duration::MAX).acquire().await.unwrap();
         let outcome = guard.release().await.unwrap();
         // On a busy machine, such a short hold can end before its release.
         assert!(outcome == Outcome::Released || start.elapsed() >= ms(100), "{outcome:?}");
@@ -103,7 +103,7 @@ async fn boundary_values_are_accepted() {
     ] {
         drop(acquire_free(&lock).await);
         assert_eq!(lock.acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
-        let guard = lock.acquire_within(Duration::MAX).await.unwrap().acquired().unwrap();
+        let guard = lock.max_wait(Duration::MAX).acquire().await.unwrap();
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
 }

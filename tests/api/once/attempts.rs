@@ -3,9 +3,9 @@
 use std::future::pending;
 use std::time::Duration;
 
-use leasehold::{ErrorKind, Held, Once, Outcome, Slot, Start};
+use leasehold::{ErrorKind, Held, Outcome, Slot, Start};
 use leasehold_testkit::Server;
-use leasehold_tests::{acquire_free, client, client_builder, ms};
+use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
 
 use super::support::{already_done, close, expect_open, fail, must_not_run, named, ran, status};
 use crate::support::{TIMEOUT, until_queued, within};
@@ -39,7 +39,7 @@ async fn a_caller_waits_for_the_last_attempt_and_learns_its_result() {
         let slot = named(&succeeds.to_string()).attempts(1).unwrap();
         let (open, guard) = (expect_open(&lock, &slot).await, acquire_free(&lock).await);
         assert!(matches!(open.start(&guard).await.unwrap(), Start::Attempt(_)));
-        assert!(matches!(lock.try_once(&slot, must_not_run).await, Ok(Once::Busy(_))));
+        assert!(lock.no_wait().once(&slot, must_not_run).await.is_busy());
         let waiter = lock.clone();
         let waiter = tokio::spawn(async move { waiter.once(&slot, must_not_run).await });
         until_queued(&lock, 1).await;
@@ -77,7 +77,7 @@ async fn the_next_attempt_waits_for_the_delay_without_the_lock() {
     let long = named("monday").retry_after(HOUR).unwrap();
     let checked_before = expect_open(&lock, &long).await;
     fail(&lock, &long, "no mail").await;
-    assert_eq!(lock.try_once(&long, must_not_run).await.unwrap_err().kind(), ErrorKind::TooSoon);
+    assert_eq!(lock.no_wait().once(&long, must_not_run).await.unwrap_err().kind(), ErrorKind::TooSoon);
     assert!(expect_open(&lock, &long).await.retry_in() > HOUR / 2);
     tokio::select! {
         biased;
@@ -102,7 +102,7 @@ async fn force_reruns_a_failed_or_closed_slot_under_the_lock() {
     let forced = slot.clone().force();
     fail(&lock, &slot, "no mail").await;
     let guard = acquire_free(&lock).await;
-    assert!(matches!(lock.try_once(&forced, must_not_run).await, Ok(Once::Busy(_))));
+    assert!(lock.no_wait().once(&forced, must_not_run).await.is_busy());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert_eq!(close(&lock, &forced).await.attempt(), 2);
 

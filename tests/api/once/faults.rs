@@ -81,7 +81,7 @@ async fn once_outlasts_an_outage_that_fails_try_once() {
         builder_through(proxy.detour(), &server).retry(ms(5), ms(20), ms(1)).connect().await.unwrap();
     let lock = client.lock("report").unwrap();
     proxy.on_request(|request| request.script.map(|_| Fault::Lost));
-    let error = lock.try_once(&named("x"), must_not_run).await.unwrap_err();
+    let error = lock.no_wait().once(&named("x"), must_not_run).await.unwrap_err();
     assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
 
     let before = proxy.counts().faults;

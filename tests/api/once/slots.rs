@@ -6,7 +6,7 @@ use std::time::Duration;
 use leasehold::{ErrorKind, Evicted, Lock, LostReason, Once, Outcome, Seen, Slot};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::memory::keep_real_time;
-use leasehold_tests::{acquire_free, client, client_builder, ms};
+use leasehold_tests::{Limited, acquire_free, client, client_builder, ms};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -34,7 +34,7 @@ async fn a_late_caller_learns_who_ran_the_slot_without_waiting() {
 
     let _busy = acquire_free(&one).await;
     let late = already_done(within("the late caller", TIMEOUT, two.once(&slot, must_not_run)).await);
-    let skipping = already_done(two.try_once(&slot, must_not_run).await);
+    let skipping = already_done(two.no_wait().once(&slot, must_not_run).await);
     let (record, last) = (first.record.unwrap(), two.last_success().await.unwrap().unwrap());
     for success in [&record, &late, &skipping, &last] {
         let holder = success.holder();
@@ -81,10 +81,10 @@ async fn try_once_skips_a_busy_lock_and_leaves_the_slot_open() {
     let server = Server::start().await;
     let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday"));
     let guard = acquire_free(&lock).await;
-    let Once::Busy(busy) = lock.try_once(&slot, must_not_run).await.unwrap() else { panic!("not busy") };
+    let busy = lock.no_wait().once(&slot, must_not_run).await.unwrap_busy();
     assert_eq!(busy.holder().unwrap().client().unwrap().owner(), guard.owner_id());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
-    ran(lock.try_once(&slot, async |_| Ok::<_, ()>(())).await).record.unwrap();
+    ran(lock.no_wait().once(&slot, async |_| Ok::<_, ()>(())).await).record.unwrap();
     assert!(!is_open(&lock, &slot).await);
 }
 

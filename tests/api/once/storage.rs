@@ -70,7 +70,7 @@ async fn a_foreign_value_is_reported_before_the_work_runs_and_is_kept() {
             let guard = acquire_free(&lock).await;
             let before = stats(&mut admin).await;
             for error in [
-                lock.try_once(&named("x"), must_not_run).await.unwrap_err(),
+                lock.no_wait().once(&named("x"), must_not_run).await.unwrap_err(),
                 open.record_success(&guard).await.unwrap_err(),
             ] {
                 assert!(error.kind() == ErrorKind::Foreign && error.to_string().contains(&key), "{error}");

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Guard, Outcome};
+use leasehold::{Guard, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys, stats};
 use leasehold_tests::rng::Rng;
 use leasehold_tests::topology::until_quiet;
 use leasehold_tests::{
-    acquire_free, builder_via, client, client_without_push, own_process, redis_only, slow_on_memory,
+    Limited, acquire_free, builder_via, client, client_without_push, own_process, redis_only, slow_on_memory,
 };
 use tokio::task::JoinSet;
 
@@ -37,7 +37,7 @@ async fn ten_thousand_cancelled_acquires_leave_nothing_to_renew() {
     let client = client(&server).await;
     let lock = client.lock("a").unwrap().renewed(LEASE).unwrap();
     let first = acquire_free(&lock).await;
-    assert!(lock.acquire_within(LEASE / 10).await.unwrap().is_busy(), "this wait opens the push connection");
+    assert!(lock.max_wait(LEASE / 10).acquire().await.is_busy(), "this wait opens the push connection");
     assert_eq!(first.release().await.unwrap(), Outcome::Released);
     let before = task_count();
     let mut rng = Rng::new(7);
@@ -45,9 +45,9 @@ async fn ten_thousand_cancelled_acquires_leave_nothing_to_renew() {
     for _ in 0..10_000 {
         let guard = match rng.below(3) {
             0 => cancel_after_yields(rng.below(40), lock.acquire()).await.map(Result::unwrap),
-            1 => cancel_after_yields(rng.below(40), lock.try_acquire())
+            1 => cancel_after_yields(rng.below(40), lock.no_wait().acquire())
                 .await
-                .and_then(|attempt| attempt.unwrap().acquired()),
+                .and_then(Limited::unless_busy),
             _ => Some(lock.acquire().await.unwrap()),
         };
         let Some(guard) = guard else { continue };
@@ -114,7 +114,7 @@ async fn acquire_cancelled_in_flight_is_released_immediately() {
         eventually("the key is deleted", TIMEOUT, async || !exists(&mut admin, "t:a").await).await;
         relay.resume();
         eventually("a later attempt succeeds", TIMEOUT, async || {
-            let Ok(Some(guard)) = lock.try_acquire().await.map(Attempt::acquired) else {
+            let Ok(guard) = lock.no_wait().acquire().await else {
                 return false;
             };
             // The next acquire would wait for a release in the background instead of sending its request.
@@ -137,7 +137,7 @@ async fn acquire_cancelled_while_disconnected_is_never_renewed() {
     relay.pause(Direction::ToClient);
     tokio::select! {
         biased;
-        _ = lock.try_acquire() => panic!("the relay let a reply through"),
+        _ = async { lock.no_wait().acquire().await } => panic!("the relay let a reply through"),
         () = async {
             eventually("the key exists", TIMEOUT, async || exists(&mut admin, "t:a").await).await;
             relay.refuse();
@@ -154,10 +154,7 @@ async fn acquire_cancelled_while_disconnected_is_never_renewed() {
     .await;
     relay.accept();
     relay.resume();
-    eventually("a later attempt succeeds", TIMEOUT, async || {
-        lock.try_acquire().await.is_ok_and(|a| !a.is_busy())
-    })
-    .await;
+    eventually("a later attempt succeeds", TIMEOUT, async || lock.no_wait().acquire().await.is_ok()).await;
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use leasehold::{Client, ErrorKind, Guard, LostReason, Outcome};
 use leasehold_testkit::{Direction, Relay, Server, eventually, keys};
 use leasehold_tests::log::Log;
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, own_process, redis_only};
+use leasehold_tests::{Limited, acquire_free, builder_via, client, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -54,7 +54,7 @@ async fn close_with_holds_and_waiters_logs_no_error_and_leaves_no_task() {
         assert_eq!(guard.release().await.unwrap(), Outcome::Lost(LostReason::Closed));
     }
     let lock = client.lock("a0").unwrap();
-    assert_eq!(lock.try_acquire().await.unwrap_err().kind(), ErrorKind::Closed);
+    assert_eq!(lock.no_wait().acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     assert_eq!(lock.acquire().await.unwrap_err().kind(), ErrorKind::Closed);
     assert_eq!(lock.inspect().await.unwrap_err().kind(), ErrorKind::Closed);
     // Closing again has no effect.
@@ -75,7 +75,7 @@ async fn close_hands_locks_over_to_other_clients() {
     let mut waiters = JoinSet::new();
     for n in 0..100 {
         let lock = two.lock(&format!("a{n}")).unwrap();
-        waiters.spawn(async move { lock.acquire_within(TIMEOUT).await.unwrap().acquired() });
+        waiters.spawn(async move { lock.max_wait(TIMEOUT).acquire().await.unless_busy() });
     }
     eventually("all waiters are queued", TIMEOUT, async || {
         keys(&mut admin).await.iter().filter(|key| key.ends_with(":queue")).count() == 100

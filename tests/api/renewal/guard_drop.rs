@@ -137,7 +137,7 @@ fn guards_are_released_after_their_runtime_has_ended() {
     let runtime = multi_thread();
     let (client, guard) = fixture.guard(&runtime, LEASE);
     let other = runtime.block_on(async { acquire_free(&client.lock("b").unwrap()).await });
-    let third = runtime.block_on(async { client.lock("c").unwrap().try_acquire().await.unwrap() });
+    let third = runtime.block_on(async { client.lock("c").unwrap().no_wait().acquire().await.unwrap() });
     runtime.shutdown_timeout(TIMEOUT);
     drop(guard);
     fixture.runtime.block_on(async {

@@ -6,7 +6,7 @@ use leasehold::{ErrorKind, Evicted, HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::log::Log;
 use leasehold_tests::memory::keep_real_time;
-use leasehold_tests::{acquire_free, client, client_without_push};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push};
 use tokio::time::Instant;
 
 use crate::renewal::support::{LEASE, TIMEOUT, assert_no_scripts, check_during, ttl};
@@ -116,7 +116,7 @@ async fn max_hold_hands_over_to_a_waiter() {
     let guard = acquire_free(&lock).await;
     let next = tokio::spawn({
         let lock = two.lock("a").unwrap();
-        async move { lock.acquire_within(TIMEOUT).await.unwrap().acquired() }
+        async move { lock.max_wait(TIMEOUT).acquire().await.unless_busy() }
     });
     assert_eq!(loss_reason(&guard).await, LostReason::MaxHold);
     assert!(start.elapsed() >= limit, "the hold ended early");

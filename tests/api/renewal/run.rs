@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, LostReason, Outcome};
 use leasehold_testkit::{Relay, Server, eventually};
-use leasehold_tests::{builder_via, client, redis_only};
+use leasehold_tests::{Limited, builder_via, client, redis_only};
 
 use crate::renewal::support::{LEASE, TIMEOUT, check_during};
 use crate::support::{DropFlag, exists};
@@ -28,9 +28,9 @@ async fn run_releases_and_propagates_a_panic() {
     let panic = failed.await.unwrap_err().into_panic();
     assert_eq!(panic.downcast_ref::<&str>(), Some(&"the work's own panic"));
     // The lease is 30 s, so the lock was released.
-    assert!(!two.lock("a").unwrap().acquire_within(TIMEOUT).await.unwrap().is_busy());
+    assert!(!two.lock("a").unwrap().max_wait(TIMEOUT).acquire().await.is_busy());
     // The first client is still usable.
-    assert!(!one.lock("a").unwrap().acquire_within(TIMEOUT).await.unwrap().is_busy());
+    assert!(!one.lock("a").unwrap().max_wait(TIMEOUT).acquire().await.is_busy());
 }
 
 #[tokio::test]

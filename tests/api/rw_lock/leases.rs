@@ -5,12 +5,12 @@ use std::time::Duration;
 use leasehold::{HoldState, LostReason, Outcome};
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::kinds::Kind;
-use leasehold_tests::{client, ms, own_process};
+use leasehold_tests::{Limited, client, ms, own_process};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::rw_lock::support::read;
-use crate::support::{TIMEOUT, acquired, crashed_holder, until_queued};
+use crate::support::{TIMEOUT, crashed_holder, until_queued};
 
 /// Neither reader releases. The writer acquires when the longer lease expires.
 #[tokio::test]
@@ -22,9 +22,9 @@ async fn writer_acquires_after_all_read_leases_expire() {
         crashed_holder(&server, Kind::Reader, ms(4_000)).await,
         crashed_holder(&server, Kind::Reader, ms(2_000)).await,
     );
-    let writer = client.rw_lock("a").unwrap().write_within(TIMEOUT).await.unwrap();
+    let writer = client.rw_lock("a").unwrap().max_wait(TIMEOUT).write().await.unwrap();
     assert!(start.elapsed() >= ms(4_000), "acquired before the longer lease expired: {:?}", start.elapsed());
-    drop(acquired(writer));
+    drop(writer);
 }
 
 /// A live reader does not keep a dead reader's hold alive, and the writer does not wait for the rest of the
@@ -64,7 +64,7 @@ async fn read_holds_are_renewed() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.rw_lock("a").unwrap().renewed(lease).unwrap();
-    let mut holds = vec![acquired(lock.try_write().await.unwrap())];
+    let mut holds = vec![lock.no_wait().write().await.unwrap()];
     holds[0].downgrade().await.unwrap();
     for _ in 0..50 {
         holds.push(read(&lock).await);
@@ -111,7 +111,7 @@ async fn expired_reader_is_lost_without_affecting_another() {
     assert_eq!(expiring.release().await.unwrap(), Outcome::Lost(LostReason::Expired));
     assert!(live.confirm().await.is_ok());
     assert_eq!(other.inspect().await.unwrap().used(), 1, "the late release left the other reader's hold");
-    assert!(other.try_write().await.unwrap().is_busy());
+    assert!(other.no_wait().write().await.is_busy());
     assert_eq!(live.release().await.unwrap(), Outcome::Released);
 }
 
@@ -126,13 +126,13 @@ async fn readers_acquire_after_a_write_lease_expires() {
     let mut readers = JoinSet::new();
     for lock in [&lock, &other] {
         let lock = lock.clone().fixed(Duration::from_secs(60)).unwrap();
-        readers.spawn(async move { lock.read_within(TIMEOUT).await.unwrap() });
+        readers.spawn(async move { lock.max_wait(TIMEOUT).read().await.unwrap() });
     }
-    let mut readers = readers.join_all().await.into_iter().map(acquired);
+    let mut readers = readers.join_all().await;
     let (first, second) = (readers.next().unwrap(), readers.next().unwrap());
     assert_eq!(second.release().await.unwrap(), Outcome::Released);
     assert!(first.confirm().await.is_ok());
-    assert!(lock.try_write().await.unwrap().is_busy());
+    assert!(lock.no_wait().write().await.is_busy());
     assert_eq!(first.release().await.unwrap(), Outcome::Released);
-    assert!(!other.try_write().await.unwrap().is_busy());
+    assert!(!other.no_wait().write().await.is_busy());
 }

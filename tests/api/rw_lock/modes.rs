@@ -2,28 +2,28 @@
 
 use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::Server;
-use leasehold_tests::client;
+use leasehold_tests::{Limited, client};
 
 use crate::rw_lock::support::read;
-use crate::support::{TIMEOUT, acquired, expect_busy, until_queued};
+use crate::support::{TIMEOUT, until_queued};
 
 #[tokio::test]
 async fn readers_share_and_a_writer_excludes() {
     let server = Server::start().await;
     let (a, b) = (client(&server).await, client(&server).await);
     let (a, b) = (a.rw_lock("schema").unwrap(), b.rw_lock("schema").unwrap());
-    let (one, two) = (acquired(a.try_read().await.unwrap()), acquired(b.try_read().await.unwrap()));
+    let (one, two) = (a.no_wait().read().await.unwrap(), b.no_wait().read().await.unwrap());
     assert!(one.token().sequence() < two.token().sequence());
-    let refusal = expect_busy(a.try_write().await.unwrap());
+    let refusal = a.no_wait().write().await.unwrap_busy();
     assert!(refusal.holder().unwrap().client().is_some(), "{refusal}");
     let seen = a.inspect().await.unwrap();
     assert_eq!((seen.used(), seen.holds().len(), seen.is_written()), (2, 2, false));
 
     assert_eq!(one.release().await.unwrap(), Outcome::Released);
-    assert!(a.try_write().await.unwrap().is_busy(), "one reader remains");
+    assert!(a.no_wait().write().await.is_busy(), "one reader remains");
     assert_eq!(two.release().await.unwrap(), Outcome::Released);
-    let writer = acquired(a.try_write().await.unwrap());
-    assert!(b.try_read().await.unwrap().is_busy() && b.try_write().await.unwrap().is_busy());
+    let writer = a.no_wait().write().await.unwrap();
+    assert!(b.no_wait().read().await.is_busy() && b.no_wait().write().await.is_busy());
     assert!(a.inspect().await.unwrap().is_written());
     assert_eq!(writer.release().await.unwrap(), Outcome::Released);
     assert!(a.inspect().await.unwrap().is_free());
@@ -45,7 +45,7 @@ async fn inspect_reports_read_and_write_modes() {
     assert_eq!(modes().await, (false, false, 2));
     assert!(lock.inspect().await.unwrap().holds().iter().all(|hold| !hold.is_writer()));
     let _ = (one.release().await.unwrap(), two.release().await.unwrap());
-    let writer = acquired(lock.try_write().await.unwrap());
+    let writer = lock.no_wait().write().await.unwrap();
     let (free, written, _) = modes().await;
     assert!(!free && written && lock.inspect().await.unwrap().holds()[0].is_writer());
     writer.downgrade().await.unwrap();
@@ -59,7 +59,7 @@ async fn downgrade_admits_readers_and_upgrade_needs_the_only_reader() {
     let server = Server::start().await;
     let (a, b) = (client(&server).await, client(&server).await);
     let (a, b) = (a.rw_lock("schema").unwrap(), b.rw_lock("schema").unwrap());
-    let guard = acquired(a.try_write().await.unwrap());
+    let guard = a.no_wait().write().await.unwrap();
     let reader = tokio::spawn({
         let b = b.clone();
         async move { b.read().await.unwrap() }
@@ -71,7 +71,7 @@ async fn downgrade_admits_readers_and_upgrade_needs_the_only_reader() {
     assert!(guard.is_held() && other.is_held());
     let _ = other.release().await.unwrap();
     assert!(guard.try_upgrade().await.unwrap().is_ok());
-    assert!(b.try_read().await.unwrap().is_busy());
+    assert!(b.no_wait().read().await.is_busy());
     assert!(guard.try_upgrade().await.unwrap().is_ok(), "upgrading a writer succeeds");
     let _ = guard.release().await.unwrap();
 }
@@ -82,10 +82,10 @@ async fn writer_reenters_as_a_reader() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let (lock, other) = (one.rw_lock("a").unwrap(), two.rw_lock("a").unwrap());
-    let writer = acquired(lock.try_write().await.unwrap());
+    let writer = lock.no_wait().write().await.unwrap();
     for _ in 0..2 {
         let reader = writer.scope(lock.read()).await.unwrap();
-        assert!(other.try_read().await.unwrap().is_busy());
+        assert!(other.no_wait().read().await.is_busy());
         assert_eq!(reader.release().await.unwrap(), Outcome::StillHeld, "the write guard is still alive");
         assert!(lock.inspect().await.unwrap().is_written());
     }
@@ -93,10 +93,10 @@ async fn writer_reenters_as_a_reader() {
     assert_eq!(writer.release().await.unwrap(), Outcome::StillHeld);
     reader.downgrade().await.unwrap();
     let other_reader = read(&other).await;
-    assert!(other.try_write().await.unwrap().is_busy());
+    assert!(other.no_wait().write().await.is_busy());
     assert_eq!(reader.release().await.unwrap(), Outcome::Released);
     assert_eq!(other_reader.release().await.unwrap(), Outcome::Released);
-    assert!(!other.try_write().await.unwrap().is_busy());
+    assert!(!other.no_wait().write().await.is_busy());
 }
 
 #[tokio::test]
@@ -104,7 +104,7 @@ async fn write_inside_own_read_scope_fails_immediately() {
     let server = Server::start().await;
     let client = client(&server).await;
     let lock = client.rw_lock("schema").unwrap();
-    let guard = acquired(lock.try_read().await.unwrap());
+    let guard = lock.no_wait().read().await.unwrap();
     guard
         .scope(async {
             let again = lock.read().await.unwrap();

@@ -2,9 +2,7 @@
 
 use leasehold::{Guard, RwLock};
 
-use crate::support::acquired;
-
 /// Acquires a read hold that must be available.
 pub(crate) async fn read(lock: &RwLock) -> Guard {
-    acquired(lock.try_read().await.unwrap())
+    lock.no_wait().read().await.unwrap()
 }

@@ -9,14 +9,14 @@ use leasehold_tests::inspector::Inspector;
 use leasehold_tests::{client, client_builder, redis_only, until_push_works};
 use tokio::task::JoinSet;
 
-use crate::support::{TIMEOUT, acquired, idle_client, until_queued};
+use crate::support::{TIMEOUT, idle_client, until_queued};
 
 #[tokio::test]
 async fn queued_readers_acquire_together() {
     let server = Server::start().await;
     let clients = [client(&server).await, client(&server).await, client(&server).await];
     let lock = clients[0].rw_lock("schema").unwrap();
-    let writer = acquired(lock.try_write().await.unwrap());
+    let writer = lock.no_wait().write().await.unwrap();
     let inside = Arc::new(tokio::sync::Barrier::new(51));
     let mut readers = JoinSet::new();
     for n in 0..50 {
@@ -40,7 +40,7 @@ async fn polling_readers_acquire_together() {
     let server = Server::start().await;
     let clients = [client(&server).await, client_builder(&server).without_push().connect().await.unwrap()];
     let lock = clients[0].rw_lock("schema").unwrap();
-    let writer = acquired(lock.try_write().await.unwrap());
+    let writer = lock.no_wait().write().await.unwrap();
     let inside = Arc::new(tokio::sync::Barrier::new(41));
     let mut readers = JoinSet::new();
     for n in 0..40 {
@@ -68,7 +68,7 @@ async fn queued_readers_get_one_message_per_client_and_script() {
     let clients = [client(&server).await, client(&server).await, client(&server).await];
     let lock = clients[0].rw_lock("a").unwrap();
     for by_force in [false, true] {
-        let writer = acquired(lock.try_write().await.unwrap());
+        let writer = lock.no_wait().write().await.unwrap();
         let inside = Arc::new(tokio::sync::Barrier::new(151));
         let mut readers = JoinSet::new();
         for n in 0..150 {

@@ -6,22 +6,22 @@ use leasehold::{ErrorKind, Outcome};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::{Kind, PERMITS};
-use leasehold_tests::{client, ms, redis_only};
+use leasehold_tests::{Limited, client, ms, redis_only};
 
-use crate::support::{TIMEOUT, acquired, crashed_holder, idle_client};
+use crate::support::{TIMEOUT, crashed_holder, idle_client};
 
 #[tokio::test]
 async fn permit_lease_can_be_extended() {
     let server = Server::start().await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", 1).unwrap().fixed(ms(3_000)).unwrap();
-    let guard = acquired(pool.try_acquire().await.unwrap());
+    let guard = pool.no_wait().acquire().await.unwrap();
     assert!(guard.remaining() <= ms(3_000));
     match guard.extend_to(ms(8_000)).await {
         Ok(left) => {
             assert!(left > ms(3_000) && left <= ms(8_000), "{left:?}");
             let start = tokio::time::Instant::now();
-            let next = acquired(pool.acquire_within(TIMEOUT).await.unwrap());
+            let next = pool.max_wait(TIMEOUT).acquire().await.unwrap();
             assert!(
                 start.elapsed() > ms(4_000),
                 "acquired before the extended lease expired: {:?}",
@@ -44,7 +44,7 @@ async fn permits_of_a_crashed_client_expire() {
     let server = Server::start().await;
     let client = client(&server).await;
     let pool = client.semaphore("a", PERMITS).unwrap();
-    let kept = acquired(pool.try_acquire_many(PERMITS - 1).await.unwrap());
+    let kept = pool.no_wait().acquire_many(PERMITS - 1).await.unwrap();
     let _crashed = crashed_holder(&server, Kind::Permit, Duration::from_secs(3)).await;
     let next = tokio::time::timeout(TIMEOUT, pool.acquire()).await.expect("the permit expires").unwrap();
     assert!(kept.is_held() && next.is_held());
@@ -60,7 +60,7 @@ async fn twenty_thousand_expired_permits_are_reclaimed() {
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", ALL).unwrap();
-    let one = acquired(pool.try_acquire().await.unwrap());
+    let one = pool.no_wait().acquire().await.unwrap();
     // Fill the semaphore with copies of this hold whose deadline has passed.
     let copy = "
         local value = redis.call('HGET', KEYS[1], ARGV[1])
@@ -75,7 +75,7 @@ async fn twenty_thousand_expired_permits_are_reclaimed() {
     let fields = inspector.admin.call(&["EVAL", copy, "1", &key, &owner, &all]).await.int();
     assert!(fields > ALL.into(), "{fields}");
     assert_eq!(pool.available().await.unwrap(), u64::from(ALL) - 1);
-    let rest = acquired(pool.try_acquire_many(ALL - 1).await.unwrap());
+    let rest = pool.no_wait().acquire_many(ALL - 1).await.unwrap();
     assert!(inspector.admin.call(&["HLEN", &key]).await.int() < 10);
     assert!(one.confirm().await.is_ok());
     let _ = (one.release().await.unwrap(), rest.release().await.unwrap());
@@ -89,7 +89,7 @@ async fn twenty_thousand_abandoned_permits_are_reclaimed() {
     let mut admin = server.admin().await;
     let client = idle_client(&server).await;
     let pool = client.semaphore("pool", 20_000).unwrap();
-    let kept = acquired(pool.try_acquire().await.unwrap());
+    let kept = pool.no_wait().acquire().await.unwrap();
     // Write the holds of crashed clients. Every tenth is a grant that was never claimed.
     for dead in 0..200 {
         let mut args = vec!["HSET".to_owned(), pool.name().to_owned()];
@@ -100,8 +100,8 @@ async fn twenty_thousand_abandoned_permits_are_reclaimed() {
         assert!(admin.call(&args).await.int() > 0);
     }
     admin.call(&["HSET", pool.name(), "used", "u20001", "first", "e1"]).await;
-    let all = acquired(pool.try_acquire_many(19_999).await.unwrap());
-    assert!(pool.try_acquire().await.unwrap().is_busy());
+    let all = pool.no_wait().acquire_many(19_999).await.unwrap();
+    assert!(pool.no_wait().acquire().await.is_busy());
     assert_eq!(pool.inspect().await.unwrap().holds().len(), 2);
     assert_eq!(admin.call(&["HLEN", pool.name()]).await.int(), 7, "two holds and five other fields");
     for guard in [kept, all] {
@@ -117,9 +117,9 @@ async fn permit_requests_carry_no_client_timestamp() {
     let mut inspector = Inspector::on(&server).await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", 2).unwrap();
-    let guard = acquired(pool.try_acquire().await.unwrap());
+    let guard = pool.no_wait().acquire().await.unwrap();
     inspector.admin.call(&["CONFIG", "SET", "slowlog-log-slower-than", "0"]).await;
-    let second = acquired(pool.try_acquire().await.unwrap());
+    let second = pool.no_wait().acquire().await.unwrap();
     guard.confirm().await.unwrap();
     let _ = (second.release().await.unwrap(), guard.release().await.unwrap());
     inspector.admin.call(&["CONFIG", "SET", "slowlog-log-slower-than", "-1"]).await;

@@ -2,27 +2,27 @@
 
 use leasehold::{ErrorKind, Evicted, Outcome, SeenHold};
 use leasehold_testkit::{Server, eventually};
-use leasehold_tests::{client, client_builder, ms};
+use leasehold_tests::{Limited, client, client_builder, ms};
 
-use crate::support::{TIMEOUT, acquired, expect_busy, until_queued};
+use crate::support::{TIMEOUT, until_queued};
 
 #[tokio::test]
 async fn permits_are_limited_to_the_size() {
     let server = Server::start().await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", 5).unwrap();
-    let three = acquired(pool.try_acquire_many(3).await.unwrap());
-    let two = acquired(pool.try_acquire_many(2).await.unwrap());
+    let three = pool.no_wait().acquire_many(3).await.unwrap();
+    let two = pool.no_wait().acquire_many(2).await.unwrap();
     assert_eq!(pool.available().await.unwrap(), 0);
-    assert!(expect_busy(pool.try_acquire().await.unwrap()).holder().is_some());
+    assert!(pool.no_wait().acquire().await.unwrap_busy().holder().is_some());
     assert_eq!(three.release().await.unwrap(), Outcome::Released);
     assert_eq!(pool.available().await.unwrap(), 3);
-    assert!(pool.try_acquire_many(4).await.unwrap().is_busy());
+    assert!(pool.no_wait().acquire_many(4).await.is_busy());
     let seen = pool.inspect().await.unwrap();
     assert_eq!(seen.holds().iter().map(SeenHold::permits).collect::<Vec<_>>(), [2]);
     assert_eq!(two.release().await.unwrap(), Outcome::Released);
     for count in [0, 6] {
-        assert_eq!(pool.try_acquire_many(count).await.unwrap_err().kind(), ErrorKind::Invalid);
+        assert_eq!(pool.no_wait().acquire_many(count).await.unwrap_err().kind(), ErrorKind::Invalid);
     }
 }
 
@@ -35,12 +35,12 @@ async fn used_and_available_permits_add_up() {
     assert_eq!(pool.available().await.unwrap(), 7, "an unused semaphore has all permits");
     let mut guards = Vec::new();
     for count in [1, 2, 3] {
-        guards.push(acquired(pool.try_acquire_many(count).await.unwrap()));
+        guards.push(pool.no_wait().acquire_many(count).await.unwrap());
         let seen = pool.inspect().await.unwrap();
         assert_eq!(seen.used() + pool.available().await.unwrap(), 7);
         assert_eq!(seen.holds().iter().map(SeenHold::permits).sum::<u64>(), seen.used());
     }
-    assert!(pool.try_acquire_many(2).await.unwrap().is_busy(), "only one permit is available");
+    assert!(pool.no_wait().acquire_many(2).await.is_busy(), "only one permit is available");
     for guard in guards {
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
@@ -54,8 +54,8 @@ async fn releasing_lost_permits_adds_none() {
     let server = Server::start().await;
     let (one, two) = (client(&server).await, client(&server).await);
     let (pool, other) = (one.semaphore("pool", 5).unwrap(), two.semaphore("pool", 5).unwrap());
-    let kept = acquired(other.try_acquire().await.unwrap());
-    let three = acquired(pool.clone().fixed(ms(3_000)).unwrap().try_acquire_many(3).await.unwrap());
+    let kept = other.no_wait().acquire().await.unwrap();
+    let three = pool.clone().fixed(ms(3_000)).unwrap().no_wait().acquire_many(3).await.unwrap();
     eventually("the lease of the three permits expires", TIMEOUT, async || {
         other.available().await.unwrap() == 4
     })
@@ -63,7 +63,7 @@ async fn releasing_lost_permits_adds_none() {
     assert!(matches!(three.release().await.unwrap(), Outcome::Lost(_)));
     assert_eq!(other.available().await.unwrap(), 4);
 
-    let three = acquired(pool.try_acquire_many(3).await.unwrap());
+    let three = pool.no_wait().acquire_many(3).await.unwrap();
     let seen = other.inspect().await.unwrap();
     let seen = seen.holds().iter().find(|hold| hold.permits() == 3).unwrap();
     assert_eq!(other.force_release(seen).await.unwrap(), Evicted::Freed);
@@ -80,11 +80,11 @@ async fn semaphore_of_the_maximum_size_works() {
     let server = Server::start().await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", u32::MAX).unwrap();
-    let most = acquired(pool.try_acquire_many(u32::MAX - 1).await.unwrap());
-    assert!(pool.acquire_many_within(2, ms(2_000)).await.unwrap().is_busy());
+    let most = pool.no_wait().acquire_many(u32::MAX - 1).await.unwrap();
+    assert!(pool.max_wait(ms(2_000)).acquire_many(2).await.is_busy());
     eventually("the waiter leaves the queue", TIMEOUT, async || pool.inspect().await.unwrap().waiters() == 0)
         .await;
-    let last = acquired(pool.try_acquire().await.unwrap());
+    let last = pool.no_wait().acquire().await.unwrap();
     assert_eq!(pool.available().await.unwrap(), 0);
     let _ = (most.release().await.unwrap(), last.release().await.unwrap());
     assert_eq!(pool.available().await.unwrap(), u64::from(u32::MAX));
@@ -95,7 +95,7 @@ async fn permits_are_granted_in_order_and_together_if_they_fit() {
     let server = Server::start().await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", 4).unwrap();
-    let all = acquired(pool.try_acquire_many(4).await.unwrap());
+    let all = pool.no_wait().acquire_many(4).await.unwrap();
     let wait = |count| {
         let pool = pool.clone();
         tokio::spawn(async move { pool.acquire_many(count).await.unwrap() })
@@ -110,10 +110,7 @@ async fn permits_are_granted_in_order_and_together_if_they_fit() {
     let (one, two) = (one.await.unwrap(), two.await.unwrap());
     assert!(one.is_held() && two.is_held(), "both requests fit");
     let _ = one.release().await.unwrap();
-    assert!(
-        pool.try_acquire().await.unwrap().is_busy(),
-        "two permits are free, but the large request is first"
-    );
+    assert!(pool.no_wait().acquire().await.is_busy(), "two permits are free, but the large request is first");
     assert!(!small.is_finished());
     let _ = two.release().await.unwrap();
     let big = big.await.unwrap();
@@ -129,8 +126,7 @@ async fn polling_waiters_get_permits_in_order() {
     let (one, polling) =
         (client(&server).await, client_builder(&server).without_push().connect().await.unwrap());
     let (pool, polled) = (one.semaphore("jobs", 2).unwrap(), polling.semaphore("jobs", 2).unwrap());
-    let mut held =
-        vec![acquired(pool.try_acquire().await.unwrap()), acquired(pool.try_acquire().await.unwrap())];
+    let mut held = vec![pool.no_wait().acquire().await.unwrap(), pool.no_wait().acquire().await.unwrap()];
     let mut waiters = Vec::new();
     for n in 1..=4 {
         let polled = polled.clone();

@@ -2,9 +2,9 @@
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;
-use leasehold_tests::client;
+use leasehold_tests::{Limited, client};
 
-use crate::support::{TIMEOUT, acquired, until_queued};
+use crate::support::{TIMEOUT, until_queued};
 
 /// A size set by `resize` applies to all clients and persists while the semaphore is unused.
 #[tokio::test]
@@ -14,12 +14,12 @@ async fn stored_size_overrides_the_size_of_a_handle() {
     let (pool, other) = (one.semaphore("pool", 1).unwrap(), two.semaphore("pool", 5).unwrap());
     pool.resize(1).await.unwrap();
     for _ in 0..2 {
-        let guard = acquired(pool.try_acquire().await.unwrap());
-        assert!(other.try_acquire().await.unwrap().is_busy(), "the stored size applies");
+        let guard = pool.no_wait().acquire().await.unwrap();
+        assert!(other.no_wait().acquire().await.is_busy(), "the stored size applies");
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     }
     other.unset_size().await.unwrap();
-    drop(acquired(other.try_acquire_many(5).await.unwrap()));
+    drop(other.no_wait().acquire_many(5).await.unwrap());
 }
 
 /// With a size below the permits in use, the available count is zero and never negative.
@@ -28,11 +28,11 @@ async fn resize_changes_the_available_permits() {
     let server = Server::start().await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", 7).unwrap();
-    let guard = acquired(pool.try_acquire_many(5).await.unwrap());
+    let guard = pool.no_wait().acquire_many(5).await.unwrap();
     for (size, available) in [(2, 0), (5, 0), (6, 1), (0, 0), (9, 4)] {
         pool.resize(size).await.unwrap();
         assert_eq!(pool.available().await.unwrap(), available);
-        let one = pool.try_acquire().await.unwrap().acquired();
+        let one = pool.no_wait().acquire().await.unless_busy();
         assert_eq!(one.is_none(), available == 0);
         if let Some(one) = one {
             assert_eq!(one.release().await.unwrap(), Outcome::Released);
@@ -48,7 +48,7 @@ async fn semaphore_can_be_resized_while_in_use() {
     let server = Server::start().await;
     let client = client(&server).await;
     let pool = client.semaphore("pool", 2).unwrap();
-    let two = acquired(pool.try_acquire_many(2).await.unwrap());
+    let two = pool.no_wait().acquire_many(2).await.unwrap();
     let waiter = tokio::spawn({
         let pool = pool.clone();
         async move { pool.acquire().await.unwrap() }
@@ -60,10 +60,10 @@ async fn semaphore_can_be_resized_while_in_use() {
     assert_eq!(pool.available().await.unwrap(), 0);
     assert!(two.is_held() && third.is_held(), "shrinking evicts no holder");
     let _ = two.release().await.unwrap();
-    assert!(pool.try_acquire().await.unwrap().is_busy(), "the only permit is in use");
+    assert!(pool.no_wait().acquire().await.is_busy(), "the only permit is in use");
     pool.resize(0).await.unwrap();
     let _ = third.release().await.unwrap();
-    assert!(pool.try_acquire().await.unwrap().is_busy(), "a size of 0 admits no one");
+    assert!(pool.no_wait().acquire().await.is_busy(), "a size of 0 admits no one");
     pool.unset_size().await.unwrap();
-    let _ = acquired(pool.try_acquire_many(2).await.unwrap());
+    let _ = pool.no_wait().acquire_many(2).await.unwrap();
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::Outcome;
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_builder, own_process, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, client_builder, own_process, redis_only};
 use tokio::task::JoinSet;
 
 use crate::support::within;
@@ -49,8 +49,8 @@ async fn short_waits_do_not_move_tickets_into_the_future() {
         short.spawn(async move {
             for _ in 0..20 {
                 // On a slow machine the wait may time out before the first reply.
-                let result = lock.acquire_within(Duration::from_millis(20)).await;
-                assert!(result.map_or(true, |attempt| attempt.is_busy()));
+                let result = lock.max_wait(Duration::from_millis(20)).acquire().await;
+                assert!(result.is_err());
             }
         });
     }
@@ -78,10 +78,10 @@ async fn timed_out_waiter_does_not_block_a_try() {
     let server = Server::dedicated().await;
     let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
     let guard = acquire_free(&one.lock("a").unwrap()).await;
-    let attempt = two.lock("a").unwrap().acquire_within(Duration::from_millis(200)).await.unwrap();
+    let attempt = two.lock("a").unwrap().max_wait(Duration::from_millis(200)).acquire().await;
     assert!(attempt.is_busy());
     Inspector::on(&server).await.wait_for_queue_len("a", 0).await;
-    assert!(three.lock("a").unwrap().try_acquire().await.unwrap().is_busy());
+    assert!(three.lock("a").unwrap().no_wait().acquire().await.is_busy());
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     assert_eq!(acquire_free(&three.lock("a").unwrap()).await.release().await.unwrap(), Outcome::Released);
 }
@@ -97,13 +97,13 @@ async fn waiter_timing_out_during_a_pause_leaves_no_entry() {
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     assert!(
-        lock.acquire_within(Duration::from_millis(100)).await.unwrap().is_busy(),
+        lock.max_wait(Duration::from_millis(100)).acquire().await.is_busy(),
         "this wait opens the push connection"
     );
     assert_eq!(inspector.admin.call(&["CLIENT", "PAUSE", "2000", "WRITE"]).await.error(), None);
-    let result = lock.acquire_within(Duration::from_millis(700)).await;
+    let result = lock.max_wait(Duration::from_millis(700)).acquire().await;
     println!("{result:?}");
-    assert!(result.map_or(true, |attempt| attempt.is_busy()), "two holders");
+    assert!(result.is_err(), "two holders");
     assert_eq!(
         within("the release completes after the pause", TIMEOUT, guard.release()).await.unwrap(),
         Outcome::Released

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Client, Outcome};
+use leasehold::{Client, Outcome};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push, redis_only};
 use tokio::time::Instant;
 
 use crate::support::within;
@@ -58,13 +58,13 @@ async fn queued_waiters_wait_no_longer_than_a_killed_holders_lease() {
     eventually("the child process acquires", TIMEOUT, async || inspector.holder("a").await.is_some()).await;
     let first = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 1).await;
     let lock = two.lock("a").unwrap();
-    let second = tokio::spawn(async move { lock.acquire_within(Duration::from_secs(60)).await.unwrap() });
+    let second = tokio::spawn(async move { lock.max_wait(Duration::from_secs(60)).acquire().await });
     inspector.wait_for_queue_len("a", 2).await;
     holder.kill();
     let guard = within("the first waiter acquires", LEASE * 2, first).await.unwrap();
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let second = within("the second waiter acquires", LEASE, second).await.unwrap();
-    assert!(second.acquired().is_some());
+    assert!(second.is_ok());
 }
 
 /// The release skips waiters whose connections are closed.
@@ -121,9 +121,7 @@ async fn killed_waiter_is_skipped_and_its_entry_expires() {
         assert!((1..=MAX_QUEUE_TTL).contains(&left), "{suffix}: {left} ms");
     }
     // The entry does not block a try.
-    let Attempt::Acquired(guard) = one.lock("a").unwrap().try_acquire().await.unwrap() else {
-        panic!("a dead waiter blocked a try")
-    };
+    let guard = one.lock("a").unwrap().no_wait().acquire().await.unwrap();
     let _ = guard.release().await.unwrap();
 }
 
@@ -228,7 +226,7 @@ async fn empty_queue_is_deleted_and_side_keys_expire() {
             assert!((1..=MAX_QUEUE_TTL).contains(&left), "{suffix} with {n} waiters: {left} ms");
         }
     }
-    assert!(two.lock("a").unwrap().acquire_within(Duration::from_millis(100)).await.unwrap().is_busy());
+    assert!(two.lock("a").unwrap().max_wait(Duration::from_millis(100)).acquire().await.is_busy());
     for waiter in waiters {
         waiter.abort();
     }

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use leasehold::{Attempt, Guard, HoldState, LostReason, Remaining};
+use leasehold::{Guard, HoldState, LostReason, Remaining};
 use leasehold_testkit::Server;
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, client, client_with_push, redis_only, time_out_in_queue};
+use leasehold_tests::{Limited, acquire_free, client, client_with_push, redis_only, time_out_in_queue};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -117,21 +117,19 @@ async fn try_neither_overtakes_nor_queues() {
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
     let try_lock = three.lock("a").unwrap();
     for _ in 0..3 {
-        assert!(try_lock.try_acquire().await.unwrap().is_busy(), "the lock is held");
+        assert!(try_lock.no_wait().acquire().await.is_busy(), "the lock is held");
         assert_eq!(inspector.queued("a").await, 1);
     }
     // With the lock free and a live waiter queued, the try grants the lock to that waiter.
     let key = inspector.key("a");
     inspector.admin.call(&["DEL", &key]).await;
-    let Attempt::Busy(busy) = try_lock.try_acquire().await.unwrap() else {
-        panic!("the try overtook the waiter")
-    };
+    let busy = try_lock.no_wait().acquire().await.unwrap_busy();
     assert!(busy.place().is_none());
     let next = within("the waiter acquires", TIMEOUT, waiter).await.unwrap();
     assert!(next.token().sequence() > guard.token().sequence());
     let _ = next.release().await.unwrap();
     // With the lock free and the queue empty, the try succeeds.
-    assert!(try_lock.try_acquire().await.unwrap().acquired().is_some());
+    assert!(try_lock.no_wait().acquire().await.is_ok());
     drop(guard);
 }
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, ErrorKind};
+use leasehold::ErrorKind;
 use leasehold_testkit::{Server, eventually, keys};
 use leasehold_tests::child::{Child, Role};
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::topology::is_memory;
-use leasehold_tests::{acquire_free, client, client_without_push, redis_only};
+use leasehold_tests::{Limited, acquire_free, client, client_without_push, redis_only};
 
 use crate::support::within;
 use crate::waiting::support::{TIMEOUT, spawn_waiter};
@@ -29,15 +29,13 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
         within("the acquire returns immediately", Duration::from_secs(10), lock.acquire()).await.unwrap_err();
     assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::QueueFull, false), "{error}");
     assert!(error.to_string().contains("held by") && error.to_string().contains("full"), "{error}");
-    let attempt = within(
-        "the acquire returns immediately",
-        Duration::from_secs(10),
-        lock.acquire_within(Duration::from_secs(60)),
-    );
-    let Attempt::Busy(busy) = attempt.await.unwrap() else { panic!("two holders") };
+    let attempt = within("the acquire returns immediately", Duration::from_secs(10), async {
+        lock.max_wait(Duration::from_secs(60)).acquire().await
+    });
+    let busy = attempt.await.unwrap_busy();
     assert!(busy.is_queue_full() && busy.place().is_none(), "{busy}");
     assert_eq!(busy.holder().unwrap().client().unwrap().owner(), guard.owner_id());
-    let Attempt::Busy(busy) = lock.try_acquire().await.unwrap() else { panic!("two holders") };
+    let busy = lock.no_wait().acquire().await.unwrap_busy();
     assert!(!busy.is_queue_full(), "a try does not queue");
     assert_eq!(inspector.queued("a").await, 2);
     if let Some(before) = before {

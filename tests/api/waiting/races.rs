@@ -41,7 +41,7 @@ async fn releases_racing_with_enqueues_miss_no_wake_up() {
         lanes.spawn(async move {
             let mut slowest = Duration::ZERO;
             for round in 0..ROUNDS {
-                let guard = one.try_acquire().await.unwrap().acquired().expect("the lock is free");
+                let guard = one.no_wait().acquire().await.expect("the lock is free");
                 let start = Instant::now();
                 let releases = async {
                     stagger(round).await;
@@ -132,7 +132,7 @@ async fn releases_racing_with_confirms_report_no_false_loss() {
         let lock = client.lock(&format!("a{lane}")).unwrap();
         lanes.spawn(async move {
             for round in 0..250 {
-                let guard = lock.try_acquire().await.unwrap().acquired().expect("the lock is free");
+                let guard = lock.no_wait().acquire().await.expect("the lock is free");
                 let held = guard.held();
                 let confirms = async {
                     stagger(round / 7).await;

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Client, Error, ErrorKind, Phase};
+use leasehold::{Client, Error, ErrorKind, Phase};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::inspector::Inspector;
-use leasehold_tests::{acquire_free, builder_via, client, command_connections, redis_only};
+use leasehold_tests::{
+    Limited, acquire_free, builder_via, busy_as_none, client, command_connections, redis_only,
+};
 use tokio::time::Instant;
 
 use crate::support::within;
@@ -24,9 +26,9 @@ async fn client_with_long_timeouts(relay: &Relay, server: &Server) -> Client {
 }
 
 /// Waits up to `LIMIT` for the lock, and asserts that the wait took neither less nor much more.
-async fn acquire_with_limit(phase: &str, client: &Client) -> Result<Attempt, Error> {
+async fn acquire_with_limit(phase: &str, client: &Client) -> Result<leasehold::Guard, Error> {
     let start = Instant::now();
-    let result = client.lock("a").unwrap().acquire_within(LIMIT).await;
+    let result = client.lock("a").unwrap().max_wait(LIMIT).acquire().await;
     let took = start.elapsed();
     println!("{phase}: {took:?}: {result:?}");
     assert!((LIMIT..LATE).contains(&took), "{phase}: {took:?}");
@@ -55,12 +57,12 @@ async fn timeout_applies_in_every_phase() {
     }
     let error = acquire_with_limit("subscribe", &waiting).await;
     // `Busy` is also correct here, because the first reply named the holder.
-    if let Err(error) = error {
+    if let Err(error) = busy_as_none(error) {
         assert_eq!((error.kind(), error.phase()), (ErrorKind::TimedOut, Some(Phase::Subscribe)), "{error}");
     }
     relay.resume();
 
-    let busy = acquire_with_limit("queue", &waiting).await.unwrap();
+    let busy = acquire_with_limit("queue", &waiting).await;
     assert!(busy.is_busy());
 
     relay.refuse();
@@ -85,7 +87,7 @@ async fn wait_on_a_dead_server_backs_off() {
     relay.cut();
     let start = Instant::now();
     let lock = waiting.lock("a").unwrap();
-    let error = lock.acquire_within(Duration::from_secs(1)).await.unwrap_err();
+    let error = lock.max_wait(Duration::from_secs(1)).acquire().await.unwrap_err();
     assert!(start.elapsed() < LATE, "{:?}", start.elapsed());
     assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error:?}");
     assert!(error.to_string().contains(&relay.address()), "{error}");
@@ -119,7 +121,7 @@ async fn wait_on_a_rejecting_server_backs_off() {
     inspector.admin.call(&["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
     let before = inspector.stats().await;
     let lock = waiting.lock("a").unwrap();
-    let error = lock.acquire_within(LIMIT).await.unwrap_err();
+    let error = lock.max_wait(LIMIT).acquire().await.unwrap_err();
     println!("{error}");
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
     assert!(error.to_string().contains("NOREPLICAS"), "{error}");
@@ -142,14 +144,14 @@ async fn wait_outlasts_the_command_and_connect_timeouts() {
     for (name, held) in [("a", Duration::from_millis(300)), ("b", Duration::from_secs(6))] {
         let guard = acquire_free(&one.lock(name).unwrap()).await;
         let lock = two.lock(name).unwrap();
-        let limited = tokio::spawn(async move { lock.acquire_within(TIMEOUT * 3).await });
+        let limited = tokio::spawn(async move { lock.max_wait(TIMEOUT * 3).acquire().await });
         inspector.wait_for_queue_len(name, 1).await;
         let unbounded = spawn_waiter(&mut inspector, name, &two.lock(name).unwrap(), 2).await;
         tokio::time::sleep(held).await;
         assert!(!limited.is_finished() && !unbounded.is_finished());
         let _ = guard.release().await.unwrap();
-        let first = within("the first waiter acquires", TIMEOUT, limited).await.unwrap().unwrap();
-        drop(first.acquired().expect("the lock was released long before the timeout"));
+        let first = within("the first waiter acquires", TIMEOUT, limited).await.unwrap();
+        drop(first.expect("the lock was released long before the timeout"));
         drop(within("the second waiter acquires", TIMEOUT, unbounded).await.unwrap());
     }
 }

@@ -44,8 +44,9 @@ async fn leasehold_cannot_enter_a_redisson_hold() {
             assert!(lock.try_lock().await);
             for ours in KINDS {
                 // Only exclusive locks wait for Redisson.
-                let refused = match ours.handle(&rust, &name).try_acquire().await {
-                    Ok(hold) => hold.is_none(),
+                let refused = match ours.handle(&rust, &name).no_wait().acquire().await {
+                    Ok(_) => false,
+                    Err(error) if error.kind() == ErrorKind::Busy => true,
                     Err(error) => {
                         !matches!(ours, Kind::Lock | Kind::All) && error.kind() == ErrorKind::Foreign
                     }

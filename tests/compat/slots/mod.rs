@@ -12,7 +12,7 @@ pub(crate) use self::fixture::{FILE, record};
 
 /// Runs empty work in an open slot, and returns its record.
 pub(crate) async fn close(lock: &Lock, slot: &Slot) -> Success {
-    match lock.try_once(slot, async |_| Ok::<_, ()>(())).await.unwrap() {
+    match lock.no_wait().once(slot, async |_| Ok::<_, ()>(())).await.unwrap() {
         Once::Ran(ran) => {
             assert_eq!(ran.release.unwrap(), Outcome::Released);
             ran.record.unwrap()

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use leasehold::{Lock, Once, Outcome, Slot, SlotState, Success};
+use leasehold_tests::Limited;
 
 use super::{close, fixture, micros, millis, skip};
 use crate::compat::old::{AcquireResult, FixedSlot, OldClient, Resource, SlotReply};
@@ -58,8 +59,8 @@ async fn the_new_client_skips_a_slot_that_the_old_one_closed() {
     for_each_job(async |old, Job { resource, old_slot, lock, slot }| {
         let (owner, token) = old.acquire(&resource).await;
         assert_eq!(old.recheck(&owner, &old_slot).await, SlotReply::Open);
-        let attempt = lock.try_once(&slot, async |_| Ok::<_, ()>(())).await.unwrap();
-        assert!(matches!(attempt, Once::Busy(_)), "{attempt:?}");
+        let attempt = lock.no_wait().once(&slot, async |_| Ok::<_, ()>(())).await;
+        assert!(attempt.is_busy());
         let recorded = old.record_success(&owner, &old_slot).await;
         assert!(old.release(&owner).await);
 

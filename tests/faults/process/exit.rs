@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use leasehold_testkit::Server;
-use leasehold_tests::{client, wait_for_waiters};
+use leasehold_tests::{Limited, client, wait_for_waiters};
 use tokio::task::JoinSet;
 
 use super::controller::{HolderProcess, SOON};
@@ -17,7 +17,7 @@ async fn killed_holder_blocks_the_lock_until_its_lease_expires() {
     let first = process.request_number("hold a 2000", "held").await;
     let next = tokio::spawn({
         let lock = client.lock("a").unwrap();
-        async move { lock.acquire_within(SOON).await.unwrap().acquired() }
+        async move { lock.max_wait(SOON).acquire().await.unless_busy() }
     });
     let lock = client.lock("a").unwrap();
     wait_for_waiters(&lock, 1, SOON).await;
@@ -45,12 +45,12 @@ async fn a_hold_that_was_handed_off_outlives_its_process() {
     first.expect_reply("closed").await;
     assert!(first.wait_for_exit().await.success());
     let lock = client.lock("a").unwrap();
-    assert!(lock.try_acquire().await.unwrap().is_busy(), "exiting released a hold that was handed off");
+    assert!(lock.no_wait().acquire().await.is_busy(), "exiting released a hold that was handed off");
     let token = second.request_number(&format!("adopt {hand_off}"), "held").await;
     assert_eq!(lock.inspect().await.unwrap().held().unwrap().holder().token(), token);
     second.terminate();
     second.expect_reply("closed").await;
-    assert!(!lock.try_acquire().await.unwrap().is_busy(), "exiting did not release the adopted hold");
+    assert!(!lock.no_wait().acquire().await.is_busy(), "exiting did not release the adopted hold");
 }
 
 #[tokio::test]
@@ -62,7 +62,7 @@ async fn sigterm_releases_all_holds_and_exits_cleanly() {
     for n in 0..20 {
         process.request_number(&format!("hold a{n} 30000"), "held").await;
         let lock = client.lock(&format!("a{n}")).unwrap();
-        next.spawn(async move { lock.acquire_within(SOON).await.unwrap().acquired() });
+        next.spawn(async move { lock.max_wait(SOON).acquire().await.unless_busy() });
     }
     for n in 0..20 {
         let lock = client.lock(&format!("a{n}")).unwrap();

@@ -9,7 +9,7 @@ use leasehold_tests::elections::Elections;
 use leasehold_tests::inspector::Inspector;
 use leasehold_tests::kinds::Kind;
 use leasehold_tests::recording::{AcquireMode, RecordingLock};
-use leasehold_tests::{builder_via, is_full_run, ms};
+use leasehold_tests::{builder_via, busy_as_none, is_full_run, ms};
 use tokio::time::sleep;
 
 use super::workload::{PHASES, Phase, PhaseLoad, Workload};
@@ -148,7 +148,7 @@ impl Harness {
         let (lock, start) = (self.clients[0].lock("probe").unwrap(), Instant::now());
         let mut errors = Vec::new();
         while start.elapsed() < scale_timeout(TIMEOUT) {
-            if let Err(error) = lock.try_acquire().await {
+            if let Err(error) = busy_as_none(lock.no_wait().acquire().await) {
                 if error.kind() == kind && error.to_string().contains(message) {
                     return;
                 }

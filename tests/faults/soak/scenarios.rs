@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use leasehold::{Error, Guard, Slot};
 use leasehold_tests::rng::Rng;
-use leasehold_tests::{builder_via, ms};
+use leasehold_tests::{builder_via, busy_as_none, ms};
 use tokio::time::{sleep, timeout};
 use tokio::try_join;
 
@@ -91,7 +91,7 @@ impl Scenario {
             }
             Self::TimedOutWait => {
                 let guard = first.acquire().await?;
-                let _ = second.acquire_within(pause + ms(20)).await?;
+                let _ = busy_as_none(second.max_wait(pause + ms(20)).acquire().await)?;
                 let _ = guard.release().await?;
             }
             Self::RenewedHold => hold(second.acquire().await, ms(1_200)).await?,

@@ -5,7 +5,7 @@ use fred::types::Builder as FredBuilder;
 use fred::types::config::Config;
 use leasehold::{Client, ErrorKind, Outcome, Phase};
 use leasehold_testkit::{Relay, Server};
-use leasehold_tests::{acquire_free, client_builder, ms, until_push_works, wait_for_waiters};
+use leasehold_tests::{Limited, acquire_free, client_builder, ms, until_push_works, wait_for_waiters};
 
 use super::support::SOON;
 
@@ -51,7 +51,7 @@ async fn correct_wrong_and_missing_passwords() {
         let error = match result {
             Err(error) => error,
             // A server may report a missing login only at the first command.
-            Ok(client) => client.lock("a").unwrap().try_acquire().await.unwrap_err(),
+            Ok(client) => client.lock("a").unwrap().no_wait().acquire().await.unwrap_err(),
         };
         assert_eq!(error.kind(), ErrorKind::Denied, "{case}: {error}");
         assert!(!error.may_have_changed_server(), "{case}: {error}");
@@ -79,15 +79,19 @@ async fn debug_output_and_errors_omit_the_password() {
     let lock = client.lock("a").unwrap();
     let guard = acquire_free(&lock).await;
     assert_no_secret(&format!("{client:?} {lock:?} {guard:?} {:?} {:?}", guard.held(), guard.owner()));
-    assert_no_secret(&format!("{:?} {:?}", lock.inspect().await.unwrap(), lock.try_acquire().await.unwrap()));
+    assert_no_secret(&format!(
+        "{:?} {:?}",
+        lock.inspect().await.unwrap(),
+        lock.no_wait().acquire().await.or_busy()
+    ));
     assert_no_secret(client.address());
 
     relay.pause(leasehold_testkit::Direction::Both);
-    let late = lock.try_acquire().await.unwrap_err();
+    let late = lock.no_wait().acquire().await.unwrap_err();
     assert_no_secret(&format!("{late} {late:?}"));
     relay.refuse();
     relay.cut();
-    let down = lock.try_acquire().await.unwrap_err();
+    let down = lock.no_wait().acquire().await.unwrap_err();
     assert_no_secret(&format!("{down} {down:?}"));
     let refused = Client::connect(&url).await.unwrap_err();
     assert_no_secret(&format!("{refused} {refused:?}"));

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use leasehold::{Client, Error, ErrorKind, Evicted, Guard, Lock, LostReason, Outcome, Phase};
 use leasehold_testkit::{ACL_RULE, Admin, Server, eventually, keys};
-use leasehold_tests::{acquire_free, client, client_builder, ms, until_push_works, wait_for_waiters};
+use leasehold_tests::{
+    Limited, acquire_free, client, client_builder, ms, until_push_works, wait_for_waiters,
+};
 
 use super::support::SOON;
 
@@ -28,11 +30,11 @@ async fn run_every_operation(url: &str, prefix: &str, admin: &mut Admin) -> Resu
     let two = Client::builder(url).prefix(prefix).label("two").connect().await?;
     let name = format!("life-{}", url.len());
     let (lock, rival) = (one.lock(&name)?.renewed(ms(1_200))?, two.lock(&name)?.renewed(ms(1_200))?);
-    let guard = match lock.try_acquire().await?.acquired() {
+    let guard = match lock.no_wait().acquire().await.unless_busy() {
         Some(guard) => guard,
         None => lock.acquire().await?,
     };
-    assert!(rival.try_acquire().await?.is_busy());
+    assert!(rival.no_wait().acquire().await.is_busy());
     assert!(lock.inspect().await?.held().is_some());
     guard.extend_to(ms(1_500)).await?;
     let waiter = spawn_waiter(&lock, &rival).await;
@@ -181,9 +183,9 @@ async fn denied_prefix_is_named_in_the_error() {
     let client = Client::builder(&server.url()).prefix("other:").connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     for error in [
-        lock.try_acquire().await.unwrap_err(),
+        lock.no_wait().acquire().await.unwrap_err(),
         lock.acquire().await.unwrap_err(),
-        lock.acquire_within(SOON).await.unwrap_err(),
+        lock.max_wait(SOON).acquire().await.unwrap_err(),
         lock.inspect().await.unwrap_err(),
     ] {
         assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
@@ -222,7 +224,7 @@ async fn keys_and_channels_stay_within_their_prefix() {
     let other = acquire_free(&two.lock("a").unwrap()).await;
     assert_eq!((guard.lock(), other.lock()), ("t:a", "t:b:a"), "the prefixes must give separate locks");
     let waiters = [one.lock("a").unwrap(), two.lock("a").unwrap()].map(|lock| {
-        tokio::spawn(async move { lock.acquire_within(Duration::from_secs(30)).await.map(drop) })
+        tokio::spawn(async move { lock.max_wait(Duration::from_secs(30)).acquire().await.map(drop) })
     });
     wait_for_waiters(&one.lock("a").unwrap(), 1, SOON).await;
     wait_for_waiters(&two.lock("a").unwrap(), 1, SOON).await;

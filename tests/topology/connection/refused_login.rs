@@ -30,7 +30,7 @@ async fn calls_are_denied_until_the_login_works_again() {
     let server = Server::dedicated().await;
     let lock = client(&server).await.lock("a").unwrap();
     lock_out(&server).await;
-    assert_refused(&lock.try_acquire().await.unwrap_err());
+    assert_refused(&lock.no_wait().acquire().await.unwrap_err());
     assert_refused(&timeout(SOON, lock.acquire()).await.expect("the wait did not end").unwrap_err());
     set_user(&server, &["on"]).await;
     assert_eq!(acquire_eventually(&lock).await.release().await.unwrap(), Outcome::Released);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, Guard, Lock};
+use leasehold::{Guard, Lock};
 use leasehold_testkit::{Server, eventually};
 
 /// Much longer than any step takes.
@@ -12,7 +12,7 @@ pub(crate) const SOON: Duration = Duration::from_secs(8);
 pub(crate) async fn acquire_eventually(lock: &Lock) -> Guard {
     let mut guard = None;
     eventually("the lock can be acquired", SOON, async || {
-        guard = lock.try_acquire().await.ok().and_then(Attempt::acquired);
+        guard = lock.no_wait().acquire().await.ok();
         guard.is_some()
     })
     .await;

@@ -110,7 +110,7 @@ async fn lazy_client_reports_twemproxy_and_opens_few_connections() {
     assert_explained(&timeout(SOON, lock.acquire()).await.expect("the wait did not end").unwrap_err());
     // The usual backoff would make six more attempts in this time.
     tokio::time::sleep(Duration::from_millis(1_500)).await;
-    assert_explained(&lock.try_acquire().await.unwrap_err());
+    assert_explained(&lock.no_wait().acquire().await.unwrap_err());
     // Each of the two command connections makes one attempt and three probes.
     assert!(relay.accepted() <= 8, "{} connections", relay.accepted());
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use leasehold::{Client, Error, ErrorKind, Outcome, Phase};
 use leasehold_testkit::{Direction, Fault, Proxy, Relay, Server, eventually};
-use leasehold_tests::{acquire_free, builder_via, client, client_builder, ms};
+use leasehold_tests::{Limited, acquire_free, builder_via, client, client_builder, ms};
 
 use super::support::{SOON, acquire_eventually};
 
@@ -86,7 +86,7 @@ async fn delayed_acquire_reply_times_out_and_leaves_no_hold() {
     let client = builder_via(&relay, &server).command_timeout(ms(150)).connect().await.unwrap();
     let lock = client.lock("a").unwrap().renewed(ms(2_000)).unwrap();
     relay.pause(Direction::ToClient);
-    let error = lock.try_acquire().await.unwrap_err();
+    let error = lock.no_wait().acquire().await.unwrap_err();
     assert_error(&error, ErrorKind::TimedOut, Phase::Acquire, &relay.address(), ms(150));
     assert!(error.may_have_changed_server(), "the request did reach the server");
     assert_eq!(error.lock(), Some(lock.name()));
@@ -114,7 +114,7 @@ async fn every_call_into_a_black_hole_fails_with_its_phase() {
     };
     let kinds = [ErrorKind::TimedOut, ErrorKind::Unavailable];
     let calls = async {
-        check(other.try_acquire().await.unwrap_err(), &kinds, Phase::Acquire);
+        check(other.no_wait().acquire().await.unwrap_err(), &kinds, Phase::Acquire);
         check(lock.inspect().await.unwrap_err(), &kinds, Phase::Inspect);
         check(guard.confirm().await.unwrap_err(), &kinds, Phase::Renew);
         check(guard.extend_to(Duration::from_secs(60)).await.unwrap_err(), &kinds, Phase::Renew);
@@ -140,11 +140,11 @@ async fn bounded_wait_ends_in_time_in_any_server_state() {
             _ => {}
         }
         let start = Instant::now();
-        let result = lock.acquire_within(ms(500)).await;
+        let result = lock.max_wait(ms(500)).acquire().await;
         assert!(start.elapsed() >= ms(500) || fault != "none", "{fault}");
         assert!(start.elapsed() < SOON, "{fault}: {:?}", start.elapsed());
         match (fault, result) {
-            ("none", Ok(attempt)) => assert!(attempt.is_busy()),
+            ("none", attempt) => assert!(attempt.is_busy()),
             ("paused" | "dead", Err(error)) => {
                 assert!(matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::Unavailable), "{error}");
                 assert!(error.phase().is_some() && error.elapsed().unwrap() < SOON, "{error}");
@@ -180,7 +180,7 @@ async fn full_server_refuses_acquires_but_allows_releases() {
     let client = client(&server).await;
     let held = acquire_free(&client.lock("a").unwrap()).await;
     admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await;
-    let error = client.lock("b").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("b").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::ServerFull, false), "{error}");
     assert!(held.confirm().await.is_ok(), "an existing hold must stay valid");
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
@@ -199,7 +199,7 @@ async fn cancelling_during_an_outage_leaves_nothing_to_clean_up() {
     relay.refuse();
     relay.cut();
     eventually("the client has noticed the disconnect", SOON, async || {
-        first.try_acquire().await.is_err_and(|error| error.to_string().contains("cannot connect"))
+        first.no_wait().acquire().await.is_err_and(|error| error.to_string().contains("cannot connect"))
     })
     .await;
     let both = client.all(["b", "c"]).unwrap();

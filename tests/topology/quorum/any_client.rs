@@ -1,6 +1,7 @@
 //! Code that serves both kinds of client.
 
 use leasehold::{AnyClient, ErrorKind, blocking};
+use leasehold_tests::Limited;
 
 use super::support::{SOON, client, servers};
 
@@ -13,8 +14,8 @@ async fn one_code_path_serves_a_client_and_a_quorum() {
         assert!(client.health().await.is_ready() && client.address().contains(servers[0].address()));
         let guard = client.lock(name).unwrap().acquire().await.unwrap();
         let rival = blocking::AnyClient::from(client.clone()).lock(name).unwrap();
-        let attempt = tokio::task::spawn_blocking(move || rival.try_run(|_| ())).await.unwrap();
-        assert!(attempt.unwrap().is_err());
+        let attempt = tokio::task::spawn_blocking(move || rival.no_wait().run(|_| ())).await.unwrap();
+        assert!(attempt.is_busy());
         client.close_within(SOON).await;
         assert!(!guard.is_held());
         assert_eq!(client.lock(name).unwrap().acquire().await.unwrap_err().kind(), ErrorKind::Closed);

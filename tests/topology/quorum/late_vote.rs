@@ -21,7 +21,7 @@ async fn a_vote_that_is_overtaken_by_the_release_leaves_no_hold() {
     let mut inspector = Inspector::on(server).await;
 
     // Loads the scripts.
-    let guard = lock.try_acquire().await.unwrap().acquired().unwrap();
+    let guard = lock.no_wait().acquire().await.unwrap();
     eventually("the last server has voted", SOON, async || inspector.holder("a").await.is_some()).await;
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     eventually("the last server has released", SOON, async || inspector.holder("a").await.is_none()).await;
@@ -29,7 +29,7 @@ async fn a_vote_that_is_overtaken_by_the_release_leaves_no_hold() {
     // Only the vote script reads the server's start time.
     let is_vote = |args: &[Vec<u8>]| args.iter().any(|arg| arg.ends_with(b":born"));
     proxy.on_request(move |request| is_vote(request.args).then_some(Fault::Delayed(Duration::from_secs(1))));
-    drop(lock.try_acquire().await.unwrap().acquired().unwrap());
+    drop(lock.no_wait().acquire().await.unwrap());
     // An inspection waits for all servers, and follows the vote on its connection.
     lock.inspect().await.unwrap();
     eventually("the late vote is void", SOON / 6, async || inspector.holder("a").await.is_none()).await;

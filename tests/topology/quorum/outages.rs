@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, HoldState, Outcome};
+use leasehold::{HoldState, Outcome};
+use leasehold_tests::{Limited, busy_as_none};
 
 use super::support::{LONG_LEASE, SOON, builder, servers, sorted_servers, wait_until_clean};
 
@@ -47,8 +48,8 @@ async fn errors_count_the_servers_when_the_majority_is_down() {
     let reason = tokio::time::timeout(SOON, held.lost()).await.expect("the loss was not reported");
     assert_eq!(held.state(), HoldState::Lost(reason));
     for error in [
-        lock.try_acquire().await.unwrap_err(),
-        lock.acquire_within(Duration::from_secs(3)).await.unwrap_err(),
+        lock.no_wait().acquire().await.unwrap_err(),
+        lock.max_wait(Duration::from_secs(3)).acquire().await.unwrap_err(),
         lock.inspect().await.unwrap_err(),
     ] {
         assert!(error.to_string().contains("of 3 servers"), "{error}");
@@ -62,7 +63,7 @@ async fn cancelled_acquisitions_are_cleaned_up_on_every_server() {
     let (a, b) = (connect().await, connect().await);
     let held = a.lock("a").unwrap().acquire().await.unwrap();
     let lock = b.lock("a").unwrap();
-    assert!(matches!(lock.acquire_within(Duration::from_millis(200)).await.unwrap(), Attempt::Busy(_)));
+    assert!(lock.max_wait(Duration::from_millis(200)).acquire().await.is_busy());
     for timeout_ms in [0, 1, 2, 5, 10] {
         let _ = tokio::time::timeout(Duration::from_millis(timeout_ms), lock.acquire()).await;
     }
@@ -83,10 +84,10 @@ async fn cancelled_acquisitions_are_cleaned_up_when_a_server_resumes() {
         for server in &servers[..suspended] {
             server.pause().await;
         }
-        let attempt = lock.try_acquire().await;
+        let attempt = busy_as_none(lock.no_wait().acquire().await);
         assert_eq!(attempt.is_ok(), suspended == 1, "{attempt:?}");
         drop(attempt);
-        let _ = lock.acquire_within(Duration::from_millis(300)).await;
+        let _ = lock.max_wait(Duration::from_millis(300)).acquire().await;
         for timeout_ms in [0, 1, 5, 50, 150] {
             let _ = tokio::time::timeout(Duration::from_millis(timeout_ms), lock.acquire()).await;
         }

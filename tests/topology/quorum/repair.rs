@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, LostReason, Outcome};
+use leasehold::{LostReason, Outcome};
 use leasehold_testkit::eventually;
+use leasehold_tests::Limited;
 use leasehold_tests::inspector::Inspector;
 
 use super::support::{LONG_LEASE, SOON, builder, client, servers, sorted_servers, wait_until_clean};
@@ -25,7 +26,7 @@ async fn hold_survives_a_rolling_restart() {
         .await;
     }
     assert_eq!(held.token(), token);
-    assert!(matches!(b.lock("a").unwrap().try_acquire().await.unwrap(), Attempt::Busy(_)));
+    assert!(b.lock("a").unwrap().no_wait().acquire().await.is_busy());
     assert_eq!(held.release().await.unwrap(), Outcome::Released);
     wait_until_clean(&servers).await;
 }
@@ -95,7 +96,7 @@ async fn lost_hold_keeps_its_remaining_votes_until_they_expire() {
     let owner = held.owner_id();
     assert_eq!(held.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
     // After this round trip, every earlier request has reached the server.
-    drop(client.lock("b").unwrap().try_acquire().await.unwrap());
+    drop(client.lock("b").unwrap().no_wait().acquire().await.unless_busy());
     assert_eq!(inspector.holder("a").await, Some(owner));
 }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use leasehold::{Attempt, ErrorKind, Holder, Outcome, QuorumClient};
+use leasehold::{ErrorKind, Holder, Outcome, QuorumClient};
 use leasehold_testkit::{Server, eventually};
+use leasehold_tests::Limited;
 use leasehold_tests::inspector::Inspector;
 
 use super::support::{LONG_LEASE, SOON, builder, client, servers, sorted_servers, wait_until_clean};
@@ -15,10 +16,10 @@ async fn lock_is_exclusive_and_busy_names_the_holder() {
     let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
     let mut last = 0;
     for _ in 0..5 {
-        let Attempt::Acquired(guard) = a.try_acquire().await.unwrap() else { panic!("a free lock is busy") };
+        let guard = a.no_wait().acquire().await.unwrap();
         assert!(guard.token().sequence() > last);
         last = guard.token().sequence();
-        let Attempt::Busy(busy) = b.try_acquire().await.unwrap() else { panic!("two holders") };
+        let busy = b.no_wait().acquire().await.unwrap_busy();
         let holder = busy.holder().and_then(leasehold::Holder::client).unwrap();
         assert_eq!(holder.owner(), guard.owner_id());
         assert_eq!(b.inspect().await.unwrap().held().unwrap().holder().owner(), guard.owner_id());
@@ -70,8 +71,8 @@ async fn server_restarted_without_data_does_not_vote() {
     // settled, and by then the holder's lease has expired.
     let b = b.lock("a").unwrap();
     eventually("the second client acquires", SOON, async || {
-        let second = b.try_acquire().await;
-        let acquired = matches!(second, Ok(Attempt::Acquired(_)));
+        let second = b.no_wait().acquire().await;
+        let acquired = second.is_ok();
         assert!(!(acquired && held.is_held()), "two holders: {second:?}");
         acquired
     })
@@ -114,8 +115,8 @@ async fn server_restarted_with_stale_data_does_not_vote() {
         None,
         "the server must have lost the vote"
     );
-    let second = connect().await.lock("a").unwrap().try_acquire().await;
-    assert!(!matches!(second, Ok(Attempt::Acquired(_))), "two holders: {second:?}");
+    let second = connect().await.lock("a").unwrap().no_wait().acquire().await;
+    assert!(second.is_err(), "two holders: {second:?}");
     assert!(held.is_held());
 }
 
@@ -128,7 +129,7 @@ async fn server_without_a_readable_run_id_does_not_vote() {
         let args = ["ACL", "SETUSER", server.user(), "-info"];
         assert_eq!(server.admin().await.call(&args).await.error(), None);
     }
-    let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+    let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Denied, "{error}");
     assert!(error.to_string().contains("+info"), "{error}");
 }
@@ -140,9 +141,7 @@ async fn busy_reports_the_minimum_hold_time() {
     let held = a.lock("a").unwrap().min_hold(SOON).unwrap().acquire().await.unwrap();
     let owner = held.owner_id();
     let _ = held.release().await.unwrap();
-    let Attempt::Busy(busy) = b.lock("a").unwrap().try_acquire().await.unwrap() else {
-        panic!("the minimum hold time was ignored")
-    };
+    let busy = b.lock("a").unwrap().no_wait().acquire().await.unwrap_busy();
     assert!(matches!(busy.holder(), Some(Holder::Resting(last)) if last.owner() == owner), "{busy}");
 }
 
@@ -161,8 +160,8 @@ async fn grant_from_a_flushed_server_is_not_a_vote() {
     let key = format!("{}a", servers[0].prefix());
     assert!(servers[2].admin().await.call(&["DEL", &key]).await.error().is_none());
     assert!(servers[0].admin().await.call(&["FLUSHALL"]).await.error().is_none());
-    let second = b.lock("a").unwrap().acquire_within(Duration::from_secs(1)).await;
-    assert!(!matches!(second, Ok(Attempt::Acquired(_))), "two holders: {second:?}");
+    let second = b.lock("a").unwrap().max_wait(Duration::from_secs(1)).acquire().await;
+    assert!(second.is_err(), "two holders: {second:?}");
     drop(held);
 }
 

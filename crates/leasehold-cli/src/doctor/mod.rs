@@ -13,7 +13,7 @@ mod topology;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold::{Attempt, Outcome, Topology};
+use leasehold::{Outcome, Topology};
 use tokio::time::Instant;
 
 use self::finding::{Finding, Grade};
@@ -117,8 +117,11 @@ async fn test_lock(settings: &Settings) -> Finding {
         let lock = connect::client(settings).await?.lock(&name)?;
         let started = Instant::now();
         // Do not wait: `acquire` would retry forever on a server that cannot grant locks.
-        let Attempt::Acquired(guard) = lock.try_acquire().await? else {
-            return Err(Failure::new(exit::BUSY, format!("{name} is held by another client")));
+        let guard = match lock.no_wait().acquire().await {
+            Err(error) if error.busy().is_some() => {
+                return Err(Failure::new(exit::BUSY, format!("{name} is held by another client")));
+            }
+            guard => guard?,
         };
         let elapsed = started.elapsed();
         match guard.release().await? {

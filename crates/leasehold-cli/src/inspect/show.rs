@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use leasehold::{Client, JobStatus, Kind, Seen, SeenWaiter};
 use serde::Serialize;
-use tokio::time::timeout;
 use tracing::warn;
 
 use super::holder::{Holder, millis};
@@ -198,18 +197,20 @@ pub(crate) async fn wait(settings: &Settings, wait: &Wait, blocked: BlockedSigna
     let lock = client.lock(&wait.name)?;
     let wait_until_free = async {
         // Without `--wait`, a server that cannot give a lock is an error, like one that is unreachable.
-        if wait.wait.is_none()
-            && let Some(guard) = lock.try_acquire().await?.acquired()
-        {
-            return guard.release().await.map(drop);
+        if wait.wait.is_some() {
+            return lock.max_wait(remaining).wait_until_free().await;
         }
-        lock.wait_until_free().await
+        match lock.no_wait().wait_until_free().await {
+            Err(error) if error.busy().is_some() => lock.wait_until_free().await,
+            result => result,
+        }
     };
     let code = tokio::select! {
-        result = timeout(remaining, wait_until_free) => match result {
-            Ok(Ok(())) => Ok(exit::OK),
-            Ok(Err(error)) => Err(error.into()),
-            // The wait may have been shorter than a round trip, or the server may be unreachable.
+        result = wait_until_free => match result {
+            Ok(()) => Ok(exit::OK),
+            Err(error) if error.busy().is_some() => Ok(exit::BUSY),
+            Err(error) if wait.wait.is_none() || !error.is_temporary() => Err(error.into()),
+            // A server that cannot give a lock may still tell whether it is free.
             Err(_) => match lock.inspect().await {
                 Ok(Seen::Free { waiters: 0 }) => Ok(exit::OK),
                 Ok(_) => Ok(exit::BUSY),

@@ -42,8 +42,7 @@ async fn assert_job_dies_before_takeover(
         let lock = lock.clone();
         let owner = owner.clone();
         async move {
-            let guard =
-                lock.acquire_within(TIMEOUT).await.unwrap().acquired().expect("the waiter acquires the lock");
+            let guard = lock.max_wait(TIMEOUT).acquire().await.expect("the waiter acquires the lock");
             (job_processes(&owner), guard)
         }
     });

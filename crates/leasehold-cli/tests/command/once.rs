@@ -86,10 +86,7 @@ async fn a_waiter_skips_the_job_if_the_holder_succeeds() {
     assert_eq!(wait_for_exit(holder).await.code, Some(0));
     let waiter = wait_for_exit(waiter).await;
     assert_eq!((waiter.code, &*waiter.out), (Some(0), ""), "{waiter:?}");
-    assert_eq!(
-        lock.try_acquire().await.unwrap().acquired().unwrap().release().await.unwrap(),
-        Outcome::Released
-    );
+    assert_eq!(lock.no_wait().acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@ async fn try_lock(server: &Server, url: &str) -> Output {
 async fn assert_same_lock(server: &Server, library_url: &str, command_url: &str) {
     let client = Client::builder(library_url).prefix(server.prefix()).connect().await;
     let lock = client.unwrap_or_else(|error| panic!("{library_url}: {error}")).lock("a").unwrap();
-    let guard = lock.try_acquire().await.unwrap().acquired().unwrap();
+    let guard = lock.no_wait().acquire().await.unwrap();
     let output = try_lock(server, command_url).await;
     assert_eq!(output.code, Some(75), "{command_url}: {output:?}");
     let _ = guard.release().await.unwrap();

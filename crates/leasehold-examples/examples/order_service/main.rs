@@ -10,11 +10,13 @@
 //!
 //! The sale runs three times: without a lock; with a lock that expires while its holder is paused; and with the same
 //! pause, but with the database checking the lock's fencing token. Only the last run sells the item exactly once.
+//! Then `rush.rs` sends far more orders for one product than its lock can serve.
 //!
 //! `shop.rs` is the application code. `scenario.rs` starts three processes, pauses one of them (SIGSTOP) just before it
 //! writes, and counts the sales.
 
 mod pause;
+mod rush;
 mod scenario;
 mod shop;
 

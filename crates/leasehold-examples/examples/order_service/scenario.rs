@@ -17,7 +17,7 @@ pub(crate) async fn run(url: &str, database: Option<String>) -> Result<()> {
     let file = TemporaryFile::new();
     let database = database.unwrap_or_else(|| file.0.display().to_string());
     let stock = Stock::open(&database).await?;
-    stock.reset().await?;
+    stock.reset(1).await?;
     let mut replicas = Replica::start_three(&[("LEASEHOLD_URL", url), (DATABASE_VAR, &database)]).await?;
 
     println!("\n1. Without a lock, all three replicas read that one item is left, and all three sell it.");
@@ -41,12 +41,14 @@ pub(crate) async fn run(url: &str, database: Option<String>) -> Result<()> {
     for replica in replicas {
         replica.stop().await?;
     }
-    Ok(())
+
+    println!("\n4. In a rush, orders keep succeeding, and those that would wait too long are refused.");
+    crate::rush::run(url, &stock).await
 }
 
 /// Pauses the first replica just before its write, lets the others run, and then resumes it.
 async fn sell_with_paused_holder(replicas: &mut [Replica; 3], stock: &Stock, mode: &str) -> Result<()> {
-    stock.reset().await?;
+    stock.reset(1).await?;
     let [first, others @ ..] = replicas;
     first.send(&format!("{mode} pause")).await?;
     first.wait_for("pause").await?;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, Guard, Outcome, Token};
+use leasehold::{Client, ErrorKind, Guard, Lock, Outcome, Token};
 use leasehold_examples::replica::log;
 use leasehold_fencing::{FenceError, PgFence, SqliteFence};
 use sqlx::postgres::PgPoolOptions;
@@ -51,24 +51,26 @@ impl Stock {
         })
     }
 
-    /// Recreates the table with one item in stock and no sales.
-    pub(crate) async fn reset(&self) -> Result<()> {
+    /// Recreates the table with `items` in stock and no sales.
+    pub(crate) async fn reset(&self, items: i64) -> Result<()> {
         const TABLE: &str =
             "CREATE TABLE article (id BIGINT PRIMARY KEY, in_stock BIGINT NOT NULL, sold BIGINT NOT NULL)";
-        const FILL: &str = "INSERT INTO article VALUES (42, 1, 0)";
+        const FILL: &str = "INSERT INTO article VALUES (42, $1, 0)";
         const DROP: &str = "DROP TABLE IF EXISTS article";
         match self {
             Self::Sqlite(pool, fence) => {
                 fence.migrate(pool).await?;
-                for statement in [DROP, TABLE, FILL] {
+                for statement in [DROP, TABLE] {
                     query(statement).execute(pool).await?;
                 }
+                query(FILL).bind(items).execute(pool).await?;
             }
             Self::Postgres(pool, fence) => {
                 fence.migrate(pool).await?;
-                for statement in [DROP, TABLE, FILL] {
+                for statement in [DROP, TABLE] {
                     query(statement).execute(pool).await?;
                 }
+                query(FILL).bind(items).execute(pool).await?;
             }
         }
         Ok(())
@@ -174,6 +176,27 @@ pub(crate) async fn sell_with_token(client: &Client, stock: &Stock) -> Result<()
         }
     }
     release(guard).await
+}
+
+/// The answer to an order. An HTTP handler would send 201, 410 or 409.
+pub(crate) enum Answer {
+    Sold,
+    SoldOut,
+    Busy,
+}
+
+/// Handles one order, and refuses it if the product's lock stays busy.
+pub(crate) async fn order(product: &Lock, stock: &Stock) -> Result<Answer> {
+    let guard = match product.max_wait(Duration::from_millis(250)).acquire().await {
+        Err(error) if error.kind() == ErrorKind::Busy => return Ok(Answer::Busy),
+        guard => guard?,
+    };
+    let left = stock.read_fenced(&guard.token()).await?;
+    if left > 0 {
+        stock.write_fenced(&guard.token(), left - 1).await?;
+    }
+    guard.release().await?.into_result()?;
+    Ok(if left > 0 { Answer::Sold } else { Answer::SoldOut })
 }
 
 async fn release(guard: Guard) -> Result<()> {

@@ -30,7 +30,7 @@ pub(crate) async fn run(url: &str) -> Result<()> {
     for (position, index) in [(1, 2), (2, 0), (3, 1)] {
         enqueue(&mut replicas[index], &lock, position).await?;
     }
-    let _ = guard.release().await?;
+    guard.release().await?.into_result()?;
     wait_until_done(&mut replicas).await?;
 
     println!("\n3. The holder is killed. The next waiter takes over when the lease expires.");

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use leasehold::{Attempt, Client, ClientHolder, Error, Holder, Outcome, Token};
+use leasehold::{Client, ClientHolder, Error, Holder, Outcome, Token};
 
 /// How long a lock stays held after its holder dies. The default is 30 s; this is shorter to keep the example quick.
 const LEASE: Duration = Duration::from_millis(1_500);
@@ -15,9 +15,10 @@ pub(crate) async fn connect(url: &str, label: &str) -> Result<Client, Error> {
 /// Writes the report, unless another replica is already writing it.
 pub(crate) async fn daily_report(client: &Client) -> Result<(), Error> {
     let lock = client.lock("lock:daily-report")?;
-    let guard = match lock.try_acquire().await? {
-        Attempt::Acquired(guard) => guard,
-        Attempt::Busy(busy) => {
+    let guard = match lock.no_wait().acquire().await {
+        Ok(guard) => guard,
+        Err(error) => {
+            let Some(busy) = error.busy() else { return Err(error) };
             let token = busy.holder().and_then(Holder::client).map_or(0, ClientHolder::token);
             log(token, &format!("skips the report: {busy}"));
             return Ok(());

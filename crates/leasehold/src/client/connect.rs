@@ -76,7 +76,7 @@ impl ClientBuilder {
     /// can initialize a `static`.
     ///
     /// Until the server is reached, calls behave as in an outage: [`acquire`](crate::Lock::acquire) keeps waiting,
-    /// and [`try_acquire`](crate::Lock::try_acquire) fails after three command timeouts. A refused login or an
+    /// and with [`no_wait`](crate::Lock::no_wait) it fails after three command timeouts. A refused login or an
     /// unsupported server is reported by each call.
     ///
     /// ```no_run

@@ -27,7 +27,7 @@ use crate::types::{Done, Error, HandOff, Refused, limits};
 /// # let lock = client.lock("report")?;
 /// let guard = lock.acquire().await?;
 /// println!("working with token {}", guard.token());
-/// let outcome = guard.release().await?;
+/// guard.release().await?.into_result()?;
 /// # Ok(()) }
 /// ```
 #[must_use = "a guard that is dropped releases the lock at once"]

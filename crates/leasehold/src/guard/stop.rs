@@ -27,7 +27,7 @@ impl Held {
     ///     () = import_batch() => println!("finished"),
     ///     reason = guard.stop_requested() => println!("cleaning up: {reason:?}"),
     /// }
-    /// let outcome = guard.release().await?;
+    /// guard.release().await?.into_result()?;
     /// # Ok(()) }
     /// ```
     ///

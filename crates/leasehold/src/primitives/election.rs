@@ -35,7 +35,7 @@ use crate::types::{Done, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome,
 ///     println!("{} leads in term {}", leader.value(), leader.term());
 /// }
 ///
-/// let outcome = leadership.resign().await?;
+/// leadership.resign().await?.into_result()?;
 /// # Ok(()) }
 /// ```
 #[doc(alias("LeaderLatch", "leader_election"))]

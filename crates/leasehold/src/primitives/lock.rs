@@ -24,7 +24,7 @@ use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopO
 /// let lock = client.lock("daily-report")?.renewed(Duration::from_secs(10))?.label("web-1")?;
 /// let guard = lock.acquire().await?;
 /// println!("working with token {}", guard.token());
-/// let outcome = guard.release().await?;
+/// guard.release().await?.into_result()?;
 /// # Ok(()) }
 /// ```
 #[doc(alias("RLock", "RFencedLock", "FairLock", "Mutex"))]

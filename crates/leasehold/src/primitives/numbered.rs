@@ -29,7 +29,7 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// let gpus = client.numbered_permits("gpus", 4)?;
 /// let gpu = gpus.acquire().await?;
 /// println!("using GPU {} with token {}", gpu.number(), gpu.token());
-/// let outcome = gpu.release().await?;
+/// gpu.release().await?.into_result()?;
 /// # Ok(()) }
 /// ```
 #[doc(alias("one_of", "pool", "worker_id"))]

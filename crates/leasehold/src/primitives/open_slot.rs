@@ -135,7 +135,7 @@ pub enum Start {
 ///         Err(error) => open.record_failure(&attempt, &error.to_string(), None).await?,
 ///     }
 /// }
-/// let outcome = guard.release().await?;
+/// guard.release().await?.into_result()?;
 /// # Ok(()) }
 /// ```
 #[derive(Debug, Clone)]

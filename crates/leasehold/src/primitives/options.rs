@@ -12,8 +12,9 @@ impl Lock {
     /// Returns a handle whose calls wait for the lock for at most `limit` each, and then fail with
     /// [`ErrorKind::Busy`](crate::ErrorKind::Busy). By default there is no limit. Zero means [`no_wait`](Self::no_wait).
     ///
-    /// It borrows this handle, so it suits a single call as well as a handle that is stored. It does not limit the work;
-    /// [`max_hold`](Self::max_hold) does.
+    /// It borrows this handle, so it suits a single call as well as a handle that is stored. A future borrows its
+    /// handle, so bind the handle to a variable before `select!` or `join!`. To limit the work instead of the wait, use
+    /// [`max_hold`](Self::max_hold).
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

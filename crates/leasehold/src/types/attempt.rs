@@ -15,11 +15,11 @@ use crate::base::ServerTime;
 /// # let client = leasehold::memory::Store::new().client();
 /// # let lock = client.lock("report")?;
 /// let slot = leasehold::Slot::named("2031-05")?.attempts(3)?;
-/// let result = lock.once(&slot, async |held| {
-///     let attempt = held.slot_attempt().ok_or("no slot")?;
+/// lock.once(&slot, async |held| {
+///     let attempt = held.slot_attempt().expect("the work runs in a slot");
 ///     println!("invoices for {}, attempt {}", attempt.slot(), attempt.number());
-///     Ok::<_, &str>(())
-/// }).await?;
+///     Ok::<_, leasehold::Error>(())
+/// }).await?.into_result()?;
 /// # Ok(()) }
 /// ```
 #[derive(Debug, Clone)]

@@ -22,13 +22,14 @@ pub enum Once<T, E> {
     Failed(E),
     /// The slot was already closed by this success, so the work did not run.
     AlreadyDone(Success),
-    /// The slot was open but the lock was busy, so the work did not run. Only
+    /// The slot was open but the lock was busy, so the work did not run. Only the deprecated
     /// [`try_once`](crate::Lock::try_once) returns this.
     Busy(Busy),
 }
 
 impl<T, E: From<Error>> Once<T, E> {
-    /// Returns the value of the work if this call ran it, or `None` if the slot was closed or the lock was busy.
+    /// Returns the value of the work if this call ran it, or `None` if the slot was closed or the result is
+    /// [`Busy`](Self::Busy).
     ///
     /// [`Done::into_result`](crate::Done::into_result) lists the error types that the work can have.
     ///

@@ -2,7 +2,7 @@
 
 /// The reason why the server declined a call that was valid. It is the error of the inner `Result`.
 ///
-/// As with [`Busy`](crate::Busy), match on it where you expect it, and otherwise pass it on with a second `?`.
+/// Match on it where you expect it, and otherwise pass it on with a second `?`.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

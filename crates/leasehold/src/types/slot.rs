@@ -144,7 +144,7 @@ impl Slot {
     /// Sets the least time from a failure to the next attempt. By default there is none. After a crash, the time counts
     /// from the start of the attempt.
     ///
-    /// [`once`](crate::Lock::once) waits for it without holding the lock, and [`try_once`](crate::Lock::try_once) fails
+    /// [`once`](crate::Lock::once) waits for it without holding the lock, or with a shorter `max_wait` fails
     /// with [`ErrorKind::TooSoon`](crate::ErrorKind::TooSoon).
     ///
     /// # Errors

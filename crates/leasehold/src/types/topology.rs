@@ -67,7 +67,7 @@ pub enum Topology {
     /// slot map after `MOVED`, during an outage, and every 10 s. Calls to a failed shard do not delay calls to the
     /// others, unless the client waits for over 1,024 locks on it, which delays rechecks on other shards.
     ///
-    /// - While a slot is migrated key by key, its holds are renewed, `try_acquire` fails with
+    /// - While a slot is migrated key by key, its holds are renewed, a `no_wait` call fails with
     ///   [`Unavailable`](crate::ErrorKind::Unavailable), `acquire` keeps waiting, and a release continues in the
     ///   background. Atomic slot migration has no such pause.
     /// - Calls are not batched, and renewals take one call per hash tag.
@@ -117,7 +117,7 @@ impl fmt::Display for Topology {
 ///
 /// # Availability
 ///
-/// While a replica is missing, `try_acquire` fails with [`Unavailable`](crate::ErrorKind::Unavailable) ("1 of 2
+/// While a replica is missing, a `no_wait` call fails with [`Unavailable`](crate::ErrorKind::Unavailable) ("1 of 2
 /// replicas acknowledged"), `acquire` keeps trying, and holds become [`AtRisk`](crate::HoldState::AtRisk) and then
 /// expire.
 ///

@@ -141,7 +141,7 @@ async fn a_quorum_vote_does_not_read_a_large_value() {
     let mut admin = server.admin().await;
     // `connect` returns once a majority is connected, which may not include this server.
     leasehold_testkit::eventually("the first server votes", crate::lock::support::TIMEOUT, async || {
-        drop(client.lock("first").unwrap().try_acquire().await);
+        drop(client.lock("first").unwrap().no_wait().acquire().await);
         admin.call(&["EXISTS", &key(server, "leasehold:born")]).await.int() == 1
     })
     .await;
@@ -152,7 +152,7 @@ async fn a_quorum_vote_does_not_read_a_large_value() {
         value.write(&mut admin, &key).await;
         let monitor = Monitor::start(server).await;
         // The result depends on the case. An attempt always waits for the first server's vote.
-        drop(client.lock(&n.to_string()).unwrap().try_acquire().await);
+        drop(client.lock(&n.to_string()).unwrap().no_wait().acquire().await);
         monitor.assert_bounded(&mut admin, &key, value).await;
     }
 }

@@ -90,7 +90,10 @@ async fn the_old_acl_runs_every_kind_without_a_denied_command() {
     let _permits = [semaphore.acquire().await.unwrap(), semaphore.acquire().await.unwrap()];
     let seen = semaphore.inspect().await.unwrap();
     assert_eq!((seen.used(), seen.size()), (2, Some(2)));
-    assert_eq!(client.lock("pool").unwrap().try_acquire().await.unwrap_err().kind(), ErrorKind::WrongKind);
+    assert_eq!(
+        client.lock("pool").unwrap().no_wait().acquire().await.unwrap_err().kind(),
+        ErrorKind::WrongKind
+    );
 
     admin.call(&["SET", &key(&server, "foreign"), "me"]).await;
     let Seen::Foreign(seen) = client.lock("foreign").unwrap().inspect().await.unwrap() else { panic!() };

@@ -3,7 +3,7 @@
 use leasehold::{Client, ErrorKind, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::stats;
-use leasehold_tests::{acquire_free, ms, redis_only, time_out_in_queue};
+use leasehold_tests::{Limited, acquire_free, ms, redis_only, time_out_in_queue};
 
 use crate::lock::large_values::support::{Monitor, Value, setup, setup_with_old_acl};
 use crate::lock::support::TIMEOUT;
@@ -16,7 +16,7 @@ async fn a_large_string_at_the_counter_is_neither_read_nor_changed() {
         let fence = side_key(&server, "a", "fence");
         Value::String.write(&mut admin, &fence).await;
         let monitor = Monitor::start(&server).await;
-        let error = client.lock("a").unwrap().try_acquire().await.unwrap_err();
+        let error = client.lock("a").unwrap().no_wait().acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::WrongKind, "{error}");
         try_counter_users(&client).await;
         let left = pttl(&mut admin, &fence).await;
@@ -26,13 +26,13 @@ async fn a_large_string_at_the_counter_is_neither_read_nor_changed() {
 }
 
 async fn try_counter_users(client: &Client) {
-    client.semaphore("a", 2).unwrap().try_acquire().await.unwrap_err();
-    client.all(["a", "b"]).unwrap().try_acquire().await.unwrap_err();
+    client.semaphore("a", 2).unwrap().no_wait().acquire().await.unwrap_err();
+    client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err();
     // Enough concurrent calls to be sent as a batch.
     let mut tries = tokio::task::JoinSet::new();
     for _ in 0..32 {
         let lock = client.lock("a").unwrap();
-        tries.spawn(async move { lock.try_acquire().await.unwrap_err() });
+        tries.spawn(async move { lock.no_wait().acquire().await.unwrap_err() });
     }
     tries.join_all().await;
 }
@@ -83,7 +83,7 @@ async fn a_large_hash_at_the_waiters_key_is_not_read() {
                 "semaphore" => {
                     let permits = client.semaphore(&name, 1).unwrap();
                     guards.push(permits.acquire().await.unwrap());
-                    assert!(permits.acquire_within(ms(50)).await.unwrap().is_busy());
+                    assert!(permits.max_wait(ms(50)).acquire().await.is_busy());
                 }
                 _ => tokio::time::timeout(TIMEOUT, client.barrier(&name, 1).unwrap().wait())
                     .await

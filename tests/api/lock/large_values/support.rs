@@ -151,12 +151,12 @@ pub(crate) async fn connect(server: Server) -> (Server, Admin, Client) {
 /// Tries to acquire `name` in every way that a single server offers. All of them must fail.
 pub(crate) async fn try_every_kind(client: &Client, name: &str) {
     let lock = client.lock(name).unwrap();
-    assert!(!lock.try_acquire().await.is_ok_and(|attempt| attempt.acquired().is_some()));
-    assert!(!lock.acquire_within(ms(50)).await.is_ok_and(|attempt| attempt.acquired().is_some()));
+    assert!(lock.no_wait().acquire().await.is_err());
+    assert!(lock.max_wait(ms(50)).acquire().await.is_err());
     let both = client.all([name, "other"]).unwrap();
-    assert!(!both.try_acquire().await.is_ok_and(|attempt| attempt.acquired().is_some()));
+    assert!(both.no_wait().acquire().await.is_err());
     let semaphore = client.semaphore(name, 2).unwrap();
-    semaphore.try_acquire().await.unwrap_err();
+    semaphore.no_wait().acquire().await.unwrap_err();
     semaphore.inspect().await.unwrap_err();
     client.latch(name).unwrap().try_close(1).await.unwrap_err();
 }
