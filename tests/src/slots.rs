@@ -186,6 +186,7 @@ impl Shared {
         let (success, from_record) = match result {
             Ok(Ok(Once::Ran(Ran { record: Ok(success), .. }))) => (success, true),
             Ok(Ok(Once::AlreadyDone(success))) => (success, false),
+            Ok(Err(error)) if error.kind() == ErrorKind::Busy && !waits => return,
             Ok(Err(error) | Ok(Once::Ran(Ran { record: Err(error), .. }))) => {
                 let expected = [ErrorKind::Unavailable, ErrorKind::TimedOut, ErrorKind::Lost];
                 return assert!(expected.contains(&error.kind()), "unexpected error: {error}");

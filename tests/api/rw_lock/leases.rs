@@ -128,7 +128,7 @@ async fn readers_acquire_after_a_write_lease_expires() {
         let lock = lock.clone().fixed(Duration::from_secs(60)).unwrap();
         readers.spawn(async move { lock.max_wait(TIMEOUT).read().await.unwrap() });
     }
-    let mut readers = readers.join_all().await;
+    let mut readers = readers.join_all().await.into_iter();
     let (first, second) = (readers.next().unwrap(), readers.next().unwrap());
     assert_eq!(second.release().await.unwrap(), Outcome::Released);
     assert!(first.confirm().await.is_ok());
