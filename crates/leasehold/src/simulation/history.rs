@@ -203,11 +203,11 @@ impl Drop for Operation {
 /// Returns the value, or `None` for an error that the simulated faults can cause. Panics at any other error.
 #[track_caller]
 pub(super) fn tolerate<T>(result: Result<T, Error>) -> Option<T> {
-    use ErrorKind::{Exhausted, Lost, QueueFull, ServerFull};
+    use ErrorKind::{Busy, Exhausted, Lost, QueueFull, ServerFull};
     if let Err(error) = &result {
         tracing::debug!("a call failed: {error}");
         assert!(
-            error.is_temporary() || matches!(error.kind(), Lost | ServerFull | QueueFull | Exhausted),
+            error.is_temporary() || matches!(error.kind(), Busy | Lost | ServerFull | QueueFull | Exhausted),
             "{error:?}"
         );
     }

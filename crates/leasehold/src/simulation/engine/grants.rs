@@ -65,7 +65,8 @@ fn timeout_during_the_claim_fails_and_releases_the_grant() {
     Rig::run(async |rig| {
         let (holder, lock) = (rig.holder(LEASE).await, rig.lock.clone().confirm_first());
         rig.plan("claim", [Ignore]);
-        let (result, _) = join!(lock.acquire_within(SECOND), async {
+        let limited = lock.max_wait(SECOND);
+        let (result, _) = join!(limited.acquire(), async {
             sleep(SHORT).await;
             holder.release().await
         });

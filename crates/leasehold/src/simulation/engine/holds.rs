@@ -26,7 +26,7 @@ fn resent_request_is_not_a_reentry() {
 fn multi_lock_keeps_nothing_after_an_invalid_token() {
     Rig::run(async |rig| {
         rig.plan("acquire_all", [Fault::Reply(format!("held|1|7|30000|{}|30000", i64::MAX))]);
-        rig.client.all(["a", "b"]).unwrap().try_acquire().await.unwrap_err();
+        rig.client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err();
         sleep(SHORT).await;
         assert!(!rig.exists("a") && !rig.exists("b"));
     });

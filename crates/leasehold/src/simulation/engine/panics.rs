@@ -76,7 +76,7 @@ fn multi_lock_keeps_nothing_after_a_subscriber_panic() {
     Rig::run(async |rig| {
         Trace::current().panic_at(r#"acquired lock="b""#);
         let all = rig.client.all(["a", "b"]).unwrap();
-        assert!(AssertUnwindSafe(all.try_acquire()).catch_unwind().await.is_err());
+        assert!(AssertUnwindSafe(all.no_wait().acquire()).catch_unwind().await.is_err());
         sleep(SHORT).await;
         assert!(!rig.exists("a") && !rig.exists("b"));
     });

@@ -11,8 +11,8 @@ fn fail_each_operation(faults: &[Fault; 3], attempts: usize, check: fn(&Error) -
                 (rig.hold("c", LEASE).await, rig.hold("a", LEASE).await.hand_off().unwrap());
             rig.plan(request, faults.clone());
             let error = match request {
-                "try" => rig.lock.try_acquire().await.unwrap_err(),
-                "acquire_all" => rig.client.all(["a", "b"]).unwrap().try_acquire().await.unwrap_err(),
+                "try" => rig.lock.no_wait().acquire().await.unwrap_err(),
+                "acquire_all" => rig.client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err(),
                 "change" => rig.client.latch("b").unwrap().count_down().await.unwrap_err(),
                 // An adoption that may have run is retried until its lease has passed.
                 "adopt" => {
@@ -68,8 +68,11 @@ fn try_waits_three_times_for_a_connection_and_sends_nothing() {
         let all = rig.client.all(["a", "b"]).unwrap();
         for is_multi in [false, true] {
             let started = Instant::now();
-            let error =
-                if is_multi { all.try_acquire().await.err() } else { rig.lock.try_acquire().await.err() };
+            let error = if is_multi {
+                all.no_wait().acquire().await.err()
+            } else {
+                rig.lock.no_wait().acquire().await.err()
+            };
             let error = error.unwrap();
             assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::Unavailable, false));
             assert_eq!(started.elapsed().as_secs(), COMMAND_TIMEOUT.as_secs() * 3);
@@ -83,7 +86,7 @@ fn try_waits_three_times_for_a_connection_and_sends_nothing() {
 fn nearly_expired_lease_is_released_before_each_of_three_attempts() {
     Rig::run(async |rig| {
         rig.plan("try", repeat(Fault::Reply("held|1|7|10000|0".to_owned())));
-        assert_eq!(rig.lock.try_acquire().await.unwrap_err().kind(), ErrorKind::TimedOut);
+        assert_eq!(rig.lock.no_wait().acquire().await.unwrap_err().kind(), ErrorKind::TimedOut);
         assert_eq!(
             rig.sent_within(SHORT).await,
             ["try 1", "release 1", "try 2", "release 2", "try 3", "release 3"]
@@ -107,13 +110,13 @@ fn nearly_expired_multi_lock_is_released_before_each_of_three_attempts() {
     Rig::run(async |rig| {
         let all = rig.client.all(["a", "b"]).unwrap();
         rig.plan("acquire_all", [late(), late(), late(), late()]);
-        assert_eq!(all.try_acquire().await.unwrap_err().kind(), ErrorKind::TimedOut);
+        assert_eq!(all.no_wait().acquire().await.unwrap_err().kind(), ErrorKind::TimedOut);
         let attempt = |a: u64| {
             [format!("acquire_all {a} {}", a + 1), format!("release {a}"), format!("release {}", a + 1)]
         };
         assert_eq!(rig.sent_within(SHORT).await, [1, 3, 5].map(attempt).concat());
         // One late reply does not fail the call.
-        let guard = all.try_acquire().await.unwrap().into_result().unwrap();
+        let guard = all.no_wait().acquire().await.unwrap();
         assert_eq!((rig.count("acquire_all"), guard.holds().count(), guard.is_held()), (2, 2, true));
     });
 }
@@ -123,7 +126,7 @@ fn nearly_expired_multi_lock_is_released_before_each_of_three_attempts() {
 fn slow_reply_is_attempted_three_times() {
     Rig::run(async |rig| {
         rig.plan("try", repeat(DelayRequest(SECOND)));
-        let error = rig.lock.clone().renewed(SHORT).unwrap().try_acquire().await.unwrap_err();
+        let error = rig.lock.clone().renewed(SHORT).unwrap().no_wait().acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::TimedOut);
         assert_eq!(rig.sent(), ["try 1"; 3]);
     });

@@ -176,7 +176,7 @@ impl Rig {
 
 /// Acquires a free lock.
 pub(super) async fn hold(lock: &Lock) -> Guard {
-    lock.try_acquire().await.unwrap().into_result().unwrap()
+    lock.no_wait().acquire().await.unwrap()
 }
 
 pub(super) async fn release(guard: Guard) {

@@ -82,8 +82,8 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     }
     for name in workload::LOCKS {
         let lock = fleet.members[0].client.lock(name).unwrap();
-        let attempt = lock.acquire_within(plan.progress_limit()).await;
-        assert!(attempt.as_ref().is_ok_and(|attempt| !attempt.is_busy()), "{name} is blocked: {attempt:?}");
+        let attempt = lock.max_wait(plan.progress_limit()).acquire().await;
+        assert!(attempt.is_ok(), "{name} is blocked: {attempt:?}");
     }
     sleep(IDLE_TIME).await;
     history.check_leftovers(leftovers(world, &deployment));
@@ -110,12 +110,8 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
 async fn check_recovered(Member { client, process, .. }: &Member) {
     let health = client.health().await;
     assert!(health.is_ready() && health.holds() == 0, "{} has not recovered: {health}", process.name);
-    let attempt = client.lock(&process.name).unwrap().try_acquire().await;
-    assert!(
-        attempt.as_ref().is_ok_and(|attempt| !attempt.is_busy()),
-        "{} has not recovered: {attempt:?}",
-        process.name
-    );
+    let attempt = client.lock(&process.name).unwrap().no_wait().acquire().await;
+    assert!(attempt.is_ok(), "{} has not recovered: {attempt:?}", process.name);
 }
 
 /// Only the records of slots and jobs, the order of numbered permits, and the start time of a quorum's server may

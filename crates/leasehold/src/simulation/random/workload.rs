@@ -15,7 +15,7 @@ use super::slots::SlotLog;
 use super::stops::StopLog;
 use crate::simulation::history::{History, Operation, Share, tolerate};
 use crate::simulation::world::{Process, World};
-use crate::{AnyClient, Attempt, CancellationToken, Client, Guard, Held, Kind, Lock, Schedule, Slot};
+use crate::{AnyClient, CancellationToken, Client, Guard, Held, Kind, Lock, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
 pub(super) const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
@@ -168,12 +168,9 @@ impl Worker {
             _ => lock,
         };
         let mut operation = self.begin(lock.name(), Share::LOCK);
-        let attempt = if limit == Duration::MAX {
-            lock.acquire().await.map(Attempt::Acquired)
-        } else {
-            lock.acquire_within(limit).await
-        };
-        let guard = tolerate(attempt)?.acquired()?;
+        let attempt =
+            if limit == Duration::MAX { lock.acquire().await } else { lock.max_wait(limit).acquire().await };
+        let guard = tolerate(attempt)?;
         self.work(&mut operation, &guard).await;
         if self.rng.u8(..8) == 0 {
             tolerate(guard.confirm().await);
@@ -188,7 +185,7 @@ impl Worker {
         let take = |n| async move {
             let lock = this.any.lock(&format!("{{a}}burst{n}")).unwrap();
             let mut operation = this.begin(lock.name(), Share::LOCK);
-            let guard = tolerate(lock.try_acquire().await)?.acquired()?;
+            let guard = tolerate(lock.no_wait().acquire().await)?;
             operation.acquired(&guard);
             operation.work_for(Duration::from_millis(5)).await;
             drop(operation);
@@ -201,8 +198,9 @@ impl Worker {
     async fn read_or_write(&mut self, client: &Client) -> Option<()> {
         let (lock, limit, writes) = (client.rw_lock("rw").unwrap(), self.wait_limit(), self.rng.u8(..3) == 0);
         let mut operation = self.begin("rw", if writes { Share::WRITER } else { Share::READER });
-        let attempt = if writes { lock.write_within(limit).await } else { lock.read_within(limit).await };
-        let guard = tolerate(attempt)?.acquired()?;
+        let attempt =
+            if writes { lock.max_wait(limit).write().await } else { lock.max_wait(limit).read().await };
+        let guard = tolerate(attempt)?;
         self.work(&mut operation, &guard).await;
         if writes {
             operation.change_share(Share::READER);
@@ -218,8 +216,8 @@ impl Worker {
     async fn take_permits(&mut self, client: &Client) -> Option<()> {
         let (count, limit) = (self.rng.u32(1..=PERMITS), self.wait_limit());
         let mut operation = self.begin("permits", Share(count.into(), PERMITS.into()));
-        let attempt = client.semaphore("permits", PERMITS).unwrap().acquire_many_within(count, limit).await;
-        let guard = tolerate(attempt)?.acquired()?;
+        let attempt = client.semaphore("permits", PERMITS).unwrap().max_wait(limit).acquire_many(count).await;
+        let guard = tolerate(attempt)?;
         self.work(&mut operation, &guard).await;
         self.release(operation, guard).await
     }
@@ -229,7 +227,7 @@ impl Worker {
         let (size, limit) = (self.rng.u32(1..=PERMITS), self.wait_limit());
         let mut operation = self.begin(NUMBERS, Share(1, PERMITS.into()));
         let permit =
-            tolerate(client.numbered_permits(NUMBERS, size).unwrap().acquire_within(limit).await)?.ok()?;
+            tolerate(client.numbered_permits(NUMBERS, size).unwrap().max_wait(limit).acquire().await)?;
         assert!(permit.number() < size, "{permit:?} is not below {size}");
         operation.acquired(&permit);
         let mut exclusive = operation.for_number(&permit);
@@ -268,7 +266,7 @@ impl Worker {
     async fn take_several(&mut self, client: &Client) -> Option<()> {
         let all = client.all(if self.rng.bool() { &LOCKS[..2] } else { &LOCKS[1..] }).unwrap();
         let mut operations: Vec<_> = all.names().map(|name| self.begin(name, Share::LOCK)).collect();
-        let guard = tolerate(all.acquire_within(self.wait_limit()).await)?.acquired()?;
+        let guard = tolerate(all.max_wait(self.wait_limit()).acquire().await)?;
         operations.iter_mut().zip(guard.holds()).for_each(|(operation, held)| operation.acquired(held));
         for operation in &operations {
             operation.work_for(self.millis_up_to(80)).await;
@@ -294,7 +292,7 @@ impl Worker {
     async fn lead(&mut self, client: &Client) -> Option<()> {
         let election = client.election("leader").unwrap();
         let mut operation = self.begin("leader", Share::LOCK);
-        let mut leadership = tolerate(election.campaign_within("new", self.wait_limit()).await)?.ok()?;
+        let mut leadership = tolerate(election.max_wait(self.wait_limit()).campaign("new").await)?;
         self.work(&mut operation, &leadership).await;
         let term = leadership.term().to_string();
         tolerate(leadership.set_value(&term).await);
@@ -330,7 +328,7 @@ impl Worker {
             Ok(())
         };
         let once = if self.rng.u8(..4) == 0 {
-            lock.try_once(&slot, work).await
+            lock.no_wait().once(&slot, work).await
         } else {
             lock.once(&slot, work).await
         };

@@ -55,14 +55,14 @@ impl Handle {
             || peer.client().semaphore(name, PERMITS)?.renewed(*lease),
         );
         let attempt = match kind {
-            Kind::Lock if limit.is_zero() => peer.any.lock(name)?.renewed(*lease)?.try_acquire().await,
-            Kind::Lock => peer.any.lock(name)?.renewed(*lease)?.acquire_within(limit).await,
-            Kind::Reader => rw_lock()?.read_within(limit).await,
-            Kind::Writer => rw_lock()?.write_within(limit).await,
-            Kind::OnePermit => semaphore()?.acquire_many_within(1, limit).await,
-            Kind::AllPermits => semaphore()?.acquire_many_within(PERMITS, limit).await,
+            Kind::Lock => peer.any.lock(name)?.renewed(*lease)?.max_wait(limit).acquire().await,
+            Kind::Reader => rw_lock()?.max_wait(limit).read().await,
+            Kind::Writer => rw_lock()?.max_wait(limit).write().await,
+            Kind::OnePermit => semaphore()?.max_wait(limit).acquire_many(1).await,
+            Kind::AllPermits => semaphore()?.max_wait(limit).acquire_many(PERMITS).await,
         };
-        Ok(attempt?.acquired().map(|guard| {
+        let guard = attempt.map(Some).or_else(|error| error.busy().map(|_| None).ok_or(error))?;
+        Ok(guard.map(|guard| {
             operation.acquired(&guard);
             Hold { operation, guard }
         }))

@@ -107,7 +107,7 @@ fn a_wait_without_a_reply_names_the_primary_of_its_lock() {
             scene.world.network().kill(scene.deployment.primaries()[shard]);
             sleep(ms(100)).await;
 
-            let error = lock.acquire_within(ms(300)).await.unwrap_err().to_string();
+            let error = lock.max_wait(ms(300)).acquire().await.unwrap_err().to_string();
             let expected = format!("lock \"a\": redis-{shard}a:6379 did not reply before the time limit");
             assert!(error.starts_with(&expected), "{error}");
         });
