@@ -140,7 +140,7 @@ impl Context {
         if self.is_forked() {
             return;
         }
-        if job.pending.is_none() && job.not_before.is_none() {
+        if job.pending.is_none() && job.not_before.is_none() && !job.is_withdrawal {
             job.pending = Some(self.releases.register(&job.keys));
         }
         self.cleanup.push(job);

@@ -10,7 +10,7 @@ use tracing::{debug, warn};
 use uuid::Uuid;
 
 use super::context::{Context, Settings};
-use super::events::{loss, push};
+use super::events::{loss, push, withdrawal};
 use super::state::{OwnerState, Record};
 use super::tasks::{cleanup, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
@@ -125,6 +125,7 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     drop(watches);
     let graceful = async {
         let waiters = cancel_pending(context);
+        withdrawal::release_all(context);
         // Half of the time is reserved for the holds, which matter more.
         let _ = tokio::time::timeout(within / 2, context.cleanup.idle()).await;
         let holds = end_holds(context);
@@ -141,7 +142,7 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
 
 /// Removes all pending owners, which makes their callers return a `Closed` error. Returns their number.
 fn cancel_pending(context: &Context) -> usize {
-    let owners = context.table().pending_owners();
+    let owners = context.table().owners_where(|state| matches!(state, OwnerState::Pending(_)));
     for &owner in &owners {
         let Some(OwnerState::Pending(pending)) = context.table().remove(owner) else { continue };
         if let Some(job) = pending.cleanup(context.owner_id(owner)) {

@@ -29,6 +29,7 @@ pub(crate) use ops::listing::{describe, scan, servers};
 pub(crate) use ops::multi::{start_terms, try_acquire_all};
 pub(crate) use ops::release::{release, release_in_background};
 pub(crate) use ops::slot::{slot_request, slot_request_while_held};
+pub(crate) use ops::time_limit::TimeLimit;
 pub(crate) use ops::try_acquire::try_acquire;
 pub(crate) use ops::wait::{OnWait, wait, wait_until_free};
 pub(crate) use ops::watch::{Watcher, observe};

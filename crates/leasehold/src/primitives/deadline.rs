@@ -1,9 +1,11 @@
 //! Applies [`Lock::max_wait`] to a call that has several steps.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use super::lock::Lock;
 use crate::base::Moment;
+use crate::engine::TimeLimit;
 use crate::types::{Error, ErrorKind};
 
 /// The time limit of one call on a handle.
@@ -48,8 +50,8 @@ impl<'a> Deadline<'a> {
         let Some(left) = self.left().filter(|_| *max_wait != Some(Duration::ZERO)) else {
             return request.await;
         };
-        let grace = driver.context.settings.command_timeout;
-        let reply = tokio::time::timeout(left.saturating_add(grace), request).await.ok();
+        let reply =
+            TimeLimit::after(Some(left)).run_with_grace(&driver.context, &spec.keys, pin!(request)).await;
         reply.unwrap_or_else(|| {
             let server = driver.context.backend.address_of(&spec.keys);
             let message = format!("{server} did not reply before the time limit");

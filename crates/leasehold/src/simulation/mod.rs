@@ -14,6 +14,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
+mod crowd;
 mod engine;
 mod history;
 mod random;

@@ -143,6 +143,8 @@ impl Release<'_> {
 pub(crate) enum Target<'a> {
     /// The hold or queue entry of one of this client's owners.
     Own(OwnerId),
+    /// Only the queue entry of one of this client's owners. If the owner has a hold, it is reported as a grant.
+    Waiter(OwnerId),
     /// Any client's hold, if it still matches an earlier inspection.
     Inspected { owner: &'a str, token: u64 },
     /// A foreign value, if it still matches an earlier inspection.

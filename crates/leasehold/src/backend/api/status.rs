@@ -11,8 +11,9 @@ pub(crate) struct Capabilities {
     pub(crate) lost_holds_need_release: bool,
     /// A failed attempt may leave tombstones for its owner, so the engine must use a new owner to wait.
     pub(crate) failed_attempts_end_owner: bool,
-    /// A hold counts only once the replicas have it, so the holder in a reply may never get its guard.
-    pub(crate) needs_acknowledgement: bool,
+    /// How long the replicas may take, if a hold counts only once they have it. The holder in a reply may then never
+    /// get its guard.
+    pub(crate) ack_timeout: Option<Duration>,
     /// A scan finds every lock even if this many servers fail.
     pub(crate) spare_servers: usize,
 }

@@ -164,6 +164,11 @@ pub(super) fn release(entry: &mut Entry, shared: &mut Shared, request: &Release<
             }
             entry.holds.iter().position(|hold| hold.owner == owner)
         }
+        // A grant has been pushed already.
+        Target::Waiter(owner) => {
+            queued = entry.dequeue(owner).is_some();
+            None
+        }
         Target::Inspected { owner, token } => entry.holds.iter().position(|hold| {
             entry.kind == keys.kind() && hold.token == token && hold.owner.to_string() == owner
         }),

@@ -142,6 +142,7 @@ impl Backend for Quorum {
     async fn release(&self, request: Release<'_>, timeout: Duration) -> Result<Reply<ReleaseReply>> {
         match request.target {
             Target::Own(owner) => release::release(&self.state, request, owner, timeout).await,
+            Target::Waiter(owner) => release::leave_queue(&self.state, request, owner, timeout).await,
             Target::Inspected { owner, .. } => {
                 release::force_release(&self.state, request.keys, owner, timeout).await
             }
@@ -254,7 +255,7 @@ impl Backend for Quorum {
         Capabilities {
             lost_holds_need_release: true,
             failed_attempts_end_owner: true,
-            needs_acknowledgement: false,
+            ack_timeout: None,
             spare_servers: self.state.members.len() - self.state.majority,
         }
     }

@@ -49,6 +49,8 @@ pub(super) struct OwnerState {
     pub(super) releasing: ServerSet,
     /// Servers that reported in a renewal that they have no record of the hold.
     pub(super) missing: ServerSet,
+    /// Votes are being withdrawn. This stays set if that call is dropped, because its requests could remove new votes.
+    pub(super) is_withdrawing: bool,
     /// The server of each vote request that has had no reply.
     unanswered: Vec<usize>,
     /// The runtime that requested the votes. Requests from any other runtime use another connection.
@@ -60,6 +62,9 @@ pub(super) struct OwnerState {
 
 impl OwnerState {
     pub(super) fn note_vote_sent(&mut self, server: usize) {
+        if self.runtime != current_runtime() {
+            self.unanswered.iter().for_each(|server| self.unconfirmed.insert(*server));
+        }
         self.contacted.insert(server);
         self.unanswered.push(server);
         self.runtime = current_runtime();

@@ -68,6 +68,19 @@ pub(super) async fn release(
     Ok(Reply::new(ServerTime::default(), body))
 }
 
+/// Withdraws a waiter from the leader's queue. Other servers may know the owner too, so the reply never reports it as
+/// removed, and the engine follows with a release.
+pub(super) async fn leave_queue(
+    quorum: &QuorumState,
+    request: Release<'_>,
+    owner: OwnerId,
+    timeout: Duration,
+) -> Result<Reply<ReleaseReply>> {
+    let leader = &quorum.members[quorum.owners.get(owner).leader];
+    let reply = leader.backend().ok_or_else(|| leader.unavailable())?.release(request, timeout).await?;
+    Ok(Reply { body: not_found(Found::Other), ..reply })
+}
+
 /// Releases another client's hold by force. Each server may have its own token for it, so each is inspected first.
 pub(super) async fn force_release(
     quorum: &Arc<QuorumState>,

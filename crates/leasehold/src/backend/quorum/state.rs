@@ -69,10 +69,11 @@ impl QuorumState {
         self.members.len() - count < self.majority
     }
 
-    /// Returns `true` if `owner` is barred on too many servers to win. Its waiter continues with a new owner and the
-    /// same ticket.
+    /// Returns `true` if `owner` is barred on too many servers to win, or its votes are not safe. Its waiter continues
+    /// with a new owner and the same ticket.
     pub(super) fn cannot_win(&self, owner: OwnerId) -> bool {
-        self.blocks_majority(self.owners.get(owner).barred.len())
+        let state = self.owners.get(owner);
+        state.is_withdrawing || self.blocks_majority(state.barred.len())
     }
 
     pub(super) fn vote_request(

@@ -146,6 +146,7 @@ pub(super) async fn withdraw(
     let owner = request.owner;
     let cleanup = MemberCleanup { owner_continues: true, ..MemberCleanup::new(quorum, &request.keys, owner) };
     let holding: Vec<_> = votes.holding().filter(|server| Some(*server) != keep).collect();
+    quorum.owners.update_live(owner, |state| state.is_withdrawing = true);
     let mut replies = fan_out(quorum, holding.iter().copied(), |server, backend| {
         cleanup.clone().run(server, backend, timeout)
     });
@@ -156,6 +157,7 @@ pub(super) async fn withdraw(
             Err(_) => state.barred.insert(server),
         });
     }
+    quorum.owners.update_live(owner, |state| state.is_withdrawing = false);
     // The remaining servers failed or have not replied, so they may still record a vote.
     for server in quorum.owners.get(owner).contacted.iter() {
         if Some(server) != keep && !votes.is_busy(server) && !holding.contains(&server) {

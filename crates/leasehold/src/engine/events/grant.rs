@@ -2,7 +2,7 @@
 
 use tracing::{debug, trace};
 
-use super::timers;
+use super::{timers, withdrawal};
 use crate::backend::api::{Grant, Reply};
 use crate::base::{Keys, Kind, Moment};
 use crate::engine::context::Context;
@@ -24,19 +24,20 @@ pub(super) fn handle_pushed(context: &Context, grant: &Grant) {
     handle(context, grant, GrantSource::Push { arrived: context.now(), stamp: grant.stamp });
 }
 
-/// Wakes the waiter that a grant is for, or releases the grant if its owner has finished.
+/// Wakes the waiter that a grant is for, or else passes the grant on or releases it.
 fn handle(context: &Context, grant: &Grant, source: GrantSource) {
     if grant.owner.client != context.client_id {
         return;
     }
     let owner = grant.owner.count;
+    let lease = GrantedLease { token: grant.token, remaining: grant.remaining, source };
+    let is_for = |keys: &Keys| keys.name() == grant.lock && keys.kind() == grant.kind;
     let mut table = context.table();
     if let Some(pending) = table.pending(owner) {
         let keys = pending.spec.keys.clone();
         let is_new = pending.is_waiter
-            && keys.name() == grant.lock
-            && keys.kind() == grant.kind
-            && matches!(pending.stage, Stage::Waiting)
+            && is_for(&keys)
+            && matches!(pending.stage, Stage::Waiting | Stage::Withdrawing)
             && pending.granted_token != Some(grant.token);
         if !is_new {
             trace!(lock = grant.lock, owner = %grant.owner, "ignoring a duplicate or unexpected grant");
@@ -44,15 +45,11 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
         }
         debug!(lock = grant.lock, owner = %grant.owner, token = grant.token, "granted");
         (pending.granted_token, pending.queued) = (Some(grant.token), false);
-        let waker = pending.waker.take();
-        let lease = GrantedLease { token: grant.token, remaining: grant.remaining, source };
-        table.set_stage(owner, Stage::Won(Win::Granted(lease)));
         // If the grant is never claimed, the lock's other waiters must notice when it expires.
         timers::recheck_within(context, &mut table, &keys, grant.remaining);
-        drop(table);
-        if let Some(waker) = waker {
-            waker.wake();
-        }
+        withdrawal::wake(table, owner, Stage::Won(Win::Granted(lease)));
+    } else if table.abandoned(owner).is_some_and(|abandoned| is_for(&abandoned.spec.keys)) {
+        withdrawal::offer(context, table, owner, lease);
     } else if let Some(keys) = orphaned_lock(&table, grant, source) {
         // Replies keep reporting the grant until it is released, and this state makes the client ignore them.
         table.begin_release(owner);

@@ -6,3 +6,4 @@ pub(super) mod loss;
 pub(super) mod push;
 pub(super) mod renewal_reply;
 pub(super) mod timers;
+pub(super) mod withdrawal;

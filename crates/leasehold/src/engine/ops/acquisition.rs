@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use tracing::{debug, warn};
 
+use super::time_limit::TimeLimit;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
+use crate::engine::events::withdrawal;
 use crate::engine::state::{Hold, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY};
-use crate::lease::{self, Schedule};
+use crate::lease::{self, GrantedLease, Schedule};
 use crate::types::{Busy, Error, Phase};
 
 /// The result of an acquisition.
@@ -38,6 +40,7 @@ pub(crate) struct Acquisition<'a> {
     pub(crate) owner: OwnerId,
     /// The phase to report in errors.
     pub(crate) phase: Phase,
+    pub(super) limit: TimeLimit,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     started: Moment,
@@ -57,6 +60,7 @@ impl<'a> Acquisition<'a> {
             spec,
             owner: context.new_owner(),
             phase: Phase::Acquire,
+            limit: TimeLimit::default(),
             is_blocked: false,
             started: context.now(),
             registered: false,
@@ -76,24 +80,37 @@ impl<'a> Acquisition<'a> {
         Ok(())
     }
 
-    /// Removes the pending owner from the table, and queues its release if it needs one.
-    fn unregister(&mut self) -> Option<Box<PendingAcquire>> {
+    /// Removes the pending owner from the table, and cleans up after it. With `may_offer`, another waiter may get its
+    /// grant.
+    fn unregister(&mut self, may_offer: bool) -> Option<Box<PendingAcquire>> {
         if !std::mem::take(&mut self.registered) {
             return None;
         }
-        let OwnerState::Pending(pending) = self.context.table().remove(self.owner.count)? else {
-            return None;
-        };
-        if let Some(job) = pending.cleanup(self.owner) {
-            self.changed_server = true;
-            self.context.queue_release(job);
+        let mut table = self.context.table();
+        let OwnerState::Pending(pending) = table.remove(self.owner.count)? else { return None };
+        withdrawal::abandon(self.context, table, self.owner, &pending, may_offer);
+        self.changed_server |= pending.cleanup(self.owner).is_some();
+        if let Stage::Offered { owner, .. } = pending.stage {
+            withdrawal::release(self.context, self.context.table(), owner);
         }
         Some(pending)
     }
 
-    /// Ends the acquisition before it is dropped.
+    /// Ends the acquisition, which may happen before it is dropped.
     pub(crate) fn leave(&mut self) {
-        self.unregister();
+        self.unregister(true);
+    }
+
+    /// Continues as the abandoned owner whose grant was offered, and abandons the current one.
+    pub(crate) fn take_over(&mut self, owner: u64, grant: GrantedLease) -> Result<(), Error> {
+        let mut table = self.context.table();
+        let (current, abandoned) =
+            table.take_over(self.owner.count, owner, grant).ok_or_else(|| self.closed_error())?;
+        let previous = std::mem::replace(&mut self.owner, self.context.owner_id(owner));
+        withdrawal::abandon(self.context, table, previous, &current, true);
+        // This wakes tasks, so the table must not be locked.
+        drop(abandoned);
+        Ok(())
     }
 
     /// Ends the acquisition of an owner that needs no further release. Fails if the client has been closed.
@@ -107,11 +124,9 @@ impl<'a> Acquisition<'a> {
     /// If the old owner may hold the lock, the caller must back off before its next request. Otherwise that request
     /// could overtake the release and find the lock taken.
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
-        let previous = self.unregister();
+        let previous = self.unregister(false);
         self.owner = self.context.new_owner();
-        self.register(
-            previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.into_successor()),
-        )
+        self.register(previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.successor()))
     }
 
     /// Registers the owner as a waiter. This must precede any request that may join the queue.
@@ -171,7 +186,7 @@ impl<'a> Acquisition<'a> {
     /// that will never get its guard.
     pub(crate) async fn confirm_busy<T>(&self, busy: Busy) -> Result<Acquired<T>, Error> {
         let Context { backend, settings, .. } = self.context;
-        if backend.capabilities().needs_acknowledgement
+        if backend.capabilities().ack_timeout.is_some()
             && let Err(error) = backend.probe(&self.spec.keys, settings.command_timeout).await
             && error.kind == BackendErrorKind::Unacknowledged
         {
@@ -182,7 +197,7 @@ impl<'a> Acquisition<'a> {
 
     /// Returns the error of the latest request, if it failed.
     pub(crate) fn last_error(&self) -> Option<BackendError> {
-        self.with_pending(|pending| pending.error.clone()).ok()?
+        self.with_pending(|pending| pending.error.as_deref().cloned()).ok()?
     }
 
     /// Starts the hold for a lease that was requested at `sent`, unless less than half of the lease is left.
@@ -276,7 +291,7 @@ impl<'a> Acquisition<'a> {
 
 impl Drop for Acquisition<'_> {
     fn drop(&mut self) {
-        self.unregister();
+        self.leave();
         if self.is_blocked {
             metrics::waiters_changed(&self.spec.class, -1);
         }

@@ -68,11 +68,12 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
         if !error.is_temporary() {
             return Err(acquisition.error(error));
         } else if error.kind == BackendErrorKind::Unacknowledged {
-            acquisition.with_pending(|pending| pending.error = Some(error))?;
+            acquisition.with_pending(|pending| pending.error = Some(Box::new(error)))?;
             return Ok(Accepted::Unusable);
         }
         let delay = context.retry_delay(retry);
         if context.now() + delay >= expires {
+            acquisition.with_pending(|pending| pending.error = Some(Box::new(error)))?;
             // The next acquire request shows whether the claim took effect.
             return Ok(Accepted::Unconfirmed);
         }

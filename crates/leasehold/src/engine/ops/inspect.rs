@@ -77,7 +77,7 @@ async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) ->
             let (owner, token, kind) = match target {
                 Target::Inspected { owner, token } => (Some(owner), Some(token), None),
                 Target::Foreign { kind, .. } => (None, None, Some(kind)),
-                Target::Own(_) => (None, None, None),
+                Target::Own(_) | Target::Waiter(_) => (None, None, None),
             };
             warn!(lock = keys.name(), owner, token, kind, "released by force");
             Ok(Evicted::Freed)

@@ -12,6 +12,7 @@ pub(super) mod multi;
 pub(super) mod release;
 pub(super) mod retry;
 pub(super) mod slot;
+pub(super) mod time_limit;
 pub(super) mod try_acquire;
 pub(super) mod wait;
 pub(super) mod watch;

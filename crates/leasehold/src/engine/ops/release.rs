@@ -54,10 +54,11 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
 pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<ReleaseReply, BackendError> {
     let ReleaseJob { ref keys, owner, min_hold, .. } = *job;
     let tombstone = job.tombstone.then_some(TOMBSTONE_TTL);
-    let request = Release { keys, target: Target::Own(owner), tombstone, min_hold };
+    let target = if job.is_withdrawal { Target::Waiter(owner) } else { Target::Own(owner) };
+    let request = Release { keys, target, tombstone, min_hold };
     let sent = context.now();
     let reply = context.backend.release(request, context.settings.command_timeout).await?;
-    if let Some(lock) = context.table().waiters.get_mut(keys) {
+    if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal) {
         lock.released_at = context.now();
     }
     match &reply.body {

@@ -45,7 +45,8 @@ pub(crate) async fn try_acquire(context: &Context, spec: &Arc<Spec>) -> Result<A
             Stage::Foreign(message) => {
                 return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
             }
-            Stage::Tombstoned | Stage::QueueFull => {
+            // The owner has a tombstone. Only a waiter reaches the other stages.
+            _ => {
                 acquisition.restart()?;
                 context.back_off(retry).await;
             }

@@ -4,6 +4,7 @@
 //! futures small.
 
 use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -14,9 +15,11 @@ use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::claim::accept_win;
 use super::release::send_release;
 use super::retry::may_retry;
+use super::time_limit::TimeLimit;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, LostReason};
 use crate::engine::context::Context;
+use crate::engine::events::withdrawal;
 use crate::engine::state::{Purpose, Record, ReleaseJob, Spec, Stage, Win};
 use crate::types::{Busy, ClientHolder, Error, ErrorKind, Holder, Phase};
 
@@ -31,44 +34,78 @@ pub(crate) async fn wait(
     on_wait: Option<&OnWait>,
 ) -> Result<Acquired, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
-    if let (None, None) = (within, on_wait) {
-        acquisition.with_pending(|pending| pending.wants_busy = false)?;
-    }
+    acquisition.limit = TimeLimit::after(within);
+    acquisition.with_pending(|pending| {
+        (pending.shares_grants, pending.wants_busy) = (true, within.is_some() || on_wait.is_some());
+    })?;
     let mut progress = on_wait.map(|callback| Box::new(Progress { callback, reported: None }));
-    let progress = progress.as_deref_mut();
-    let Some(within) = within else {
-        return wait_for_hold(&mut acquisition, progress).await.map(Acquired::Held);
-    };
-    match Box::pin(tokio::time::timeout(within, wait_for_hold(&mut acquisition, progress))).await {
+    if within.is_some() {
+        return Box::pin(wait_within_limit(&mut acquisition, progress.as_deref_mut())).await;
+    }
+    let record = wait_for_hold(&mut acquisition, progress.as_deref_mut()).await?;
+    record.map(Acquired::Held).ok_or_else(|| no_reply_error(&acquisition))
+}
+
+async fn wait_within_limit(
+    acquisition: &mut Acquisition<'_>,
+    progress: Option<&mut Progress<'_>>,
+) -> Result<Acquired, Error> {
+    let Acquisition { context, spec, limit, .. } = *acquisition;
+    let result = limit.run_with_grace(context, &spec.keys, pin!(wait_for_hold(acquisition, progress))).await;
+    match result {
+        Some(Ok(Some(record))) => Ok(Acquired::Held(record)),
+        Some(Ok(None)) => {
+            let busy = busy_at_limit(acquisition)?;
+            // A grant must not wait for the check.
+            acquisition.leave();
+            Box::pin(acquisition.confirm_busy(busy)).await
+        }
         // A caller with a time limit already handles `Busy`, so a full queue is not an error for it.
-        Ok(Err(error)) if error.kind() == ErrorKind::QueueFull => {
+        Some(Err(error)) if error.kind() == ErrorKind::QueueFull => {
             acquisition.busy().map(Acquired::Busy).ok_or(error)
         }
-        Ok(result) => result.map(Acquired::Held),
-        Err(_) => match (acquisition.last_error(), acquisition.busy()) {
-            (Some(error), _) => Err(acquisition.error(error)),
-            (None, Some(busy)) if acquisition.phase != Phase::Claim => {
-                // A grant must not wait for the check.
-                acquisition.leave();
-                Box::pin(acquisition.confirm_busy(busy)).await
-            }
-            (None, _) => Err(no_reply_error(&acquisition)),
-        },
+        Some(Err(error)) => Err(error),
+        None => busy_after_grace(acquisition).map(Acquired::Busy),
     }
 }
 
+/// Returns why a call has reached its limit.
+fn busy_at_limit(acquisition: &Acquisition<'_>) -> Result<Busy, Error> {
+    match acquisition.with_pending(|pending| (pending.error.clone(), pending.busy.clone()))? {
+        (Some(error), _) => Err(acquisition.error(*error)),
+        (None, Some(busy)) => Ok(*busy),
+        (None, None) => Err(no_reply_error(acquisition)),
+    }
+}
+
+/// Returns why a call has reached the end of its grace period. A late reply to the withdrawal is no error, because the
+/// caller has waited in the queue for the whole time.
+fn busy_after_grace(acquisition: &Acquisition<'_>) -> Result<Busy, Error> {
+    let busy = busy_at_limit(acquisition)?;
+    match acquisition.stage()? {
+        Stage::Withdrawing | Stage::Withdrawn => Ok(busy),
+        _ => Err(no_reply_error(acquisition)),
+    }
+}
+
+/// Returns `None` if the time limit is reached first.
 async fn wait_for_hold(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
-) -> Result<Arc<Record>, Error> {
+) -> Result<Option<Arc<Record>>, Error> {
     acquisition.context.earlier_releases(&acquisition.spec.keys).await;
     let mut retry = 0;
     loop {
-        let win = wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await?;
+        let Some(win) = wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await? else {
+            return Ok(None);
+        };
         match Box::pin(accept_win(acquisition, win)).await? {
-            Accepted::Held(record) => return Ok(record),
-            Accepted::Unconfirmed => acquisition.resume_waiting(),
-            Accepted::Unusable => {
+            Accepted::Held(record) => return Ok(Some(record)),
+            // An abandoned owner cannot queue again, because its withdrawal may still arrive.
+            Accepted::Unconfirmed if !acquisition.with_pending(|pending| pending.has_offered_grant)? => {
+                acquisition.resume_waiting();
+            }
+            Accepted::Unconfirmed | Accepted::Unusable => {
                 acquisition.restart()?;
                 Box::pin(acquisition.context.back_off(retry)).await;
                 retry += 1;
@@ -88,25 +125,17 @@ pub(crate) async fn wait_until_free(
     if within == Some(Duration::ZERO) {
         return Box::pin(is_free_now(&mut acquisition)).await;
     }
+    let limit = TimeLimit::after(within);
+    acquisition.limit = limit;
     let turn = async {
         context.earlier_releases(&spec.keys).await;
-        wait_for_turn(&mut acquisition, None, &mut 0).await?;
-        give_up_turn(&acquisition).await.map(|()| true)
+        match wait_for_turn(&mut acquisition, None, &mut 0).await? {
+            Some(_) => give_up_turn(&acquisition).await.map(|()| true),
+            None => busy_at_limit(&acquisition).map(|_| false),
+        }
     };
-    let Some(within) = within else { return turn.await };
-    if let Ok(result) = tokio::time::timeout(within, turn).await {
-        return result;
-    }
-    // The message that a latch or barrier has opened may have been lost, and a party that was counted must pass.
-    if spec.share.count == 0 && acquisition.last_error().is_none() && check_turn(&acquisition).await? {
-        return Ok(true);
-    }
-    fail_if_forgotten(&acquisition, &acquisition.stage()?)?;
-    match acquisition.last_error() {
-        Some(error) => Err(acquisition.error(error)),
-        None if acquisition.with_pending(|pending| pending.queued || pending.busy.is_some())? => Ok(false),
-        None => Err(no_reply_error(&acquisition)),
-    }
+    let result = limit.run_with_grace(context, &spec.keys, pin!(turn)).await;
+    result.unwrap_or_else(|| busy_after_grace(&acquisition).map(|_| false))
 }
 
 /// Implements a time limit of zero with one request. At a barrier, it counts as an arrival until its reply is read.
@@ -147,22 +176,48 @@ async fn give_up_turn(acquisition: &Acquisition<'_>) -> Result<(), Error> {
     acquisition.leave_without_release()
 }
 
-/// Joins the queue and sleeps until the server makes the owner the holder.
+/// Joins the queue and sleeps until the server makes the owner the holder. Returns `None` at the time limit.
 async fn wait_for_turn(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
     retry: &mut u32,
-) -> Result<Win, Error> {
+) -> Result<Option<Win>, Error> {
     loop {
         Box::pin(join_queue(acquisition)).await?;
         if !matches!(acquisition.stage()?, Stage::Won(_)) {
             acquisition.mark_blocked();
         }
-        match next_stage(acquisition, progress.as_deref_mut()).await? {
-            Stage::Won(win) => return Ok(win),
-            stage => Box::pin(recover(acquisition, stage, retry)).await?,
+        if acquisition.limit.is_set() {
+            Box::pin(withdraw_at_limit(acquisition, progress.as_deref_mut())).await;
         }
+        let recovery = match next_stage(acquisition, progress.as_deref_mut()).await? {
+            Stage::Won(win) => return Ok(Some(win)),
+            Stage::Offered { owner, grant } => {
+                return acquisition.take_over(owner, *grant).map(|()| Some(Win::Granted(*grant)));
+            }
+            Stage::Withdrawn => return Ok(None),
+            stage => Box::pin(recover(acquisition, stage, retry)),
+        };
+        recovery.await?;
     }
+}
+
+/// Sleeps until the owner's stage needs action, and begins its withdrawal if the time limit passes first.
+async fn withdraw_at_limit(acquisition: &Acquisition<'_>, progress: Option<&mut Progress<'_>>) {
+    if acquisition.limit.run(next_stage(acquisition, progress)).await.is_some() {
+        return;
+    }
+    // The message that a latch or barrier has opened may have been lost, and a party that was counted must pass.
+    if acquisition.spec.share.count == 0 && acquisition.last_error().is_none() {
+        Box::pin(acquisition.send(Purpose::Wait)).await;
+    }
+    withdrawal::begin(acquisition.context, acquisition.owner);
+}
+
+/// Whether the call must not queue again: its time limit has passed, and it has a result for the caller.
+fn is_out_of_time(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
+    Ok(acquisition.limit.has_passed()
+        && acquisition.with_pending(|pending| pending.busy.is_some() || pending.error.is_some())?)
 }
 
 /// Acquires the lock or joins its queue, at the old ticket if there is one.
@@ -175,7 +230,12 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
     let needs_new_owner = context.backend.capabilities().failed_attempts_end_owner;
     let mut retry = 0;
     acquisition.phase = Phase::Acquire;
-    while subscribe().is_some() {
+    while !is_out_of_time(acquisition)? {
+        if subscribe().is_none() {
+            acquisition.become_waiter();
+            acquisition.send(Purpose::Wait).await;
+            break;
+        }
         if needs_new_owner && acquisition.with_pending(|pending| pending.needs_tombstone())? {
             // The previous attempt is still being undone, and its tombstones would hide the real error.
             acquisition.restart()?;
@@ -191,14 +251,12 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
         }
         acquisition.phase = Phase::Subscribe;
         if let Some(subscription) = subscribe()
-            && let Err(error) = subscription.await
+            && let Some(Err(error)) = acquisition.limit.run(subscription).await
         {
             back_off_or_fail(acquisition, error, &mut retry).await?;
         }
         acquisition.phase = Phase::Acquire;
     }
-    acquisition.become_waiter();
-    acquisition.send(Purpose::Wait).await;
     Ok(())
 }
 
@@ -213,7 +271,7 @@ fn next_stage(
             return Poll::Ready(Err(acquisition.closed_error()));
         };
         match pending.stage {
-            Stage::Waiting => {}
+            Stage::Waiting | Stage::Withdrawing => {}
             // The reply to the request in flight may make the claim unnecessary.
             Stage::Won(Win::Granted(_)) if pending.in_flight.is_some() => {}
             _ => return Poll::Ready(Ok(pending.stage.clone())),
@@ -247,7 +305,7 @@ async fn recover(acquisition: &mut Acquisition<'_>, stage: Stage, retry: &mut u3
             let message = acquisition.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
             Err(acquisition.annotate(Error::new(ErrorKind::QueueFull, message)))
         }
-        Stage::Tombstoned | Stage::Waiting | Stage::Won(_) => acquisition.restart(),
+        _ => acquisition.restart(),
     }
 }
 
@@ -275,7 +333,7 @@ async fn back_off_or_fail(
     } else {
         debug!(lock, %owner, fault = %error, retry, "the server is still unavailable");
     }
-    acquisition.context.back_off(*retry).await;
+    acquisition.limit.run(acquisition.context.back_off(*retry)).await;
     *retry += 1;
     acquisition.with_pending(|_| ())
 }

@@ -13,6 +13,8 @@ pub(crate) struct ReleaseJob {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
     pub(crate) tombstone: bool,
+    /// Only a queue entry is removed, and a grant is reported instead of released. It is attempted once.
+    pub(crate) is_withdrawal: bool,
     pub(crate) min_hold: Duration,
     /// The class and deadline of a hold whose guard was dropped. If the release finds the hold missing before that
     /// deadline, the cleanup task reports the loss.
@@ -26,7 +28,20 @@ impl ReleaseJob {
     /// Releases an owner that did no work under the lock, so `min_hold` does not apply.
     pub(crate) fn for_owner(keys: &Keys, owner: OwnerId, tombstone: bool) -> Self {
         let (keys, min_hold) = (keys.clone(), Duration::ZERO);
-        Self { keys, owner, tombstone, min_hold, report_loss: None, not_before: None, pending: None }
+        Self {
+            keys,
+            owner,
+            tombstone,
+            is_withdrawal: false,
+            min_hold,
+            report_loss: None,
+            not_before: None,
+            pending: None,
+        }
+    }
+
+    pub(crate) fn withdrawal(keys: &Keys, owner: OwnerId) -> Self {
+        Self { is_withdrawal: true, ..Self::for_owner(keys, owner, false) }
     }
 
     /// Releases a hold that has ended.

@@ -20,7 +20,7 @@ mod watches;
 
 pub(super) use cleanup_queue::{CleanupQueue, ReleaseJob};
 pub(super) use lateness::Lateness;
-pub(super) use pending::{PendingAcquire, Purpose, Stage, Win};
+pub(super) use pending::{Abandoned, PendingAcquire, Purpose, Stage, Win};
 pub(super) use pending_releases::PendingReleases;
 pub(crate) use record::Record;
 pub(super) use renewal_queue::MAX_BATCH;

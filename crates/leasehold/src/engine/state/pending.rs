@@ -12,6 +12,7 @@ use crate::lease::GrantedLease;
 use crate::types::Busy;
 
 /// An owner that is acquiring a lock.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct PendingAcquire {
     pub(crate) spec: Arc<Spec>,
     /// The owner is in the queue or about to join it. Only then can a grant be meant for it.
@@ -37,7 +38,19 @@ pub(crate) struct PendingAcquire {
     /// Whether to store `busy` while queued. Most waiters never read it, and there may be many of them.
     pub(crate) wants_busy: bool,
     /// The error of the latest request, if it failed.
-    pub(crate) error: Option<BackendError>,
+    pub(crate) error: Option<Box<BackendError>>,
+    /// The caller waits for a hold, so it can use the grant of a dropped call, and other callers can use its own.
+    pub(crate) shares_grants: bool,
+    /// The caller has taken this owner and its grant over from a dropped call.
+    pub(crate) has_offered_grant: bool,
+}
+
+/// An owner whose call was dropped, and whose grant another waiter could use. No release has been sent for it.
+pub(crate) struct Abandoned {
+    pub(crate) spec: Arc<Spec>,
+    /// Sent if the withdrawal fails or no waiter takes the grant. It counts as pending until that is known.
+    pub(crate) release: ReleaseJob,
+    pub(crate) is_offered: bool,
 }
 
 /// Why a request is sent.
@@ -62,11 +75,21 @@ pub(super) enum ServerResidue {
     Unknown,
 }
 
-/// The progress of a pending acquisition. Every stage except `Waiting` needs action from the caller's task.
+/// The progress of a pending acquisition. Every stage except `Waiting` and `Withdrawing` needs action from the
+/// caller's task.
 #[derive(Debug, Clone)]
 pub(crate) enum Stage {
     Waiting,
     Won(Win),
+    /// The caller can continue as this abandoned owner, which has a grant.
+    Offered {
+        owner: u64,
+        grant: Box<GrantedLease>,
+    },
+    /// The time limit has passed, but a grant is still accepted until the server replies to the withdrawal.
+    Withdrawing,
+    /// The time limit has passed without a grant.
+    Withdrawn,
     /// A request failed, and the recheck task will not retry it.
     Failed(BackendError),
     /// The server has a tombstone for this owner, so it can never acquire the lock. At a barrier, the server no longer
@@ -105,14 +128,42 @@ impl PendingAcquire {
             busy: None,
             wants_busy: true,
             error: None,
+            shares_grants: false,
+            has_offered_grant: false,
         }
     }
 
     /// Returns the state of a new owner that replaces this one. It remains a waiter with the same ticket, and keeps
     /// the latest holder and error in case the caller times out before the next reply.
-    pub(crate) fn into_successor(self) -> Self {
-        let Self { spec, is_waiter, ticket, busy, wants_busy, error, .. } = self;
-        Self { is_waiter, ticket, busy, wants_busy, error, ..Self::new(spec) }
+    pub(crate) fn successor(&self) -> Self {
+        let Self { is_waiter, ticket, wants_busy, shares_grants, .. } = *self;
+        let (busy, error) = (self.busy.clone(), self.error.clone());
+        Self { is_waiter, ticket, busy, wants_busy, error, shares_grants, ..Self::new(self.spec.clone()) }
+    }
+
+    /// Returns the state with which this owner's caller continues as an abandoned owner.
+    pub(crate) fn with_offered_grant(&self, grant: GrantedLease, needs_tombstone: bool) -> Self {
+        let residue = if needs_tombstone { ServerResidue::Unknown } else { ServerResidue::Known };
+        Self { stage: Stage::Won(Win::Granted(grant)), residue, has_offered_grant: true, ..self.successor() }
+    }
+
+    /// Whether a grant could cross this owner's departure: it is queued for a share on a server that replies.
+    pub(crate) fn can_withdraw(&self) -> bool {
+        let is_waiting = matches!(self.stage, Stage::Waiting | Stage::Withdrawing | Stage::Offered { .. });
+        is_waiting && self.queued && self.error.is_none() && self.spec.share.count > 0
+    }
+
+    pub(crate) fn begin_withdrawal(&mut self) {
+        // A recheck that runs after the withdrawal would queue the owner again.
+        if self.in_flight.is_some() {
+            self.residue = ServerResidue::Unknown;
+        }
+    }
+
+    pub(crate) fn end_withdrawal(&mut self, removed: bool) {
+        if removed && self.residue == ServerResidue::Known {
+            self.residue = ServerResidue::None;
+        }
     }
 
     /// Whether an acquire request may be sent: none is in flight, and there is no result to handle.
@@ -138,7 +189,7 @@ impl PendingAcquire {
         if error.is_none() {
             self.residue = self.residue.max(ServerResidue::Known);
         }
-        self.error = error.cloned();
+        self.error = error.cloned().map(Box::new);
     }
 
     /// Records that the latest request wrote nothing. Unless an earlier one may have, no release is needed.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use super::holders::Holders;
-use super::pending::{PendingAcquire, Purpose, ServerResidue, Stage};
+use super::pending::{Abandoned, PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spec::Spec;
@@ -13,10 +13,14 @@ use super::tracked::Tracked;
 use super::waiters::{AwaitedLock, Waiters, position};
 use crate::backend::api::{Renew, Ticket};
 use crate::base::{Clock, Keys, LostReason, Moment, metrics};
-use crate::lease::{self, Schedule, Step};
+use crate::lease::{self, GrantedLease, Schedule, Step};
+
+/// The most waiters that are considered for one grant, which bounds the time for which the table is locked.
+const MAX_CANDIDATES: usize = 256;
 
 pub(crate) enum OwnerState {
     Pending(Box<PendingAcquire>),
+    Abandoned(Box<Abandoned>),
     Held(Box<Hold>),
     /// Another process may adopt the hold. Messages about it are ignored until its deadline, when it is released.
     HandedOff(Arc<Record>),
@@ -81,9 +85,12 @@ impl Table {
         if let OwnerState::Held(hold) = self.get(owner)? { Some(hold) } else { None }
     }
 
-    pub(crate) fn pending_owners(&self) -> Vec<u64> {
-        let pending = self.owners.iter().filter(|(_, state)| matches!(state, OwnerState::Pending(_)));
-        pending.map(|(owner, _)| *owner).collect()
+    pub(crate) fn abandoned(&mut self, owner: u64) -> Option<&mut Abandoned> {
+        if let OwnerState::Abandoned(state) = self.owners.get_mut(&owner)? { Some(state) } else { None }
+    }
+
+    pub(crate) fn owners_where(&self, filter: impl Fn(&OwnerState) -> bool) -> Vec<u64> {
+        self.owners.iter().filter(|(_, state)| filter(state)).map(|(owner, _)| *owner).collect()
     }
 
     pub(crate) fn held_records(&self) -> Vec<Arc<Record>> {
@@ -107,7 +114,7 @@ impl Table {
                 metrics::hold_ended(&hold.record.class, &self.clock, hold.record.acquired_at);
             }
             OwnerState::HandedOff(record) => self.renewals.remove(record.deadline(), owner),
-            OwnerState::Pending(_) | OwnerState::Releasing => {}
+            OwnerState::Pending(_) | OwnerState::Abandoned(_) | OwnerState::Releasing => {}
         }
         Some(state)
     }
@@ -120,6 +127,36 @@ impl Table {
         if is_waiter {
             self.make_waiter(owner);
         }
+    }
+
+    pub(crate) fn abandon(&mut self, owner: u64, abandoned: Abandoned) {
+        self.owners.insert(owner, OwnerState::Abandoned(Box::new(abandoned)));
+    }
+
+    /// Moves the caller of `waiter` to the abandoned `owner`. Returns the former states of both, or `None` if the
+    /// client is closing.
+    pub(crate) fn take_over(
+        &mut self,
+        waiter: u64,
+        owner: u64,
+        grant: GrantedLease,
+    ) -> Option<(Box<PendingAcquire>, OwnerState)> {
+        let tombstone = self.abandoned(owner)?.release.tombstone;
+        let pending = self.pending(waiter)?.with_offered_grant(grant, tombstone);
+        let abandoned = (!self.closing).then(|| self.remove(owner))??;
+        // The waiter is removed last, so that the lock keeps its timer and its anchors.
+        self.insert_pending(owner, pending);
+        let OwnerState::Pending(previous) = self.remove(waiter)? else { return None };
+        Some((previous, abandoned))
+    }
+
+    /// Returns the last idle waiter in the queue that could use a grant for `spec`.
+    pub(crate) fn newest_waiter_like(&self, spec: &Spec) -> Option<u64> {
+        let with_ticket = self.waiters.get(&spec.keys)?.waiting.range(..position(None, 0));
+        with_ticket.rev().take(MAX_CANDIDATES).map(|(_, owner)| *owner).find(|owner| {
+            matches!(self.get(*owner), Some(OwnerState::Pending(pending))
+                if pending.shares_grants && pending.queued && pending.is_idle() && pending.spec.has_same_hold(spec))
+        })
     }
 
     /// Registers a pending owner as a waiter for its lock. A second call changes nothing.
@@ -306,7 +343,7 @@ impl Table {
                     self.renewals.insert(hold.wake_at(), *owner);
                 }
                 OwnerState::HandedOff(record) => self.renewals.insert(record.deadline(), *owner),
-                OwnerState::Pending(_) | OwnerState::Releasing => {}
+                OwnerState::Pending(_) | OwnerState::Abandoned(_) | OwnerState::Releasing => {}
             }
         }
     }

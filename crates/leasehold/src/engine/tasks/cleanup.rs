@@ -1,4 +1,4 @@
-//! The cleanup task, which sends the releases that no caller waits for.
+//! The cleanup task, which sends withdrawals, and the releases that no caller waits for.
 //!
 //! A release is retried for as long as the client exists. Expiry is not enough: a lease may end later than the client
 //! knows, and a queue entry stays alive while the client has other waiters.
@@ -11,8 +11,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
+use crate::backend::api::ReleaseReply;
 use crate::base::{Outcome, panic};
 use crate::engine::context::Context;
+use crate::engine::events::withdrawal;
 use crate::engine::ops::release::{outcome, report_late_loss, send_release};
 use crate::engine::state::ReleaseJob;
 
@@ -56,12 +58,13 @@ pub(crate) async fn run(
                 Some(Next::Done) | None => {}
             },
             Some(job) = jobs.recv() => {
-                let active = ActiveJob { context, job, failures: 0 };
+                let active = ActiveJob { context, job, failures: 0, left_queue: false };
                 if backlog.len() + failing.len() < MAX_BACKLOG {
                     backlog.push_back(active);
                 }
             }
             () = stop.cancelled(), if !stopping => {
+                withdrawal::release_all(context);
                 // Jobs that are already queued are still received. Later ones are left to expire.
                 jobs.close();
                 stopping = true;
@@ -89,6 +92,10 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
         return Next::Done;
     }
     let result = send_release(context, job).await;
+    if job.is_withdrawal {
+        active.left_queue = matches!(result, Ok(ReleaseReply::NotHeld { queued: true, .. }));
+        return Next::Done;
+    }
     // The first attempt may have used a dead connection, so waiting callers go ahead only after the second.
     if attempt > 0 {
         job.pending = None;
@@ -118,11 +125,13 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     Next::Retry(active)
 }
 
-/// Marks a job as finished and removes its owner when dropped, whether the job succeeded, panicked or never ran.
+/// Marks a job as finished and updates its owner when dropped, whether the job succeeded, panicked or never ran.
 struct ActiveJob<'a> {
     context: &'a Context,
     job: ReleaseJob,
     failures: u32,
+    /// The job is a withdrawal that has removed its owner from the queue.
+    left_queue: bool,
 }
 
 impl ActiveJob<'_> {
@@ -133,7 +142,11 @@ impl ActiveJob<'_> {
 
 impl Drop for ActiveJob<'_> {
     fn drop(&mut self) {
-        self.context.table().end_release(self.job.owner.count);
+        if self.job.is_withdrawal {
+            withdrawal::finish(self.context, self.job.owner.count, self.left_queue);
+        } else {
+            self.context.table().end_release(self.job.owner.count);
+        }
         self.context.cleanup.release_finished();
     }
 }

@@ -10,6 +10,7 @@ mod releases;
 mod retries;
 mod rig;
 mod waiting;
+mod withdrawals;
 
 use std::convert::identity;
 use std::iter::repeat;

@@ -19,6 +19,7 @@ const WORKERS_PER_PROCESS: usize = 3;
 pub(super) struct Member {
     pub(super) process: Process,
     pub(super) client: AnyClient,
+    pub(super) polls: bool,
     tasks: Vec<JoinHandle<()>>,
 }
 
@@ -63,21 +64,19 @@ impl Fleet {
             rng.choice([0.91, 1.0, 1.09]).unwrap(),
         );
         let environment = process.environment(rng.bool());
+        let polls = rng.u8(..8) == 0;
         let (client, single) = if let Layout::Quorum(_) = self.plan.layout {
             (self.builders.1.clone().connect_in(environment).await.unwrap().into(), None)
         } else {
-            let builder = if rng.u8(..8) == 0 {
-                self.builders.0.clone().without_push()
-            } else {
-                self.builders.0.clone()
-            };
+            let builder =
+                if polls { self.builders.0.clone().without_push() } else { self.builders.0.clone() };
             let client = builder.connect_lazy_in(environment).unwrap();
             (AnyClient::from(client.clone()), Some(client))
         };
         let worker = || Worker::new(&self.shared, &process, &client, single.as_ref());
         let mut tasks: Vec<_> = (0..WORKERS_PER_PROCESS).map(|_| process.spawn(worker().run())).collect();
         tasks.push(process.spawn(worker().run_schedule()));
-        self.members.push(Member { process, client, tasks });
+        self.members.push(Member { process, client, polls, tasks });
     }
 
     /// Kills a process, and starts another.

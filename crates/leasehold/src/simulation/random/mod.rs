@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use self::fleet::{Fleet, Member};
 pub(super) use self::plan::PLAN_CYCLE;
 use self::plan::{Plan, Severity};
+use super::crowd::{Crowd, GiveUp, HOLD_TIME, Primitive};
 use super::history::History;
 use super::world::{Deployment, Layout, World};
 
@@ -85,6 +86,7 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
         let attempt = lock.max_wait(plan.progress_limit()).acquire().await;
         assert!(attempt.is_ok(), "{name} is blocked: {attempt:?}");
     }
+    check_progress(world, &history, &fleet).await;
     sleep(IDLE_TIME).await;
     history.check_leftovers(leftovers(world, &deployment));
     for member in &fleet.members {
@@ -112,6 +114,33 @@ async fn check_recovered(Member { client, process, .. }: &Member) {
     assert!(health.is_ready() && health.holds() == 0, "{} has not recovered: {health}", process.name);
     let attempt = client.lock(&process.name).unwrap().no_wait().acquire().await;
     assert!(attempt.is_ok(), "{} has not recovered: {attempt:?}", process.name);
+}
+
+/// While callers wait for a lock on a healthy deployment, holds keep starting, although most callers give up. Clients
+/// that poll take no part, because their hand-overs are slow by design.
+async fn check_progress(world: &World, history: &History, fleet: &Fleet) {
+    let members = fleet.members.iter().filter(|member| !member.polls);
+    let instances: Vec<_> =
+        members.map(|member| (member.process.clone(), member.client.clone(), None)).collect();
+    let round_trip = Duration::from_millis(fleet.plan.max_latency * 2);
+    let give_up = if world.rng().bool() { GiveUp::MaxWait } else { GiveUp::DropFuture };
+    let crowd = Crowd {
+        primitive: Primitive::Lock,
+        callers: 60,
+        limit: round_trip * 15,
+        give_up,
+        duration: round_trip * 30,
+    };
+    let holds = crowd.run(history, &instances).await;
+    let mut previous = Duration::ZERO;
+    for start in holds.iter().map(|hold| hold.0).chain([crowd.duration.saturating_sub(HOLD_TIME)]) {
+        let is_in_time = start <= previous + HOLD_TIME + round_trip * 8;
+        assert!(
+            is_in_time || instances.is_empty(),
+            "no hold started from {previous:?} to {start:?} with {crowd:?}"
+        );
+        previous = start;
+    }
 }
 
 /// Only the records of slots and jobs, the order of numbered permits, and the start time of a quorum's server may

@@ -15,6 +15,7 @@ use super::slots::SlotLog;
 use super::stops::StopLog;
 use crate::simulation::history::{History, Operation, Share, tolerate};
 use crate::simulation::world::{Process, World};
+use crate::simulation::{crowd, ms};
 use crate::{AnyClient, CancellationToken, Client, Guard, Held, Kind, Lock, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
@@ -121,6 +122,7 @@ impl Worker {
             (9, Some(client)) => self.meet(&client).await,
             (10, Some(client)) => self.hand_off(&client).await,
             (11, _) if self.rng.u8(..4) == 0 => self.burst().await,
+            (11, _) if self.rng.bool() => self.rush().await,
             (12 | 13, Some(client)) => self.take_number(&client).await,
             (14 | 15, _) => self.ask_to_stop().await,
             _ => self.take_lock().await,
@@ -188,6 +190,24 @@ impl Worker {
             let guard = tolerate(lock.no_wait().acquire().await)?;
             operation.acquired(&guard);
             operation.work_for(Duration::from_millis(5)).await;
+            drop(operation);
+            tolerate(guard.release().await)
+        };
+        futures_util::future::join_all((0..12).map(take)).await;
+        Some(())
+    }
+
+    /// Starts a small crowd whose waits end at about the time of their turn, by a limit or by being dropped.
+    async fn rush(&mut self) -> Option<()> {
+        let (this, lock) = (&*self, &self.any.lock(crowd::NAME).unwrap());
+        let take = |_| async move {
+            let mut rng = this.shared.world.rng();
+            let [limit, dropped_after] = [(); 2].map(|()| ms(rng.u64(1..30 * this.shared.plan.max_latency)));
+            let mut operation = this.begin(lock.name(), Share::LOCK);
+            let result = timeout(dropped_after, lock.max_wait(limit).acquire()).await.ok()?;
+            let guard = tolerate(result)?;
+            operation.acquired(&guard);
+            operation.work_for(ms(2)).await;
             drop(operation);
             tolerate(guard.release().await)
         };

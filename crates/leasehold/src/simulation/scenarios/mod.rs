@@ -6,6 +6,7 @@ mod hand_over;
 mod handle;
 mod load;
 mod missed_release;
+mod overload;
 mod quorum;
 mod recovery;
 mod requests;

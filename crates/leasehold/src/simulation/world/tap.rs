@@ -83,6 +83,7 @@ impl Tap {
                 self.acquire_options = values[4].split(' ').map(str::to_owned).collect();
                 format!("{} {owners}", self.acquire_options[1])
             }
+            "release" if values.get(4) == Some(&"waiter") => format!("withdraw {owners}"),
             "release" if values.get(3).is_some_and(|ttl| *ttl != "0") => {
                 format!("release {owners} tombstone")
             }

@@ -133,7 +133,7 @@ impl Encoder {
     /// `run_id` identifies the server process that will run the request.
     pub(crate) fn release(&self, request: &Release<'_>, run_id: Option<RunId>) -> Args {
         let args = match request.target {
-            Target::Own(owner) => self.all_keys(request.keys).arg(owner),
+            Target::Own(owner) | Target::Waiter(owner) => self.all_keys(request.keys).arg(owner),
             Target::Inspected { owner: target, .. } | Target::Foreign { kind: target, .. } => {
                 self.all_keys(request.keys).arg(target)
             }
@@ -147,6 +147,7 @@ impl Encoder {
         let args = args.arg(self.client).arg(tombstone);
         let args = match request.target {
             Target::Own(_) => args.args(["own", "", ""]),
+            Target::Waiter(_) => args.args(["waiter", "", ""]),
             Target::Inspected { owner, token } => {
                 args.arg("seen").arg(token).arg(&*self.channel_of(owner, run_id))
             }

@@ -18,7 +18,7 @@ use crate::backend::api::{
 use crate::backend::api::{Capabilities, Describe, Key, Page, RequestStop, ScanStep, SlotReply, SlotRequest};
 use crate::backend::redis::node::backend::RedisNode;
 use crate::base::{Keys, Kind, OwnerId};
-use crate::types::{Inspection, Seen, SeenShares};
+use crate::types::{Ack, Inspection, Seen, SeenShares};
 
 /// The backend of a [`Client`](crate::Client). Dropping it ends its tasks and closes its connections.
 pub(crate) struct Router {
@@ -262,7 +262,10 @@ impl Backend for Router {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { needs_acknowledgement: self.requires_ack(), ..Capabilities::default() }
+        Capabilities {
+            ack_timeout: self.routes.connector.config.ack.map(Ack::limit),
+            ..Capabilities::default()
+        }
     }
 
     fn extended(&self) -> Option<&dyn ExtendedOps> {

@@ -7,6 +7,7 @@
 --       and optionally `redisson`, which also wakes the Redisson waiters that cannot be counted
 --       The target is one of:
 --         own      the caller's own hold or wait
+--         waiter   only the caller's wait. If it has been granted the lock, it keeps it and is reported as NEXT.
 --         seen     another owner's hold, if its token is `expected`. `channel` is that of its client, or ''.
 --         foreign  a foreign value, if its fingerprint is `expected`. `owner` is the value's type.
 -- Replies
@@ -17,7 +18,7 @@
 --   not now found queued before NEXT      found is absent, other or foreign; queued is 1 if a wait was cancelled;
 --                                         before is 1 if this owner had already released
 --   kind now letter                       the foreign target is a shared record, and was left alone
---   NEXT is the owner, metadata and remaining time of the holder if that is another owner of the calling client.
+--   NEXT is the owner, metadata and remaining time of the holder if that is an owner of the calling client.
 --   Otherwise it is '', '', 0.
 -- First write
 --   DEL, UNLINK, HDEL, ZREM or PEXPIRE, all of which a full server accepts.
@@ -88,7 +89,7 @@ local function next_holder(result)
   return '', '', 0
 end
 
-local matches = holds
+local matches = holds and request.target ~= 'waiter'
 if request.target == 'seen' then
   --@include parse_token
   matches = holds and parse_token(record.metadata) == request.expected
@@ -143,7 +144,7 @@ if matches then
   return {'released', now, broken, next_owner, metadata, remaining, delay}
 end
 
-if request.target ~= 'own' then
+if request.target ~= 'own' and request.target ~= 'waiter' then
   --@include require_writable
   require_writable(name)
   return {'not', now, found_instead(name, record), 0, 0, '', '', 0}
@@ -164,7 +165,7 @@ if found == 'absent' and redis.call('EXISTS', queue) == 1 then
   publish(result.channel, result.message)
   next_owner, metadata, remaining = next_holder(result)
 elseif found == 'other' and belongs_to(record.owner, client) then
-  -- This may be a repeated release whose first reply, which carried the grant, was lost.
+  -- The grant may have crossed a withdrawal, or been in the lost reply to an earlier copy of this release.
   next_owner, metadata, remaining = record.owner, record.metadata, redis.call('PTTL', name)
 end
 return {'not', now, found, cancelled.queued, released_before and 1 or 0, next_owner, metadata, remaining}

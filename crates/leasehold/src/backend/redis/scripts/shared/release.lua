@@ -2,7 +2,7 @@
 -- side key of the wrong type or a denied channel never keeps a hold from ending.
 --
 -- KEYS  name, fence, queue, waiters, size
--- ARGV  all eight of lock/release.lua, then kind. The target is own or seen, and min_hold is ignored.
+-- ARGV  all eight of lock/release.lua, then kind. The target is own, waiter or seen, and min_hold is ignored.
 -- Replies
 --   released now more grants broken
 --   not now more grants found queued before
@@ -22,7 +22,11 @@ local hold = not wrong_kind and read_hold(ctx, record, owner)
 local found = wrong_kind and 'foreign' or 'absent'
 
 local has_queue, broken, cancelled, failure
-if hold and (request.target == 'own' or hold.token == request.expected) then
+if hold and request.target == 'waiter' then
+  --@include require_writable format_grant ms_until
+  require_writable(name)
+  return {'not', now, 0, format_grant(owner, hold.token, ms_until(hold.expires, now)), found, 0, 0}
+elseif hold and (request.target == 'own' or hold.token == request.expected) then
   --@include record_release
   if kind == 'n' then
     --@include number_of schedule_number
@@ -44,7 +48,7 @@ if hold and (request.target == 'own' or hold.token == request.expected) then
     notify_evicted(ctx, request)
     return {'released', now, 0, '', broken}
   end
-elseif request.target == 'own' then
+elseif request.target ~= 'seen' then
   --@include cancel_wait
   cancelled, failure = cancel_wait(ctx, request)
   if failure then

@@ -1,0 +1,122 @@
+//! Takes a waiter out of the queue without wasting a grant that crosses its departure.
+//!
+//! In a queue that is too long, the first waiter is always the one whose time is running out. If it left with a
+//! release, its grant would go to the next waiter, which is leaving too, and no hold would ever start. A withdrawal
+//! instead removes the owner unless it has been granted the lock. It never changes a hold, so it may arrive late.
+//!
+//! A caller at its time limit waits for the result. The owner of a dropped call is *abandoned*, and its grant is
+//! offered to another waiter of this client. That is the newest one, because the oldest is the next to be dropped. A
+//! grant is offered only once, so that a client whose calls are all dropped cannot keep the lock.
+
+use parking_lot::MutexGuard;
+use tracing::debug;
+
+use super::timers;
+use crate::base::OwnerId;
+use crate::engine::context::Context;
+use crate::engine::state::{Abandoned, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win};
+use crate::lease::GrantedLease;
+
+/// Withdraws a waiter whose time limit has passed, unless it has a result to handle.
+pub(crate) fn begin(context: &Context, owner: OwnerId) {
+    let mut table = context.table();
+    let Some(pending) = table.pending(owner.count).filter(|pending| matches!(pending.stage, Stage::Waiting))
+    else {
+        return;
+    };
+    if !pending.can_withdraw() {
+        return table.set_stage(owner.count, Stage::Withdrawn);
+    }
+    pending.begin_withdrawal();
+    let job = ReleaseJob::withdrawal(&pending.spec.keys, owner);
+    table.set_stage(owner.count, Stage::Withdrawing);
+    drop(table);
+    context.queue_release(job);
+}
+
+/// Applies the result of a withdrawal, after the grants in its reply. Unless the server has `removed` the owner from
+/// the queue, an owner without a grant still needs a release.
+pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
+    let mut table = context.table();
+    if let Some(pending) = table.pending(owner).filter(|pending| matches!(pending.stage, Stage::Withdrawing))
+    {
+        pending.end_withdrawal(removed);
+        wake(table, owner, Stage::Withdrawn);
+    } else if let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) {
+        if removed && !abandoned.release.tombstone {
+            // Dropping the state wakes tasks, so the table is unlocked first.
+            let state = table.remove(owner);
+            drop((table, state));
+        } else {
+            release(context, table, owner);
+        }
+    }
+}
+
+/// Cleans up after an owner that its caller has left. `table` must have stayed locked since `pending` was removed, or a
+/// grant could be both released and offered.
+pub(crate) fn abandon(
+    context: &Context,
+    mut table: MutexGuard<'_, Table>,
+    owner: OwnerId,
+    pending: &PendingAcquire,
+    may_offer: bool,
+) {
+    let Some(mut job) = pending.cleanup(owner) else { return };
+    let grant = if let Stage::Won(Win::Granted(grant)) = pending.stage { Some(grant) } else { None };
+    let has_waiters = table.waiters.get(&job.keys).is_some_and(|lock| lock.waiting().next().is_some());
+    let may_offer =
+        may_offer && pending.shares_grants && !pending.has_offered_grant && has_waiters && !table.closing;
+    if !may_offer || (grant.is_none() && !pending.can_withdraw()) {
+        drop(table);
+        return context.queue_release(job);
+    }
+    job.pending = Some(context.releases.register(&job.keys));
+    table.abandon(owner.count, Abandoned { spec: pending.spec.clone(), release: job, is_offered: false });
+    if let Some(grant) = grant {
+        offer(context, table, owner.count, grant);
+    } else {
+        drop(table);
+        context.queue_release(ReleaseJob::withdrawal(&pending.spec.keys, owner));
+    }
+}
+
+/// Offers the grant of an abandoned owner to another waiter, or releases it if no waiter can use it.
+pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: u64, grant: GrantedLease) {
+    let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) else { return };
+    abandoned.is_offered = true;
+    let spec = abandoned.spec.clone();
+    let Some(waiter) = table.newest_waiter_like(&spec) else { return release(context, table, owner) };
+    timers::recheck_within(context, &mut table, &spec.keys, grant.remaining);
+    wake(table, waiter, Stage::Offered { owner, grant: Box::new(grant) });
+    debug!(lock = spec.keys.name(), owner = %context.owner_id(owner), "passing a grant to another waiter");
+}
+
+/// Queues the release of an owner, if it is abandoned.
+pub(crate) fn release(context: &Context, mut table: MutexGuard<'_, Table>, owner: u64) {
+    if table.abandoned(owner).is_some()
+        && let Some(OwnerState::Abandoned(abandoned)) = table.remove(owner)
+    {
+        table.begin_release(owner);
+        drop(table);
+        context.queue_release(abandoned.release);
+    }
+}
+
+/// Queues the releases of all abandoned owners, because the client is stopping.
+pub(crate) fn release_all(context: &Context) {
+    let owners = context.table().owners_where(|state| matches!(state, OwnerState::Abandoned(_)));
+    for owner in owners {
+        release(context, context.table(), owner);
+    }
+}
+
+/// Sets a pending owner's stage, and wakes its caller.
+pub(super) fn wake(mut table: MutexGuard<'_, Table>, owner: u64, stage: Stage) {
+    table.set_stage(owner, stage);
+    let waker = table.pending(owner).and_then(|pending| pending.waker.take());
+    drop(table);
+    if let Some(waker) = waker {
+        waker.wake();
+    }
+}

@@ -1,0 +1,61 @@
+//! The time limit of a wait.
+//!
+//! The limit ends only the steps in which a call sleeps. A request that has been sent gets a grace period for its reply,
+//! so that a healthy server is never reported as late and a grant is not wasted.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::base::Keys;
+use crate::engine::context::Context;
+
+/// The fixed part of the grace period. It covers a new connection, and the delays of a busy machine.
+const GRACE: Duration = Duration::from_millis(500);
+
+/// The most round trips that can follow the limit: this client's earlier releases, the acquire request, the withdrawal,
+/// and the claim, which can take two on a quorum.
+const GRACE_ROUND_TRIPS: u32 = 5;
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct TimeLimit(Option<Instant>);
+
+impl TimeLimit {
+    /// Returns a limit that counts from now. A duration too long for the clock means no limit.
+    pub(crate) fn after(within: Option<Duration>) -> Self {
+        let limit = within.and_then(|within| Instant::now().checked_add(within));
+        Self(limit.filter(|limit| limit.checked_add(GRACE * 2).is_some()))
+    }
+
+    pub(super) fn is_set(self) -> bool {
+        self.0.is_some()
+    }
+
+    pub(super) fn has_passed(self) -> bool {
+        self.0.is_some_and(|limit| Instant::now() >= limit)
+    }
+
+    /// Runs `step` until the limit. It is polled at least once.
+    pub(super) async fn run<F: Future>(self, step: F) -> Option<F::Output> {
+        match self.0 {
+            Some(limit) => timeout_at(limit, step).await.ok(),
+            None => Some(step.await),
+        }
+    }
+
+    /// Runs `call` until the end of the grace period.
+    pub(crate) async fn run_with_grace<F: Future>(
+        self,
+        context: &Context,
+        keys: &Keys,
+        mut call: Pin<&mut F>,
+    ) -> Option<F::Output> {
+        if let Some(output) = Self(self.0.map(|limit| limit + GRACE)).run(&mut call).await {
+            return Some(output);
+        }
+        // The round trip is read only now, because the call may have opened the first connection.
+        let round_trips = context.backend.status(keys).round_trip * GRACE_ROUND_TRIPS;
+        timeout(round_trips + context.backend.capabilities().ack_timeout.unwrap_or_default(), call).await.ok()
+    }
+}
