@@ -187,13 +187,11 @@ fn measure(name: &str, started: String, into: Option<PathBuf>, quick: bool) -> R
         Resource::Nofile,
         Rlimit { current: getrlimit(Resource::Nofile).maximum, ..getrlimit(Resource::Nofile) },
     )?;
-    if benchmark.installs {
-        // Install before the benchmark's timeout starts.
-        run(async {
-            peers::install().await;
-            Ok(())
-        })?;
-    }
+    // Install before the benchmark's timeout starts.
+    run(async {
+        peers::install(|peer| benchmark.installs || (!quick && benchmark.peers.contains(&peer.name))).await;
+        Ok(())
+    })?;
     let started = Instant::now();
     // The testkit reports errors by panicking.
     let result = catch_unwind(AssertUnwindSafe(|| run(measure_with_timeout(benchmark, &mut results))));

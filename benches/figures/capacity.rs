@@ -20,6 +20,9 @@ const RENEWED_LOCKS: u32 = 10_000;
 const ROUNDS: usize = 5;
 const ROUND: Duration = Duration::from_millis(1_500);
 
+/// Two hash tags on each of three shards.
+const TAGS: [&str; 6] = ["b", "f", "c", "g", "a", "d"];
+
 // The columns of the table.
 const CLIENT: usize = 1;
 const SERVER: usize = 2;
@@ -28,7 +31,8 @@ const LIMIT: usize = 3;
 const FLOOR_CAUSE: &str = "The client keeps a table of holds, and gives each call a timeout.";
 const RENEWAL_CAUSE: &str =
     "In a cluster, a renewal and its tracking are three commands, which fred writes one by one.";
-const PAIR_CAUSE: &str = "In a cluster, pairs are not batched, and fred writes each call separately.";
+const PAIR_CAUSE: &str =
+    "In a cluster, only pairs with one hash tag are batched, and fred writes each call separately.";
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let mut table = Table::new(
@@ -60,7 +64,11 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         FLOOR_CAUSE,
     );
     let total = |row: &str| table.number(row, CLIENT) + table.number(row, SERVER);
-    for (row, limit, cause) in [("Renewals", 4.0, RENEWAL_CAUSE), ("Pairs, 256 tasks", 2.5, PAIR_CAUSE)] {
+    for (row, limit, cause) in [
+        ("Renewals", 4.0, RENEWAL_CAUSE),
+        ("Pairs, 256 tasks", 2.5, PAIR_CAUSE),
+        ("Pairs, 256 tasks on six hash tags", 1.5, ""),
+    ] {
         let ratio = total(&format!("{row}, three shards")) / total(row);
         let label = format!("{row}: CPU on three shards vs one server");
         results.target(&label, ratio, "×", Target::AtMost(limit), cause);
@@ -83,6 +91,8 @@ async fn add_loads(
             .collect()
     };
     let (few, many) = (locks(&clients[..1], "few", 4)?, locks(&clients[..1], "many", 256)?);
+    let tagged = (0..256).map(|n| clients[0].lock(&format!("{{{}}}:{n}", TAGS[n % TAGS.len()])));
+    let tagged = tagged.collect::<Result<Vec<_>, _>>()?;
     let bare = async |locks| {
         let pairs = BarePair::record(servers, locks).await?;
         Ok::<_, Failure>(pairs.into_iter().map(|pair| Pair::Bare(Arc::new(pair))).collect::<Vec<_>>())
@@ -93,6 +103,7 @@ async fn add_loads(
         ("Bare fred, 4 tasks", bare(&few).await?),
         ("Pairs, 256 tasks", library(&many)),
         ("Bare fred, 256 tasks", bare(&many).await?),
+        ("Pairs, 256 tasks on six hash tags", library(&tagged)),
         ("Hand-overs, 64 locks with 3 contenders", library(&locks(&clients, "contended", 64)?)),
     ];
     let mut samples = vec![Vec::new(); loads.len()];

@@ -12,6 +12,7 @@ mod floor;
 mod held;
 mod loss;
 mod message;
+mod overload;
 mod peers;
 mod probe;
 mod stop;
@@ -30,14 +31,20 @@ pub(crate) struct Benchmark {
     pub(crate) name: &'static str,
     /// The approximate running time.
     pub(crate) seconds: u32,
-    /// Whether it installs other libraries. A quick run skips such a benchmark unless it is named.
+    /// Whether it installs all other libraries. A quick run skips such a benchmark unless it is named.
     pub(crate) installs: bool,
+    /// The libraries that it installs otherwise. A quick run does without them.
+    pub(crate) peers: &'static [&'static str],
     pub(crate) measure: for<'a> fn(&'a mut Results) -> Run<'a>,
 }
 
 impl Benchmark {
     const fn new(name: &'static str, seconds: u32, measure: for<'a> fn(&'a mut Results) -> Run<'a>) -> Self {
-        Self { name, seconds, installs: false, measure }
+        Self { name, seconds, installs: false, peers: &[], measure }
+    }
+
+    const fn beside(self, peers: &'static [&'static str]) -> Self {
+        Self { peers, ..self }
     }
 
     const fn installing(self) -> Self {
@@ -47,14 +54,15 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 11] = [
+pub(crate) const BENCHMARKS: [Benchmark; 12] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
+    Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
-    Benchmark::new("capacity", 100, |results| Box::pin(capacity::measure(results))),
+    Benchmark::new("capacity", 115, |results| Box::pin(capacity::measure(results))),
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
     Benchmark::new("failover", 30, |results| Box::pin(failover::measure(results))),
     Benchmark::new("election", 15, |results| Box::pin(election::measure(results))),

@@ -17,6 +17,9 @@ use super::machine::until_idle;
 use super::stats::median;
 use crate::peers::Timer;
 
+/// About how long each delay is tried.
+const CALIBRATION_STEP: Duration = Duration::from_millis(250);
+
 /// Bytes that are in transit, the time when they were received, and their destination.
 type Chunk = (Vec<u8>, Instant, Arc<TcpStream>);
 
@@ -52,7 +55,7 @@ impl DelayedLink {
             }
             delay.store(u64::try_from(Duration::from_secs_f64(one_way).as_nanos())?, Ordering::Relaxed);
             until_idle().await;
-            for _ in 0..500 {
+            for _ in 0..CALIBRATION_STEP.as_micros().div_ceil(round_trip.as_micros()) {
                 let sent = Instant::now();
                 connection.call(&["PING"]).await;
                 last.push(sent.elapsed().as_secs_f64());

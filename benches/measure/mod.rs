@@ -13,7 +13,7 @@ pub(crate) use counts::info;
 pub(crate) use failure::{Failure, NO_BINARY};
 pub(crate) use link::DelayedLink;
 pub(crate) use machine::{cpu_time, describe_machine, resident_bytes, start_server, until_idle};
-pub(crate) use results::{Plot, Results, Scale, Target};
+pub(crate) use results::{Curves, Plot, Results, Scale, Target};
 pub(crate) use stats::{Spread, float, median, percentile};
 pub(crate) use table::{Better, Cell, Table, format_number};
 pub(crate) use turns::Contention;

@@ -21,6 +21,8 @@ pub(crate) struct Results {
     pub(crate) phrases: BTreeMap<String, String>,
     pub(crate) targets: Vec<Verdict>,
     pub(crate) plots: Vec<Plot>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) curves: Vec<Curves>,
     /// What could not be measured, and why.
     pub(crate) missing: Vec<String>,
     /// Whether this is a smoke test with fewer rounds.
@@ -42,6 +44,19 @@ pub(crate) struct Verdict {
     pub(crate) target: String,
     /// The cause, if the target was missed.
     pub(crate) miss: Option<String>,
+}
+
+/// A line chart with a logarithmic horizontal axis.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Curves {
+    /// The file name, without its extension.
+    pub(crate) name: String,
+    pub(crate) title: String,
+    pub(crate) x_label: String,
+    pub(crate) y_label: String,
+    pub(crate) x: Vec<f64>,
+    /// Each line's name, and its value at each `x`.
+    pub(crate) lines: Vec<(String, Vec<f64>)>,
 }
 
 /// A bar chart.

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::libraries::Peer;
 use super::protocol::{Failure, now};
+use super::rush::{Rush, Tally};
 
 /// The time allowed beyond a command's own duration. It is twice the longest lease that a waiter may wait
 /// for.
@@ -110,6 +111,20 @@ impl Driver {
             };
             turns.push(Turn { requested, acquired, releasing });
         }
+    }
+
+    /// Makes tasks call for one lock again and again, and counts how the calls end.
+    pub(crate) async fn rush(&mut self, lock: &str, rush: Rush) -> Result<Tally, Failure> {
+        let Rush { tasks, hold, wait, limit, from, until } = rush;
+        let (hold, limit) = (hold.as_micros(), limit.as_micros());
+        self.send(&format!("rush {lock} {tasks} {hold} {wait:?} {limit} {from} {until}")).await?;
+        let reply =
+            self.expect_reply("rush", Duration::from_nanos(until.saturating_sub(now())) + TIMEOUT).await?;
+        let [holds, busy, errors] = reply.split(' ').map(str::parse).collect::<Result<Vec<u32>, _>>()?[..]
+        else {
+            return Err(format!("{}: rush {reply}", self.name).into());
+        };
+        Ok(Tally { holds, busy, errors })
     }
 
     /// Acquires and keeps a lock, which the library renews if it can. Returns the time of acquisition.

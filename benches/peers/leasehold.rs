@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Guard, Lock};
+use leasehold::{ErrorKind, Guard, Lock};
 
 use super::protocol::{self, Failure, Peer};
 
@@ -32,6 +32,13 @@ impl Peer for Client {
 
     async fn acquire(lock: &Lock) -> Result<Guard, Failure> {
         Ok(lock.acquire().await?)
+    }
+
+    async fn acquire_limited(lock: &Lock, limit: Duration) -> Result<Option<Guard>, Failure> {
+        match lock.max_wait(limit).acquire().await {
+            Err(error) if error.kind() == ErrorKind::Busy => Ok(None),
+            result => Ok(Some(result?)),
+        }
     }
 
     async fn release(guard: Guard) -> Result<(), Failure> {

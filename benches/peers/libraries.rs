@@ -106,9 +106,9 @@ pub(crate) fn peers() -> impl Iterator<Item = Peer> {
     LANGUAGES.into_iter().flat_map(peers_of)
 }
 
-/// Installs all languages concurrently, so that one can compile while another downloads.
-pub(crate) async fn install() {
-    join_all(peers().map(async |peer| peer.prepare().await)).await;
+/// Installs the selected peers concurrently, so that one can compile while another downloads.
+pub(crate) async fn install(select: impl Fn(&Peer) -> bool) {
+    join_all(peers().filter(select).map(async |peer| peer.prepare().await)).await;
 }
 
 /// The timeout for one build step. The first run downloads and compiles all dependencies.

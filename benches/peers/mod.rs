@@ -7,6 +7,8 @@ mod libraries;
 // Shared with the driver of the other Rust libraries, so that the same code measures all of them.
 #[path = "cargo/src/protocol.rs"]
 mod protocol;
+#[path = "cargo/src/rush.rs"]
+mod rush;
 #[path = "cargo/src/timer.rs"]
 mod timer;
 
@@ -15,4 +17,5 @@ pub(crate) use self::driver::{Driver, Turn};
 pub(crate) use self::leasehold::serve;
 pub(crate) use self::libraries::{LEASEHOLD, Peer, install, peers};
 pub(crate) use self::protocol::now;
+pub(crate) use self::rush::{Rush, Tally, Wait};
 pub(crate) use self::timer::Timer;

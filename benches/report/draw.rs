@@ -4,15 +4,13 @@ use std::path::Path;
 
 use plotters::prelude::*;
 
-use super::bars;
-use super::style::{INK, WIDTH, font};
-use crate::measure::{Failure, Plot, Scale};
+use super::style::{Area, INK, WIDTH, font};
+use super::{bars, lines};
+use crate::measure::{Curves, Failure, Plot, Scale};
 
 /// Writes `plot` to `file`.
 pub(super) fn render(plot: &Plot, file: &Path) -> Result<(), Failure> {
-    let root = SVGBackend::new(file, (WIDTH, 84 + 22 * u32::try_from(plot.bars.len())?)).into_drawing_area();
-    root.fill(&WHITE)?;
-    root.draw(&Text::new(plot.title.clone(), (16, 12), font(17).color(&INK)))?;
+    let root = canvas(file, &plot.title, 84 + 22 * u32::try_from(plot.bars.len())?)?;
     let values =
         plot.bars.iter().flat_map(|(_, spread)| [spread.min, spread.max]).filter(|value| *value > 0.0);
     let (min, max) =
@@ -25,4 +23,18 @@ pub(super) fn render(plot: &Plot, file: &Path) -> Result<(), Failure> {
         }
     }
     Ok(root.present()?)
+}
+
+/// Writes `curves` to `file`.
+pub(super) fn render_curves(curves: &Curves, file: &Path) -> Result<(), Failure> {
+    let root = canvas(file, &curves.title, 380)?;
+    lines::draw(&root, curves)?;
+    Ok(root.present()?)
+}
+
+fn canvas<'a>(file: &'a Path, title: &str, height: u32) -> Result<Area<'a>, Failure> {
+    let root = SVGBackend::new(file, (WIDTH, height)).into_drawing_area();
+    root.fill(&WHITE)?;
+    root.draw(&Text::new(title, (16, 12), font(17).color(&INK)))?;
+    Ok(root)
 }

@@ -3,6 +3,7 @@
 
 mod bars;
 mod draw;
+mod lines;
 mod page;
 mod readme;
 mod style;
@@ -42,6 +43,9 @@ impl Report {
         fs::create_dir_all(&images)?;
         for plot in sections.iter().flat_map(|results| &results.plots) {
             draw::render(plot, &images.join(&plot.name).with_extension("svg"))?;
+        }
+        for curves in sections.iter().flat_map(|results| &results.curves) {
+            draw::render_curves(curves, &images.join(&curves.name).with_extension("svg"))?;
         }
         let file = self.root.join("docs/benchmarks.md");
         let template = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/page.md"))?;

@@ -22,8 +22,9 @@ fn expand(name: &str, sections: &[Results]) -> Option<String> {
         "run" => run(sections),
         _ => sections.iter().find_map(|results| {
             let table = || Some(results.tables.get(name)?.markdown());
-            let plot = results.plots.iter().find(|plot| plot.name == name);
-            let plot = plot.map(|plot| format!("![{}](images/{name}.svg)", plot.title));
+            let plot = results.plots.iter().find(|plot| plot.name == name).map(|plot| &plot.title);
+            let curves = results.curves.iter().find(|curves| curves.name == name).map(|curves| &curves.title);
+            let plot = plot.or(curves).map(|title| format!("![{title}](images/{name}.svg)"));
             results.phrases.get(name).cloned().or_else(table).or(plot)
         }),
     }

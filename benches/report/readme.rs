@@ -1,7 +1,7 @@
 //! Generates the README's summary of the results.
 
 use crate::measure::{Cell, Failure, Results, Table};
-use crate::peers::LEASEHOLD;
+use crate::peers::{LEASEHOLD, peers};
 
 /// The comments that enclose the generated text.
 const MARKERS: [&str; 2] =
@@ -12,13 +12,14 @@ const LIBRARIES: [(&str, &str); 4] =
     [("leasehold", "Rust"), ("rslock", "Rust"), ("redisson", "Java"), ("rueidislock", "Go")];
 
 /// The rows: a label, and the table and column of the results.
-const FIGURES: [(&str, &str, &str); 7] = [
+const FIGURES: [(&str, &str, &str); 8] = [
     ("Acquire and release, 0.5 ms round trip", "delayed", "Pair, p50"),
     ("Acquire and release, loopback", "loopback", "Pair, p50"),
     ("Throughput of 64 tasks, 0.5 ms round trip", "delayed", "Pairs, 64 tasks"),
     ("One lock with 100 contenders and 1 ms holds, 0.5 ms round trip", "delayed", "Hot lock, 100"),
     ("p99 wait for that lock", "delayed", "p99 wait, 100"),
     ("From a release until a waiter has the lock, 0.5 ms round trip", "delayed", "Gap, p50"),
+    ("One lock at 20 times its capacity, with 5 ms holds and limited waits", "overload, 0.5 ms", "Load 20"),
     ("Notice of a deleted lock", "failures", "Notice of a deleted lock"),
 ];
 
@@ -44,7 +45,8 @@ fn row(label: &str, table: &Table, title: &str) -> Option<String> {
     let unit = &table.columns[column].unit;
     let cells =
         LIBRARIES.map(|(library, _)| table.cell(library, column).unwrap_or(&f64::NAN.into()).format(unit));
-    let best = match table.best(column, |_| true)? {
+    // Other rows are variants of a library.
+    let best = match table.best(column, |name| peers().any(|peer| peer.name == name))? {
         (name, _) if name == LEASEHOLD.name => name.to_owned(),
         (name, value) => format!("**{name}, {}**", Cell::from(value).format(unit)),
     };

@@ -15,6 +15,13 @@ pub(super) type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 /// The colour of this library.
 pub(super) const PRIMARY: RGBColor = RGBColor(0x0b, 0x3c, 0x8c);
 pub(super) const SECONDARY: RGBColor = RGBColor(0x7a, 0xa8, 0x9a);
+/// The colours of further lines, which are dark enough for their labels.
+pub(super) const OTHER_LINES: [RGBColor; 4] = [
+    RGBColor(0x70, 0x70, 0x70),
+    RGBColor(0x1f, 0x77, 0xd0),
+    RGBColor(0xb8, 0x54, 0x00),
+    RGBColor(0x1e, 0x6b, 0x4a),
+];
 pub(super) const INK: RGBColor = RGBColor(0x33, 0x33, 0x33);
 pub(super) const GRID: RGBColor = RGBColor(0xe4, 0xe4, 0xe4);
 pub(super) const WIDTH: u32 = 760;

@@ -7,6 +7,7 @@ mod distkit;
 mod protocol;
 mod rlock;
 mod rslock;
+mod rush;
 mod timer;
 
 use std::env;

@@ -8,7 +8,9 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin, stdin};
 use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
+use super::rush::{Rush, Tally, Wait};
 use super::timer::Timer;
 
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
@@ -24,6 +26,13 @@ pub(crate) trait Peer: Sized + Send + Sync + 'static {
     fn lock(&self, name: &str) -> Result<Self::Lock, Failure>;
     /// Acquires the lock, using the library's own way of waiting.
     fn acquire(lock: &Self::Lock) -> impl Future<Output = Result<Self::Guard, Failure>> + Send;
+    /// Acquires the lock with the library's own limited wait. Returns `None` if the lock stays busy.
+    fn acquire_limited(
+        _: &Self::Lock,
+        _limit: Duration,
+    ) -> impl Future<Output = Result<Option<Self::Guard>, Failure>> + Send {
+        async { Err("this driver has no limited wait".into()) }
+    }
     fn release(guard: Self::Guard) -> impl Future<Output = Result<(), Failure>> + Send;
     /// Completes when the library reports that the lock is lost.
     async fn lost(_: &Self::Guard) {
@@ -43,6 +52,12 @@ pub(crate) async fn serve<P: Peer>(name: &str, version: &str, url: &str) -> Resu
             ["turns", lock, tasks, hold, until] => {
                 let hold = Duration::from_micros(hold.parse()?);
                 turns(&client, lock, tasks.parse()?, hold, until.parse()?).await
+            }
+            ["rush", lock, tasks, hold, wait, limit, from, until] => {
+                let [hold, limit] = [hold.parse()?, limit.parse()?].map(Duration::from_micros);
+                let (tasks, wait, from, until) =
+                    (tasks.parse()?, wait.parse()?, from.parse()?, until.parse()?);
+                rush(&client, lock, Rush { tasks, hold, wait, limit, from, until }).await
             }
             ["hold", lock, lease] => {
                 hold::<P>(url, lock, Duration::from_millis(lease.parse()?), &mut commands).await
@@ -114,6 +129,48 @@ async fn turns<P: Peer>(
     }
     println!("{output}done");
     Ok(())
+}
+
+async fn rush<P: Peer>(client: &P, lock: &str, rush: Rush) -> Result<(), Failure> {
+    let mut running = JoinSet::new();
+    for _ in 0..rush.tasks {
+        running.spawn(keep_calling::<P>(client.lock(lock)?, rush));
+    }
+    let Tally { holds, busy, errors } = running.join_all().await.into_iter().sum::<Result<_, _>>()?;
+    println!("rush {holds} {busy} {errors}");
+    Ok(())
+}
+
+/// Runs one task of a rush.
+async fn keep_calling<P: Peer>(lock: P::Lock, rush: Rush) -> Result<Tally, Failure> {
+    let (mut tally, mut timer) = (Tally::default(), Timer::new()?);
+    // Callers that start together would also give up together.
+    sleep(rush.limit.mul_f64(fastrand::f64())).await;
+    while let Some(left) = rush.until.checked_sub(now()).map(Duration::from_nanos) {
+        let acquired = match rush.wait {
+            Wait::Unlimited => timeout(left, P::acquire(&lock)).await.ok().transpose(),
+            Wait::Limited => P::acquire_limited(&lock, rush.limit).await,
+            Wait::Dropped => timeout(rush.limit, P::acquire(&lock)).await.ok().transpose(),
+        };
+        let counted = u32::from((rush.from..rush.until).contains(&now()));
+        let result = match acquired {
+            Ok(Some(guard)) => {
+                tally.holds += counted;
+                timer.sleep(rush.hold).await?;
+                P::release(guard).await
+            }
+            Ok(None) => {
+                tally.busy += counted;
+                Ok(())
+            }
+            Err(failure) => Err(failure),
+        };
+        if let Err(failure) = result {
+            eprintln!("{failure}");
+            tally.errors += 1;
+        }
+    }
+    Ok(tally)
 }
 
 async fn hold<P: Peer>(

@@ -4,9 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rslock::{LockGuard, LockManager};
+use rslock::{LockError, LockGuard, LockManager};
 
 use crate::{Failure, Peer};
+
+/// The default. Each delay is random, up to this long.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 pub(crate) struct Client(Arc<LockManager>, Duration);
 
@@ -24,6 +27,20 @@ impl Peer for Client {
 
     async fn acquire((manager, name, lease): &Self::Lock) -> Result<LockGuard, Failure> {
         Ok(manager.acquire(name.as_str(), *lease).await?)
+    }
+
+    /// `rslock` limits the number of attempts, so this allows as many as fit into `limit` on average.
+    async fn acquire_limited(
+        (manager, name, lease): &Self::Lock,
+        limit: Duration,
+    ) -> Result<Option<LockGuard>, Failure> {
+        let mut manager = LockManager::clone(manager);
+        manager.set_retry(1 + u32::try_from(2 * limit.as_millis() / RETRY_DELAY.as_millis())?, RETRY_DELAY);
+        match manager.lock(name.as_str(), *lease).await {
+            Ok(lock) => Ok(Some(LockGuard { lock })),
+            Err(LockError::Unavailable) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
     }
 
     async fn release(guard: LockGuard) -> Result<(), Failure> {

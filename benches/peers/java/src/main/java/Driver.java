@@ -10,6 +10,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.LockSupport;
 
@@ -48,6 +50,8 @@ public final class Driver {
                     case "pairs" -> pairs(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]));
                     case "turns" -> turns(client, said[1], Integer.parseInt(said[2]), Long.parseLong(said[3]),
                             Long.parseLong(said[4]));
+                    case "rush" -> rush(client.lock(said[1]), Integer.parseInt(said[2]), Long.parseLong(said[3]),
+                            said[4], Long.parseLong(said[5]), Long.parseLong(said[6]), Long.parseLong(said[7]));
                     case "hold" -> hold(connect(peer, url, Long.parseLong(said[2])).lock(said[1]), commands);
                     default -> throw new IllegalArgumentException("no command " + line);
                 }
@@ -91,11 +95,7 @@ public final class Driver {
                     lock.lock();
                     long acquired = System.nanoTime();
                     if (acquired < until && hold > 0) {
-                        // Thread.sleep would round up to whole milliseconds.
-                        long end = acquired + (long) (hold * 1_000 * (0.5 + Math.random()));
-                        while (System.nanoTime() < end) {
-                            LockSupport.parkNanos(end - System.nanoTime());
-                        }
+                        sleepUntil(acquired + (long) (hold * 1_000 * (0.5 + Math.random())));
                     }
                     turns.add(new long[] {asked, acquired, System.nanoTime()});
                     lock.unlock();
@@ -110,6 +110,45 @@ public final class Driver {
             }
         }
         System.out.println(said + "done");
+    }
+
+    private static void rush(Lock lock, int tasks, long hold, String wait, long limit, long from, long until)
+            throws Exception {
+        if (!wait.equals("Limited")) {
+            throw new IllegalArgumentException("unsupported wait " + wait);
+        }
+        LongAdder holds = new LongAdder();
+        LongAdder busy = new LongAdder();
+        LongAdder errors = new LongAdder();
+        Callable<Void> caller = () -> {
+            sleepUntil(System.nanoTime() + (long) (limit * 1_000 * Math.random()));
+            while (System.nanoTime() < until) {
+                try {
+                    boolean held = lock.tryLock(limit, TimeUnit.MICROSECONDS);
+                    long now = System.nanoTime();
+                    if (from <= now && now < until) {
+                        (held ? holds : busy).increment();
+                    }
+                    if (held) {
+                        sleepUntil(now + hold * 1_000);
+                        lock.unlock();
+                    }
+                } catch (RuntimeException failure) {
+                    System.err.println(failure);
+                    errors.increment();
+                }
+            }
+            return null;
+        };
+        together(Collections.nCopies(tasks, caller));
+        System.out.println("rush " + holds + " " + busy + " " + errors);
+    }
+
+    /** Thread.sleep would round up to whole milliseconds. */
+    private static void sleepUntil(long end) {
+        while (System.nanoTime() < end) {
+            LockSupport.parkNanos(end - System.nanoTime());
+        }
     }
 
     private static void hold(Lock lock, BufferedReader commands) throws IOException {

@@ -1,0 +1,53 @@
+//! Line charts, with each name and last value printed at the end of its line.
+
+use plotters::prelude::*;
+use plotters::style::text_anchor::HPos;
+
+use super::style::{Area, GRID, INK, OTHER_LINES, PRIMARY, font, label};
+use crate::measure::{Curves, Failure, format_number};
+use crate::peers::LEASEHOLD;
+
+/// The least distance between two labels, in pixels.
+const LABEL_HEIGHT: i32 = 16;
+
+pub(super) fn draw(root: &Area<'_>, curves: &Curves) -> Result<(), Failure> {
+    let [first, .., last] = curves.x[..] else { return Err("a line needs two points".into()) };
+    let max = curves.lines.iter().flat_map(|(_, values)| values).copied().fold(1.0, f64::max);
+    let mut chart = ChartBuilder::on(root)
+        .margin_top(44)
+        .margin_right(230)
+        .margin_left(8)
+        .x_label_area_size(44)
+        .y_label_area_size(56)
+        .build_cartesian_2d((first..last).log_scale().with_key_points(curves.x.clone()), 0.0..max * 1.1)?;
+    chart
+        .configure_mesh()
+        .y_labels(6)
+        .max_light_lines(0)
+        .bold_line_style(GRID)
+        .axis_style(INK)
+        .label_style(font(13).color(&INK))
+        .x_label_formatter(&|value| format!("{value}"))
+        .y_label_formatter(&|value| format!("{value}"))
+        .x_desc(&curves.x_label)
+        .y_desc(&curves.y_label)
+        .axis_desc_style(font(13).color(&INK))
+        .draw()?;
+    let (mut others, mut ends) = (OTHER_LINES.into_iter(), Vec::new());
+    for (name, values) in &curves.lines {
+        let (colour, width) =
+            if name == LEASEHOLD.name { (PRIMARY, 3) } else { (others.next().unwrap_or(INK), 1) };
+        let points = curves.x.iter().copied().zip(values.iter().copied());
+        chart.draw_series(LineSeries::new(points, colour.filled().stroke_width(width)).point_size(3))?;
+        ends.extend(values.last().map(|value| (*value, name, colour)));
+    }
+    ends.sort_by(|one, other| other.0.total_cmp(&one.0));
+    let mut row = 0;
+    for (value, name, colour) in ends {
+        let (x, y) = chart.backend_coord(&(last, value));
+        row = y.max(row + LABEL_HEIGHT);
+        root.draw(&PathElement::new([(x + 5, y), (x + 18, row)], colour))?;
+        label(root, &format!("{name}: {}", format_number(value)), (x + 22, row), HPos::Left, colour)?;
+    }
+    Ok(())
+}
