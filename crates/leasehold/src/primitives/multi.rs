@@ -166,7 +166,7 @@ impl AllLocks {
                 if (error.kind() == ErrorKind::Busy || error.is_temporary()) && !deadline.has_passed() =>
             {
                 timers.into_iter().for_each(AcquireTimer::forget);
-                self.wait_for_each(deadline).await
+                self.wait_for_each(deadline, error).await
             }
             result => {
                 for timer in timers {
@@ -187,7 +187,8 @@ impl AllLocks {
         self.acquire().await?.run(work).await
     }
 
-    async fn wait_for_each(&self, deadline: Deadline<'_>) -> Result<AllGuard, Error> {
+    /// Waits for the locks in turn, after the try for all of them has failed with `first`.
+    async fn wait_for_each(&self, deadline: Deadline<'_>, first: Error) -> Result<AllGuard, Error> {
         // An early return drops the guards, which releases them.
         let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
@@ -195,7 +196,17 @@ impl AllLocks {
                 guards.push(entered?);
                 continue;
             }
-            let next = deadline.apply(lock).with(|spec| *spec = spec.provisional()).acquire().await?;
+            let is_cut_short =
+                deadline.left().is_some_and(|left| left < lock.driver.context.settings.command_timeout);
+            let next = match deadline.apply(lock).with(|spec| *spec = spec.provisional()).acquire().await {
+                // A link that has just become slow can outlast the grace period, although no reply is overdue.
+                Err(error)
+                    if is_cut_short && error.kind() == ErrorKind::TimedOut && first.busy().is_some() =>
+                {
+                    return Err(first);
+                }
+                next => next?,
+            };
             fresh.push(next.held());
             guards.push(next);
         }
