@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 
 use crate::shop::{self, Answer, Stock};
 
-const CUSTOMERS_PER_CLIENT: usize = 200;
+const CUSTOMERS_PER_CLIENT: usize = 40;
 const SECONDS: usize = 3;
 const ITEMS: i64 = 100_000;
 

@@ -42,7 +42,7 @@ pub(crate) async fn run(url: &str, database: Option<String>) -> Result<()> {
         replica.stop().await?;
     }
 
-    println!("\n4. In a rush, orders keep succeeding, and those that would wait too long are refused.");
+    println!("4. In a rush, orders keep succeeding, and those that would wait too long are refused.");
     crate::rush::run(url, &stock).await
 }
 

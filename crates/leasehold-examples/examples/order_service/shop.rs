@@ -187,12 +187,13 @@ pub(crate) enum Answer {
 
 /// Handles one order, and refuses it if the product's lock stays busy.
 pub(crate) async fn order(product: &Lock, stock: &Stock) -> Result<Answer> {
-    let guard = match product.max_wait(Duration::from_millis(250)).acquire().await {
+    let guard = match product.max_wait(Duration::from_millis(500)).acquire().await {
         Err(error) if error.kind() == ErrorKind::Busy => return Ok(Answer::Busy),
         guard => guard?,
     };
     let left = stock.read_fenced(&guard.token()).await?;
     if left > 0 {
+        tokio::time::sleep(Duration::from_millis(20)).await; // the payment
         stock.write_fenced(&guard.token(), left - 1).await?;
     }
     guard.release().await?.into_result()?;
