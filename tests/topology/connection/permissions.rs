@@ -5,7 +5,7 @@ use std::time::Duration;
 use leasehold::{Client, Error, ErrorKind, Evicted, Guard, Lock, LostReason, Outcome, Phase};
 use leasehold_testkit::{ACL_RULE, Admin, Server, eventually, keys};
 use leasehold_tests::{
-    Limited, acquire_free, client, client_builder, ms, until_push_works, wait_for_waiters,
+    acquire_free, busy_as_none, client, client_builder, ms, until_push_works, wait_for_waiters,
 };
 
 use super::support::SOON;
@@ -30,11 +30,11 @@ async fn run_every_operation(url: &str, prefix: &str, admin: &mut Admin) -> Resu
     let two = Client::builder(url).prefix(prefix).label("two").connect().await?;
     let name = format!("life-{}", url.len());
     let (lock, rival) = (one.lock(&name)?.renewed(ms(1_200))?, two.lock(&name)?.renewed(ms(1_200))?);
-    let guard = match lock.no_wait().acquire().await.unless_busy() {
+    let guard = match busy_as_none(lock.no_wait().acquire().await)? {
         Some(guard) => guard,
         None => lock.acquire().await?,
     };
-    assert!(rival.no_wait().acquire().await.is_busy());
+    assert!(busy_as_none(rival.no_wait().acquire().await)?.is_none());
     assert!(lock.inspect().await?.held().is_some());
     guard.extend_to(ms(1_500)).await?;
     let waiter = spawn_waiter(&lock, &rival).await;
