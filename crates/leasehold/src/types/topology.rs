@@ -70,7 +70,7 @@ pub enum Topology {
     /// - While a slot is migrated key by key, its holds are renewed, a `no_wait` call fails with
     ///   [`Unavailable`](crate::ErrorKind::Unavailable), `acquire` keeps waiting, and a release continues in the
     ///   background. Atomic slot migration has no such pause.
-    /// - Calls are not batched, and renewals take one call per hash tag.
+    /// - Only locks with one hash tag share script calls.
     /// - A multi-lock with several hash tags is acquired in name order, which cannot deadlock.
     /// - A hand-over takes one more round trip than on a standalone server, because the waiter confirms it first.
     /// - A forced release is often reported to the holder as `Gone` instead of `Taken`.
