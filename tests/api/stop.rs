@@ -145,18 +145,18 @@ async fn stopped_work_does_not_close_its_slot() {
 async fn a_run_fails_only_if_its_work_has_heeded_the_request() -> anyhow::Result<()> {
     let client = leasehold::memory::Store::new().client();
     let (lock, all) = (client.lock("b")?, client.all(["a", "b"])?);
-    for heeds in [true, false] {
+    for checks_for_stop in [true, false] {
         let work = async |held: Held| {
             assert_eq!(ask(&lock, "why").await, StopOutcome::Requested);
             held.confirm().await?;
-            Ok::<_, leasehold::Error>(heeds && held.is_stop_requested())
+            Ok::<_, leasehold::Error>(checks_for_stop && held.is_stop_requested())
         };
         for done in [lock.run(&work).await?, all.run(|all| work(all.holds().last().unwrap().clone())).await?]
         {
-            assert_eq!(done.is_stopped(), heeds);
+            assert_eq!(done.is_stopped(), checks_for_stop);
             assert_eq!(
                 done.into_result().err().map(|error| error.kind()),
-                heeds.then_some(ErrorKind::Stopped)
+                checks_for_stop.then_some(ErrorKind::Stopped)
             );
         }
     }

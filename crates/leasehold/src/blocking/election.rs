@@ -54,7 +54,7 @@ impl Election {
             let leadership = self.campaign(value)?;
             let elected = self.0.lock.driver.context.now();
             let output = leadership.as_async().span().in_scope(|| work(leadership.held()));
-            if leadership.is_held() && leadership.as_async().record.stop().heeded_reason().is_none() {
+            if leadership.is_held() && leadership.as_async().record.stop().observed_reason().is_none() {
                 return Ok(Done {
                     output,
                     stopped: None,

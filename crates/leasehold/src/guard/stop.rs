@@ -60,7 +60,7 @@ impl Held {
 
     /// Returns the message for an error if the work may have ended early because of a request.
     pub(crate) fn stop_message(&self) -> Option<String> {
-        self.record.stop().heeded_reason().map(|reason| match reason {
+        self.record.stop().observed_reason().map(|reason| match reason {
             "" => "the work was asked to stop".to_owned(),
             _ => format!("the work was asked to stop: {reason:?}"),
         })

@@ -216,7 +216,7 @@ impl Election {
             }
         };
         match result {
-            Ok(output) if stop.heeded_reason().is_none() => {
+            Ok(output) if stop.observed_reason().is_none() => {
                 return Some(Done {
                     stopped: None,
                     output,

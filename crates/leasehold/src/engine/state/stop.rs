@@ -36,7 +36,7 @@ impl Stop {
     }
 
     /// Returns the reason if the user's code may have ended early because of a request.
-    pub(crate) fn heeded_reason(&self) -> Option<&str> {
+    pub(crate) fn observed_reason(&self) -> Option<&str> {
         self.reason().filter(|_| self.is_watched())
     }
 
