@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use leasehold::{LostReason, Outcome};
 use leasehold_fencing::Reissue;
 use leasehold_testkit::{Server, eventually};
@@ -113,6 +114,10 @@ async fn trigger_every_metric(totals: &mut Totals) {
         () = totals.wait_for("leasehold_waiters{class=orders}", 1.0) => {}
     }
     totals.wait_for("leasehold_waiters{class=orders}", 0.0).await;
+
+    let dropped = client.lock("dropped").unwrap().metrics_class("dropped").acquire().await.unwrap();
+    assert!(dropped.run(|_| std::future::pending::<()>()).now_or_never().is_none());
+    totals.wait_for("leasehold_abandoned_work_total{class=dropped}", 1.0).await;
 
     admin.call(&["SET", &inspector.key("text"), "x"]).await;
     client.lock("text").unwrap().no_wait().acquire().await.unwrap_err();

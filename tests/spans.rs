@@ -9,7 +9,7 @@ use leasehold::memory::Store;
 use leasehold::{Held, Schedule, Slot, blocking};
 use leasehold_tests::own_process;
 use tracing::subscriber::DefaultGuard;
-use tracing::{Level, info};
+use tracing::{Instrument as _, Level, info, info_span};
 use tracing_subscriber::fmt::format::FmtSpan;
 
 #[derive(Clone, Default)]
@@ -99,6 +99,17 @@ async fn the_logs_of_work_carry_the_lock_and_the_token() -> anyhow::Result<()> {
     });
     let tokens = tokens.await?.into_output()?;
     assert_eq!(log.take(), format!("hold{{lock=[\"a\", \"b\"] token={tokens:?} locks=2}}: working\n"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn spawned_work_runs_in_the_span_of_its_caller() -> anyhow::Result<()> {
+    own_process!(Ok(()));
+    let (log, _capture) = Log::capture(Level::INFO, FmtSpan::NONE);
+    let lock = Store::new().client().lock("a")?;
+    lock.run_spawned(work).instrument(info_span!("request")).await?.into_result()?;
+    let line = log.take();
+    assert!(line.starts_with("request:hold{lock=\"a\" token="), "{line}");
     Ok(())
 }
 

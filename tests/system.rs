@@ -16,3 +16,4 @@ mod runtimes;
 mod smoke;
 mod spans;
 mod topology;
+mod work;

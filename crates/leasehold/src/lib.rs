@@ -132,7 +132,7 @@ pub mod errors {
 ///
 /// These types come from the methods of [`Guard`] and [`Held`].
 pub mod holds {
-    pub use crate::base::{HoldState, States};
+    pub use crate::base::{HoldEnd, HoldState, States};
     pub use crate::guard::{Attempt, Owner};
     pub use crate::types::HandOff;
 }

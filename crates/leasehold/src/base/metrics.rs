@@ -103,6 +103,11 @@ pub(crate) fn lost(class: &Class, reason: LostReason) {
     record!(counter!("leasehold_losses_total", class.labels(&[("reason", reason)])).increment(1));
 }
 
+/// A call of `run` or `once` was dropped during its work, which ended the hold.
+pub(crate) fn work_abandoned(class: &Class) {
+    record!(counter!("leasehold_abandoned_work_total", class.labels(&[])).increment(1));
+}
+
 /// A holder received a new token to replace one that a store refused.
 pub(crate) fn reissued(class: &Class) {
     record!(counter!("leasehold_tokens_reissued_total", class.labels(&[])).increment(1));

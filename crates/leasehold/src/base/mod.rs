@@ -25,5 +25,5 @@ pub use key::Kind;
 pub(crate) use key::{Keys, Side};
 pub(crate) use metrics::{AcquireTimer, Class};
 pub(crate) use observable::Observable;
-pub use outcome::{HoldState, LostReason, Outcome, States};
+pub use outcome::{HoldEnd, HoldState, LostReason, Outcome, States};
 pub(crate) use owner::OwnerId;

@@ -99,6 +99,28 @@ impl HoldState {
     }
 }
 
+/// How a hold has ended, from [`Held::ended`](crate::Held::ended), which has an example.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum HoldEnd {
+    /// The last guard was released or dropped.
+    Released,
+    /// The hold was [handed off](crate::Guard::hand_off) to another process.
+    HandedOff,
+    /// The hold was lost.
+    Lost(LostReason),
+}
+
+impl fmt::Display for HoldEnd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Released => f.write_str("released"),
+            Self::HandedOff => f.write_str("handed off"),
+            Self::Lost(reason) => write!(f, "lost: {reason}"),
+        }
+    }
+}
+
 /// Watches the state of a hold. Created by [`Held::states`](crate::Held::states). As a [`Stream`], it yields what
 /// [`changed`](Self::changed) returns.
 ///

@@ -140,7 +140,8 @@ impl Client {
         block_on(self.0.health())
     }
 
-    /// Ends all waits, releases all holds and disconnects, taking at most `within`. See
+    /// Ends all waits and holds and disconnects, taking at most `within`. It waits for work that other threads run
+    /// under a lock, so do not call it from such work. See
     /// [`Client::close_within`](crate::Client::close_within).
     pub fn close_within(&self, within: Duration) {
         block_on(self.0.close_within(within));

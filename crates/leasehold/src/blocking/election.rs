@@ -54,11 +54,8 @@ impl Election {
         let mut candidacy = Candidacy::new(&self.0.lock);
         loop {
             let leadership = Leadership::from(block_on(crate::Election::next_term(&mut candidacy, value))?);
-            let output = leadership
-                .as_async()
-                .span()
-                .in_scope(|| panic::contain("leader", || work(leadership.held())));
-            if let Some(output) = output
+            let output = panic::contain("leader", || leadership.guard.run_work(|| work(leadership.held())));
+            if let Some(Ok(output)) = output
                 && leadership.is_held()
                 && leadership.as_async().record.stop().observed_reason().is_none()
             {

@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use crate::base::background::block_on;
-use crate::engine::{Driver, SHUTDOWN_WAIT};
-
+use crate::engine::{Driver, IfAbandoned, SHUTDOWN_WAIT};
 use crate::guard::fencing::impl_holding;
-use crate::guard::held::{SCOPE, scope_with};
-use crate::{Error, HandOff, HoldState, LostReason, Owner, Refused, Token};
+use crate::guard::scope::{SCOPE, scope_with};
+use crate::guard::work::Executing;
+use crate::{Error, HandOff, HoldEnd, HoldState, LostReason, Owner, Refused, Token};
 
 /// Defines a blocking guard and the result of an attempt to acquire it, given the names of the async types.
 macro_rules! guard {
@@ -32,10 +32,52 @@ macro_rules! guard {
             }
 
             /// Runs `work` as [`Lock::run`](super::Lock::run) does, and then releases this guard.
-            pub fn run<T>(self, work: impl FnOnce($held) -> T) -> crate::Done<T> {
-                let output = self.0.span().in_scope(|| work(self.held()));
+            pub fn run<T>(mut self, work: impl FnOnce($held) -> T) -> crate::Done<T> {
+                // This method has no error to return, so it cannot give up.
+                self.0.remove_turn_limit();
+                if let Err(error) = self.take_turn() {
+                    tracing::warn!("the work runs beside concurrent calls in its scope: {error}");
+                }
+                let output = self.execute(self.0.begin_work(IfAbandoned::Release), || work(self.held()));
+                self.into_done(output)
+            }
+
+            /// Like [`run`](Self::run), but fails instead of starting `work` without the lock.
+            pub(super) fn run_if_held<T>(mut self, work: impl FnOnce($held) -> T) -> Result<crate::Done<T>, Error> {
+                self.take_turn()?;
+                let output = self.run_work(|| work(self.held()))?;
+                Ok(self.into_done(output))
+            }
+
+            fn take_turn(&mut self) -> Result<(), Error> {
+                block_on(self.0.take_turn())?;
+                self.1 = $held(self.0.held());
+                Ok(())
+            }
+
+            /// Calls `work`, unless the hold is already lost. The guard must have its turn.
+            pub(super) fn run_work<T>(&self, work: impl FnOnce() -> T) -> Result<T, Error> {
+                let executing = self.0.begin_work(IfAbandoned::Release);
+                // Another thread may have closed the client, and released the lock, since it was acquired.
+                if let HoldState::Lost(reason) = self.state() {
+                    return Err(Error::lost(reason).with_lock(self.0.$name()));
+                }
+                Ok(self.execute(executing, work))
+            }
+
+            fn execute<T>(&self, executing: Executing, work: impl FnOnce() -> T) -> T {
+                let work = || self.0.span().in_scope(work);
+                let scope = self.0.scope_of_work();
+                // Entering a scope panics in the destructor of a thread-local value, so an empty one is skipped.
+                let output = if scope.is_empty() { work() } else { SCOPE.sync_scope(scope, work) };
+                executing.finish();
+                output
+            }
+
+            fn into_done<T>(self, output: T) -> crate::Done<T> {
                 let stopped = self.0.stop_message();
-                crate::Done { output, stopped, lock: self.0.$name().to_owned(), release: self.release() }
+                let lock = self.0.$name().to_owned();
+                crate::Done { output, stopped, lock, release: self.release() }
             }
 
             /// Releases the hold, and reports whether it lasted to the end.
@@ -115,7 +157,7 @@ impl Held {
         get fn remaining() -> Duration;
         /// Returns the current state of the hold.
         get fn state() -> HoldState;
-        /// Returns a token that is cancelled when the hold is lost.
+        /// Returns a token that is cancelled when the hold is lost or its work panics.
         get fn cancellation_token() -> CancellationToken;
         /// Returns the number if this is a numbered permit.
         get fn permit_number() -> Option<u32>;
@@ -139,7 +181,13 @@ impl Held {
     /// with [`LostReason::Released`], so that a thread that watches the hold can end.
     #[must_use]
     pub fn lost(&self) -> LostReason {
-        block_on(ended(&self.0))
+        lost_reason(self.ended())
+    }
+
+    /// Blocks until the hold ends, and returns how it has ended. See [`Held::ended`](crate::Held::ended).
+    #[must_use]
+    pub fn ended(&self) -> HoldEnd {
+        block_on(self.0.ended())
     }
 
     /// Blocks until another client asks this holder to stop, and returns the reason. Returns `None` if the hold ends
@@ -163,11 +211,12 @@ impl Held {
     }
 }
 
-/// Completes when the hold is lost or released.
-pub(super) async fn ended(held: &crate::Held) -> LostReason {
-    let mut states = held.states();
-    while states.changed().await.is_some() {}
-    held.record.lost_reason().unwrap_or(LostReason::Released)
+/// Returns what the blocking `lost` reports for an end.
+pub(super) fn lost_reason(end: HoldEnd) -> LostReason {
+    match end {
+        HoldEnd::Lost(reason) => reason,
+        HoldEnd::Released | HoldEnd::HandedOff => LostReason::Released,
+    }
 }
 
 /// Completes with the reason of a request to stop, or with `None` when the hold ends.
@@ -175,7 +224,7 @@ pub(super) async fn stop_or_end(held: &crate::Held) -> Option<String> {
     tokio::select! {
         biased;
         reason = held.stop_requested() => Some(reason),
-        _ = ended(held) => None,
+        _ = held.ended() => None,
     }
 }
 

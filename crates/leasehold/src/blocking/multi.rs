@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use futures_util::future::select_all;
 
-use super::guard::{AwaitRelease, Held, ended, guard, stop_or_end};
-use super::primitives::{Lock, hold_options, run};
+use super::guard::{AwaitRelease, Held, guard, lost_reason, stop_or_end};
+use super::primitives::{Lock, hold_options};
 use crate::base::background::block_on;
 
-use crate::guard::held::{SCOPE, scope_with};
-use crate::{Done, Error, HoldState, LostReason, Token};
+use crate::engine::IfAbandoned;
+use crate::guard::scope::{SCOPE, scope_with};
+use crate::guard::work::Executing;
+use crate::{Done, Error, HoldEnd, HoldState, LostReason, Token};
 
 /// Several locks that are held together or not at all. Cheap to clone. See [`AllLocks`](crate::AllLocks).
 #[derive(Debug, Clone)]
@@ -31,7 +33,14 @@ impl AllLocks {
     ///
     /// See [`AllLocks::acquire`](crate::AllLocks::acquire).
     pub fn acquire(&self) -> Result<AllGuard, Error> {
-        block_on(self.0.acquire()).map(Into::into).inspect_err(|error| {
+        self.wait_for(self.0.acquire())
+    }
+
+    fn wait_for(
+        &self,
+        acquire: impl Future<Output = Result<crate::AllGuard, Error>> + Send,
+    ) -> Result<AllGuard, Error> {
+        block_on(acquire).map(Into::into).inspect_err(|error| {
             if let Some(lock) = self.0.locks().next().filter(|_| error.busy().is_some()) {
                 drop(AwaitRelease(lock.driver.clone()));
             }
@@ -43,9 +52,13 @@ impl AllLocks {
         self.0.locks().cloned().map(Lock)
     }
 
-    run! {
-        /// Runs `work` with all of the locks, like [`Lock::run`].
-        fn run() with acquire -> AllHeld
+    /// Runs `work` with all of the locks, like [`Lock::run`].
+    ///
+    /// # Errors
+    ///
+    /// See [`acquire`](Self::acquire). `work` has not run then.
+    pub fn run<T>(&self, work: impl FnOnce(AllHeld) -> T) -> Result<Done<T>, Error> {
+        self.wait_for(self.0.acquire_for_work())?.run_if_held(work)
     }
 }
 
@@ -79,7 +92,13 @@ impl AllHeld {
     /// Blocks until the first of the holds ends, and returns why. See [`Held::lost`].
     #[must_use]
     pub fn lost(&self) -> LostReason {
-        block_on(select_all(self.0.holds().map(|held| Box::pin(ended(held))))).0
+        lost_reason(self.ended())
+    }
+
+    /// Blocks until the first of the holds ends, and returns how it has ended. See [`Held::ended`].
+    #[must_use]
+    pub fn ended(&self) -> HoldEnd {
+        block_on(self.0.ended())
     }
 
     /// Blocks until one of the holds is asked to stop or ends. See [`Held::stop_requested`].

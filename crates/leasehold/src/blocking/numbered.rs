@@ -36,7 +36,8 @@ impl NumberedPermits {
     ///
     /// See [`acquire`](Self::acquire). `work` has not run then.
     pub fn run<T>(&self, work: impl FnOnce(u32, Held) -> T) -> Result<Done<T>, Error> {
-        Ok(self.acquire()?.run(work))
+        let Permit { number, guard } = self.acquire()?;
+        guard.run_if_held(|held| work(number, held))
     }
 }
 

@@ -39,26 +39,32 @@ impl Lock {
         slot: &Slot,
         work: impl FnOnce(Held) -> Result<T, E>,
     ) -> Result<Once<T, E>, Error> {
-        Ok(match block_on(self.0.enter_slot(slot))? {
+        match block_on(self.0.enter_slot(slot))? {
             Entry::Started(run) => execute(run, work),
-            Entry::Closed(success) => Once::AlreadyDone(success),
-        })
+            Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
+        }
     }
 }
 
 /// Runs `work`, records its result and releases the lock.
-pub(super) fn execute<T, E>(run: SlotRun, work: impl FnOnce(Held) -> Result<T, E>) -> Once<T, E> {
-    let (held, SlotRun { guard, slot, attempt }) = (run.held(), run);
+pub(super) fn execute<T, E>(
+    mut run: SlotRun,
+    work: impl FnOnce(Held) -> Result<T, E>,
+) -> Result<Once<T, E>, Error> {
+    block_on(run.guard.take_turn())?;
+    let held = run.held();
+    let SlotRun { guard, slot, attempt } = run;
     // If `work` panics, a blocking guard waits for its release.
     let guard = Guard::from(guard);
-    match held.span().in_scope(|| work(held.clone().into())) {
+    let output = guard.run_work(|| work(held.clone().into()))?;
+    match output {
         Ok(output) => {
             let record = block_on(record_completion(&slot, &attempt, &held));
-            Once::Ran(Ran { output, record, release: guard.release(), lock: held.lock().to_owned() })
+            Ok(Once::Ran(Ran { output, record, release: guard.release(), lock: held.lock().to_owned() }))
         }
         Err(error) => {
             block_on(slot.record_failure_or_warn(&attempt, &describe_failure::<E>(&held)));
-            Once::Failed(error)
+            Ok(Once::Failed(error))
         }
     }
 }

@@ -86,11 +86,10 @@ macro_rules! run {
         $(#[$doc])*
         #[doc = concat!("\n# Errors\n\nSee [`Self::", stringify!($acquire), "`]. `work` has not run then.")]
         pub fn $name<T>(&self, $($arg: $type,)* work: impl FnOnce($held) -> T) -> Result<Done<T>, Error> {
-            Ok(self.$acquire($($arg),*)?.run(work))
+            self.$acquire($($arg),*)?.run_if_held(work)
         }
     };
 }
-pub(super) use run;
 
 /// A blocking exclusive lock. Cheap to clone. See [`Lock`](crate::Lock).
 #[derive(Debug, Clone)]

@@ -63,7 +63,7 @@ impl Scheduler {
                     catch_unwind(AssertUnwindSafe(|| work(held.clone(), attempt.clone()))),
                 )
             });
-            self.0.report(&attempt, Ok(result));
+            self.0.report(&attempt, result);
         }
         Ok(())
     }

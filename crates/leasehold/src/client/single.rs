@@ -289,12 +289,25 @@ impl Client {
         self.handles.health().await
     }
 
-    /// Cancels all waits, releases all holds and disconnects, taking at most `within`. This closes every clone.
+    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This closes every clone.
     ///
-    /// Waits fail with [`ErrorKind::Closed`](crate::ErrorKind::Closed), and live guards are lost with
-    /// [`LostReason::Closed`](crate::LostReason::Closed). Holds that cannot be released in time expire with their leases.
+    /// Waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never released while its work
+    /// is executing, and the client renews it until then:
     ///
-    /// On `SIGTERM`, first finish or cancel running work, then call this with the rest of the grace period.
+    /// | The hold belongs to | What happens | The lock is released |
+    /// |---|---|---|
+    /// | A guard without work | The hold is lost with [`LostReason::Closed`](crate::LostReason::Closed). | At once |
+    /// | `run`, `once`, [`Held::timeout`](crate::Held::timeout), an election or a scheduler | The hold is lost, which drops the work at its next await. | When the work has been dropped |
+    /// | Their blocking forms | The hold is lost, so `is_held` returns `false`. | When the work has returned |
+    /// | [`run_spawned`](Lock::run_spawned) | The work continues, but cannot acquire further locks. | When the work has finished |
+    ///
+    /// At the limit, the remaining holds are lost and their locks are left to expire. The same applies to a release that
+    /// the server does not answer in time.
+    ///
+    /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
+    /// `select!` on `&mut future`, drop it before this call.
+    ///
+    /// On `SIGTERM`, first stop accepting work, then call this with the rest of the grace period.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -9,7 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
-use super::state::{CleanupQueue, Lateness, PendingReleases, ReleaseJob, Table, Watches};
+use super::state::{CleanupQueue, Lateness, PendingReleases, ReleaseJob, Table, WarningLimit, Watches};
 use crate::backend::api::{Backend, BackendError};
 use crate::base::{Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, ErrorKind, Phase};
@@ -43,6 +43,7 @@ pub(crate) struct Context {
     pub(super) wake_share_check: Notify,
     pub(super) watches: Mutex<Watches>,
     pub(super) lateness: Mutex<Lateness>,
+    pub(super) abandoned_work: Mutex<WarningLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
     table: Arc<Mutex<Table>>,
     next_owner: AtomicU64,
@@ -75,6 +76,7 @@ impl Context {
             wake_share_check: Notify::new(),
             watches: Mutex::default(),
             lateness: Mutex::default(),
+            abandoned_work: Mutex::default(),
             table,
             next_owner: AtomicU64::new(1),
             process_id: background.process_id(),

@@ -10,11 +10,11 @@ use tracing::{debug, warn};
 use uuid::Uuid;
 
 use super::context::{Context, Settings};
-use super::events::{loss, push, withdrawal};
+use super::events::{push, withdrawal, work};
 use super::state::{OwnerState, Record};
 use super::tasks::{cleanup, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
-use crate::base::{Background, LostReason, panic};
+use crate::base::{Background, panic};
 
 const RESTART_DELAY: Duration = Duration::from_millis(50);
 
@@ -130,12 +130,14 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
         let _ = tokio::time::timeout(within / 2, context.cleanup.idle()).await;
         let holds = end_holds(context);
         debug!(waiters, holds, "closing");
+        // This also waits for the work under the holds, which are renewed meanwhile.
         context.cleanup.idle().await;
         driver.stop().await;
     };
     if tokio::time::timeout(within, graceful).await.is_err() {
         warn!(?within, "closing timed out; locks that were not released will expire with their leases");
         end_holds(context);
+        leave_unfinished_work(context);
         driver.abort().await;
     }
 }
@@ -155,11 +157,24 @@ fn cancel_pending(context: &Context) -> usize {
     owners.len()
 }
 
-/// Marks all holds as lost, which queues their release. Returns their number.
+/// Ends each hold as soon as no work executes under it. Returns the number of holds.
 fn end_holds(context: &Context) -> usize {
     let records = context.table().held_records();
     for record in &records {
-        loss::lose(context, record, LostReason::Closed);
+        work::close_hold(context, record);
     }
     records.len()
+}
+
+/// Ends the holds whose work has outlasted the time for closing, and leaves their locks to expire.
+fn leave_unfinished_work(context: &Context) {
+    let records = context.table().held_records();
+    for record in &records {
+        if work::leave_to_expire(context, record) {
+            warn!(
+                lock = record.keys.name(),
+                "work was still executing when closing timed out, so its lock stays taken until its lease expires"
+            );
+        }
+    }
 }

@@ -19,6 +19,7 @@ mod tasks;
 pub(crate) use context::Settings;
 pub(crate) use driver::{Driver, close};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
+pub(crate) use events::work::{end_work, move_to_current_task};
 pub(crate) use ops::acquisition::Acquired;
 pub(crate) use ops::change::{change, change_share};
 pub(crate) use ops::confirm::{confirm, proclaim, reissue};
@@ -35,5 +36,5 @@ pub(crate) use ops::wait::{OnWait, wait, wait_until_free};
 pub(crate) use ops::watch::{Watcher, observe};
 #[cfg(feature = "blocking")]
 pub(crate) use shutdown::SHUTDOWN_WAIT;
-pub(crate) use state::{Record, Spec};
+pub(crate) use state::{IfAbandoned, Record, Spec, WorkKind};
 pub(crate) use tasks::leader_value::LeaderValue;

@@ -1,29 +1,23 @@
 //! A view of a hold that does not keep it alive.
 
 use std::fmt;
-use std::future::poll_fn;
-use std::pin::pin;
-use std::sync::Arc;
-use std::task::Poll;
+use std::future::pending;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use leasehold_fencing::Token;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
-use tracing::{Instrument as _, Span, info_span};
+use tracing::{Span, info_span};
 
-use crate::base::{HoldState, LostReason, States};
+use super::turn::Turn;
+use crate::base::{HoldEnd, HoldState, LostReason, States};
 use crate::engine::{self, Driver, Record};
 use crate::jobs::records::SlotAttempt;
 use crate::types::Error;
 
 /// The `tracing` target of the span in which a user's work runs.
 pub(super) const SPAN_TARGET: &str = "leasehold::hold";
-
-tokio::task_local! {
-    /// The holds that the current task re-enters instead of waiting for their locks, innermost last.
-    pub(crate) static SCOPE: Vec<Held>;
-}
 
 /// A view of a hold, for reading its token and watching its state from any task. It does not keep the lock held.
 ///
@@ -35,7 +29,7 @@ tokio::task_local! {
 /// # let client = leasehold::memory::Store::new().client();
 /// # let guard = client.lock("report")?.acquire().await?;
 /// let held = guard.held();
-/// tokio::spawn(async move { eprintln!("lost {}: {}", held.lock(), held.lost().await) });
+/// tokio::spawn(async move { println!("{} was {}", held.lock(), held.ended().await) });
 /// # Ok(()) }
 /// ```
 #[derive(Clone)]
@@ -44,6 +38,8 @@ pub struct Held {
     pub(crate) record: Arc<Record>,
     /// Set only in the view that the work of a slot receives.
     pub(crate) work: Option<Arc<SlotWork>>,
+    /// The turn of the call whose work has this view, if that call has re-entered the hold and is still running.
+    pub(crate) turn: Weak<Turn>,
 }
 
 /// What the work of a slot shares with its caller.
@@ -183,14 +179,21 @@ impl Held {
         States::new(self.record.states(self.driver.context.now()))
     }
 
-    /// Returns a token that is cancelled when the hold is lost. A release does not cancel it.
+    /// Returns a token that is cancelled when work under the hold must stop. Give it to the work's tasks and threads.
+    ///
+    /// It is cancelled when the hold is lost. It is also cancelled, before the release is sent, when the hold ends
+    /// because its work has panicked or the call that runs the work was dropped. Such calls are `run`, `once`, and the
+    /// loops of elections and schedulers.
+    ///
+    /// No other release cancels it. To wait for any end of the hold, use [`ended`](Self::ended).
     #[must_use]
     pub fn cancellation_token(&self) -> CancellationToken {
         let _ = self.state();
         self.record.cancellation_token()
     }
 
-    /// Waits until the hold is lost, and returns the reason. Never completes if the hold is released first.
+    /// Waits until the hold is lost, and returns the reason. Never completes if the hold is released first, so a task
+    /// that waits for nothing else should use [`ended`](Self::ended).
     ///
     /// Expiry is reported before another client can acquire the lock. Deletion, eviction, failover and forced release
     /// are reported afterwards, by a push message or at the next renewal (at most a third of the lease later). The
@@ -213,8 +216,38 @@ impl Held {
     ///
     /// This method is cancel safe. The next call reports a loss that a cancelled one missed.
     pub async fn lost(&self) -> LostReason {
+        match self.ended().await {
+            HoldEnd::Lost(reason) => reason,
+            HoldEnd::Released | HoldEnd::HandedOff => pending().await,
+        }
+    }
+
+    /// Waits until the hold ends in any way, and returns how it has ended. A loss is reported as by
+    /// [`lost`](Self::lost).
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
+    /// let held = guard.held();
+    /// let watcher = tokio::spawn(async move {
+    ///     if let leasehold::HoldEnd::Lost(reason) = held.ended().await {
+    ///         eprintln!("lost {}: {reason}", held.lock());
+    ///     }
+    /// });
+    /// guard.release().await?.into_result()?;
+    /// watcher.await?; // the task ends with the hold
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The next call reports an end that a cancelled one missed.
+    pub async fn ended(&self) -> HoldEnd {
+        // Reading the state records an expiry whose timer has not fired yet.
         let _ = self.state();
-        self.record.lost().await
+        self.record.ended().await
     }
 
     /// Checks with the server that the lock is still held, and returns the [remaining](Self::remaining) time.
@@ -232,68 +265,9 @@ impl Held {
         engine::confirm(&self.driver.context, &self.record, None).await
     }
 
-    /// Runs `work` for as long as the hold lasts, including renewals.
-    ///
-    /// `work` is never polled after the hold's deadline, even if a timer is late. This does not stop a request that
-    /// has already reached another server; use the fencing token for that.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// # let guard = client.lock("report")?.acquire().await?;
-    /// # let query = async { 7 };
-    /// let rows = guard.timeout(query).await?;
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// Returns the reason if the hold is lost or released first. `work` is dropped.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe if `work` is.
-    pub async fn timeout<F: Future>(&self, work: F) -> Result<F::Output, LostReason> {
-        while_held(work, || self.state(), self.lost()).await
-    }
-
-    /// Calls `work` with this view, and runs it as [`timeout`](Self::timeout) does, in the hold's span.
-    pub(crate) async fn run_work<W: Future>(
-        &self,
-        work: impl FnOnce(Self) -> W,
-    ) -> Result<W::Output, LostReason> {
-        self.timeout(async { work(self.clone()).await }).instrument(self.span()).await
-    }
-
     /// Returns a new span for work that runs under this hold.
     pub(crate) fn span(&self) -> Span {
         info_span!(target: SPAN_TARGET, "hold", lock = self.lock(), token = self.record.sequence())
-    }
-
-    /// Runs `work` in a scope where this client re-enters the hold instead of waiting for its lock.
-    ///
-    /// Use this for nested code that acquires the lock itself and would otherwise deadlock. The nested handle's options
-    /// are ignored. If the hold is lost, an acquisition in the scope fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost).
-    ///
-    /// The scope covers the current task only. Pass an [`Owner`](crate::Owner) to tasks that `work` spawns.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// let guard = client.lock("stock")?.acquire().await?;
-    /// let nested = guard.scope(async { client.lock("stock")?.acquire().await }).await?;
-    /// assert_eq!(nested.token(), guard.token());
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe if `work` is.
-    #[doc(alias("reentrant"))]
-    pub async fn scope<F: Future>(&self, work: F) -> F::Output {
-        SCOPE.scope(scope_with(std::slice::from_ref(self)), work).await
     }
 }
 
@@ -305,30 +279,4 @@ impl fmt::Debug for Held {
             .field("state", &self.record.state(self.driver.context.now()))
             .finish_non_exhaustive()
     }
-}
-
-/// Returns the holds of the current scope, followed by `holds`.
-pub(crate) fn scope_with(holds: &[Held]) -> Vec<Held> {
-    let mut scope = SCOPE.try_with(Clone::clone).unwrap_or_default();
-    scope.extend_from_slice(holds);
-    scope
-}
-
-/// Polls `work` until it completes, or drops it when the hold ends.
-pub(crate) async fn while_held<W: Future>(
-    work: W,
-    state: impl Fn() -> HoldState,
-    lost: impl Future<Output = LostReason>,
-) -> Result<W::Output, LostReason> {
-    let (mut work, mut lost) = (pin!(work), pin!(lost));
-    poll_fn(|context| {
-        // `lost` only registers the waker. The state is read from the clock, because timers can be late.
-        let _ = lost.as_mut().poll(context);
-        match state() {
-            HoldState::Lost(reason) => Poll::Ready(Err(reason)),
-            HoldState::Released => Poll::Ready(Err(LostReason::Released)),
-            HoldState::Safe | HoldState::AtRisk { .. } => work.as_mut().poll(context).map(Ok),
-        }
-    })
-    .await
 }

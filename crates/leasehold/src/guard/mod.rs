@@ -6,8 +6,13 @@ pub(crate) mod held;
 pub(crate) mod leadership;
 pub(crate) mod multi;
 mod permit;
+mod run;
+pub(crate) mod scope;
 pub(crate) mod single;
+mod spawn;
 mod stop;
+mod turn;
+pub(crate) mod work;
 
 pub use attempt::{AllAttempt, Attempt};
 pub use held::Held;

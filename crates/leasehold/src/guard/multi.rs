@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
 use leasehold_fencing::Token;
-use tracing::{Instrument as _, Span, field, info_span};
+use tracing::{Span, field, info_span};
 
-use super::held::{Held, SCOPE, SPAN_TARGET, scope_with, while_held};
+use super::held::{Held, SPAN_TARGET};
+use super::scope::{SCOPE, scope_with};
 use super::single::Guard;
-use crate::base::{HoldState, LostReason, Outcome};
-use crate::types::{Done, Error};
+use crate::base::{HoldEnd, HoldState, LostReason, Outcome};
+use crate::types::Error;
 
 /// The most requests that one operation has in flight. With more, the last ones could spend their whole timeout waiting
 /// behind the others.
@@ -74,6 +75,20 @@ impl AllHeld {
     /// This method is cancel safe.
     pub async fn lost(&self) -> LostReason {
         select_all(self.holds().map(|held| Box::pin(held.lost()))).await.0
+    }
+
+    /// Waits until the first of the holds ends, and returns how it has ended. See [`Held::ended`].
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn ended(&self) -> HoldEnd {
+        let (first, ..) = select_all(self.holds().map(|held| Box::pin(held.ended()))).await;
+        // After a loss the guard releases the other locks, and this task may wake only after that.
+        match self.state() {
+            HoldState::Lost(reason) => HoldEnd::Lost(reason),
+            _ => first,
+        }
     }
 
     /// Checks with the server that all of the locks are still held, and returns the shortest remaining time.
@@ -153,23 +168,30 @@ impl AllGuard {
         Ok(self.remaining())
     }
 
-    /// Runs `work`, drops it if any of the locks is lost, and then releases this guard.
-    #[doc = behaves_like!("Guard::run")]
-    pub async fn run<F, W>(self, work: F) -> Result<Done<W::Output>, Error>
-    where
-        F: FnOnce(AllHeld) -> W,
-        W: Future,
-    {
-        let work = async { work(self.held()).await };
-        match while_held(work, || self.state(), self.lost()).instrument(self.span()).await {
-            Ok(output) => Ok(Done {
-                output,
-                stopped: self.stop_message(),
-                lock: self.name_for_error().to_owned(),
-                release: self.release().await,
-            }),
-            Err(reason) => Err(Error::lost(reason).with_lock(self.name_for_error())),
+    pub(super) fn guards(&self) -> &[Guard] {
+        &self.guards
+    }
+
+    /// Takes the turn of each lock that was re-entered. See [`Guard::take_turn`].
+    pub(crate) async fn take_turn(&mut self) -> Result<(), Error> {
+        for (guard, held) in self.guards.iter_mut().zip(&mut self.held.0) {
+            guard.take_turn().await?;
+            held.turn = guard.turn.clone();
         }
+        Ok(())
+    }
+
+    #[cfg(feature = "blocking")]
+    pub(crate) fn remove_turn_limit(&mut self) {
+        self.guards.iter_mut().for_each(Guard::remove_turn_limit);
+    }
+
+    /// Returns the guard with `others` in place of the guards of the same locks.
+    pub(crate) fn replacing(self, mut others: Vec<Guard>) -> Self {
+        let mut guards = self.guards;
+        guards.retain(|guard| others.iter().all(|other| other.lock() != guard.lock()));
+        guards.append(&mut others);
+        Self::new(guards)
     }
 
     /// Releases all of the locks, 64 at a time, and returns the worst outcome. If one fails, the others are still

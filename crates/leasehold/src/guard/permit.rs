@@ -45,6 +45,17 @@ impl Permit {
         self.guard.run(|held| work(self.number, held)).await
     }
 
+    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the number until it ends.
+    #[doc = behaves_like!("Guard::run_spawned")]
+    pub async fn run_spawned<F, W>(self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(u32, Held) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        let number = self.number;
+        self.guard.run_spawned(move |held| work(number, held)).await
+    }
+
     /// Frees the number, and reports whether it was held to the end.
     #[doc = behaves_like!("Guard::release")]
     pub async fn release(self) -> Result<Outcome, Error> {

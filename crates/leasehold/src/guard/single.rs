@@ -2,14 +2,18 @@
 
 use std::fmt;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use super::held::{Held, SCOPE};
+use super::held::Held;
+use super::scope;
+use super::turn::{NoTurn, Turn};
 use crate::backend::api::Share;
 use crate::base::{HoldState, Kind, Outcome};
 use crate::engine::{self, Driver, Record, Spec};
-use crate::types::{Done, Error, HandOff, Refused, limits};
+use crate::types::{Busy, ClientHolder, Error, HandOff, Holder, Refused, Remaining, limits};
 
 /// A held lock. It dereferences to [`Held`], which has the token and the state.
 ///
@@ -19,6 +23,9 @@ use crate::types::{Done, Error, HandOff, Refused, limits};
 /// Dropping the guard releases the lock in the background. It never blocks or panics, and needs no runtime. A runtime
 /// that shuts down waits up to 2 s for such releases, so a guard that is alive when `main` returns is released.
 /// Prefer [`release`](Self::release), which reports whether the lock was held to the end.
+///
+/// A guard in a future is dropped with that future, even if a write is still in flight. If a timeout or a closed
+/// connection can drop the future, do the work in [`run_spawned`](Self::run_spawned).
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -35,35 +42,128 @@ pub struct Guard {
     held: Held,
     /// [`release`](Self::release) has been called, so `drop` has nothing to do.
     released: bool,
+    /// This guard relies on the write side of a read-write lock, and is counted among the hold's writers.
+    is_writer: AtomicBool,
+    entry: Entry,
+}
+
+/// Whether a guard must wait for concurrent calls in its scope before it runs work.
+enum Entry {
+    /// The guard has acquired the lock, or was created explicitly from another guard or an owner.
+    Direct,
+    /// The guard has re-entered the hold of a scope, with this share and time limit.
+    NeedsTurn {
+        share: u64,
+        max_wait: Option<Duration>,
+    },
+    HasTurn {
+        _turn: Arc<Turn>,
+    },
 }
 
 impl Guard {
     pub(crate) fn new(driver: Arc<Driver>, record: Arc<Record>) -> Self {
-        Self { held: Held { driver, record, work: None }, released: false }
+        let share = record.share();
+        Self::with_share(Held { driver, record, work: None, turn: Weak::new() }, share)
+    }
+
+    /// Creates a guard that the hold already counts.
+    fn with_share(held: Held, share: u64) -> Self {
+        let guard = Self { held, released: false, is_writer: AtomicBool::new(false), entry: Entry::Direct };
+        if share == Share::WRITER.count {
+            guard.start_writing();
+        }
+        guard
     }
 
     /// Re-enters the hold if the current task is in its [scope](Held::scope). Returns `None` otherwise.
-    pub(crate) fn from_scope(driver: &Arc<Driver>, spec: &Spec) -> Option<Result<Self, Error>> {
-        let matches = |held: &&Held| Arc::ptr_eq(&held.driver, driver) && held.record.keys == spec.keys;
-        let held = SCOPE.try_with(|scope| scope.iter().rev().find(matches).cloned()).ok()??;
-        if held.record.share() < spec.share.count {
-            let message = "waiting would deadlock, because the enclosing scope holds a smaller share; \
-                           upgrade that hold, or acquire the larger share first";
-            return Some(Err(Error::invalid(message).with_lock(held.lock())));
-        }
-        Some(Self::from_held(held))
+    pub(crate) fn from_scope(
+        driver: &Arc<Driver>,
+        spec: &Spec,
+        max_wait: Option<Duration>,
+    ) -> Option<Result<Self, Error>> {
+        let held = scope::find(driver, &spec.keys)?;
+        let share = spec.share.count;
+        Some(Self::add_to(held, share).and_then(|mut guard| {
+            // The guard already counts as a writer, so the hold cannot be downgraded after this check.
+            if guard.record.share() < share {
+                let message = "waiting would deadlock, because the enclosing scope holds a smaller share; \
+                               upgrade that hold, or acquire the larger share first";
+                return Err(Error::invalid(message).with_lock(guard.lock()));
+            }
+            guard.entry = Entry::NeedsTurn { share, max_wait };
+            Ok(guard)
+        }))
     }
 
     /// Adds a guard to a hold, unless the hold has ended.
     pub(crate) fn from_held(held: Held) -> Result<Self, Error> {
+        let share = held.record.share();
+        Self::add_to(held, share)
+    }
+
+    fn add_to(held: Held, share: u64) -> Result<Self, Error> {
         let error = match held.state() {
             HoldState::Safe | HoldState::AtRisk { .. } if held.record.add_guard() => {
-                return Ok(Self { held, released: false });
+                return Ok(Self::with_share(held, share));
             }
             HoldState::Lost(reason) => Error::lost(reason),
             _ => Error::invalid("the hold was released, so it cannot be re-entered"),
         };
         Err(error.with_lock(held.lock()))
+    }
+
+    /// Waits until concurrent calls in the scope leave room for this guard's work. Does nothing outside a scope.
+    pub(crate) async fn take_turn(&mut self) -> Result<(), Error> {
+        let Entry::NeedsTurn { share, max_wait } = self.entry else { return Ok(()) };
+        // A reader may have been upgraded since it re-entered.
+        let share = if *self.is_writer.get_mut() { Share::WRITER.count } else { share };
+        let enclosing = scope::innermost_view(&self.held).turn.upgrade();
+        // Boxed, because this rare wait would otherwise enlarge the future of every `run`.
+        let turn = Box::pin(Turn::take(&self.record, enclosing, share, max_wait)).await;
+        let turn = Arc::new(turn.map_err(|refusal| self.turn_error(&refusal))?);
+        self.held.turn = Arc::downgrade(&turn);
+        self.entry = Entry::HasTurn { _turn: turn };
+        Ok(())
+    }
+
+    fn turn_error(&self, refusal: &NoTurn) -> Error {
+        let error = match refusal {
+            NoTurn::Busy => {
+                let holder = ClientHolder::anonymous(self.owner_id(), self.record.sequence());
+                Error::from_busy(Busy::new(Remaining::For(self.remaining()), Some(Holder::Client(holder))))
+            }
+            NoTurn::WouldDeadlock => Error::invalid(
+                "waiting could deadlock, because the enclosing call has a smaller share and concurrent calls use \
+                 the rest; request the larger share in the enclosing call",
+            ),
+        };
+        error.with_lock(self.lock())
+    }
+
+    /// Lets [`take_turn`](Self::take_turn) wait without a limit.
+    #[cfg(feature = "blocking")]
+    pub(crate) fn remove_turn_limit(&mut self) {
+        if let Entry::NeedsTurn { max_wait, .. } = &mut self.entry {
+            *max_wait = None;
+        }
+    }
+
+    pub(super) fn has_turn(&self) -> bool {
+        matches!(self.entry, Entry::HasTurn { .. })
+    }
+
+    fn start_writing(&self) {
+        let mut usage = self.record.usage();
+        if !self.is_writer.swap(true, Relaxed) {
+            usage.writers += 1;
+        }
+    }
+
+    fn stop_writing(&self) {
+        if self.is_writer.swap(false, Relaxed) {
+            self.record.usage().writers -= 1;
+        }
     }
 
     /// Returns a view of the hold that does not keep it alive.
@@ -77,7 +177,11 @@ impl Guard {
     pub fn reenter(&self) -> Self {
         // Cannot fail, because this guard keeps the count above zero.
         self.held.record.add_guard();
-        Self { held: self.held.clone(), released: false }
+        let guard = Self::with_share(self.held.clone(), Share::READER.count);
+        if self.is_writer.load(Relaxed) {
+            guard.start_writing();
+        }
+        guard
     }
 
     /// Returns a handle with which other code can re-enter this hold. See [`Owner`].
@@ -133,7 +237,10 @@ impl Guard {
 
     /// Turns a writer into a reader without releasing the lock. Readers at the front of the queue enter at once.
     ///
-    /// This affects every guard of the hold, and does nothing for a reader. See [`RwLock`](crate::RwLock) for an example.
+    /// It does nothing for a reader. See [`RwLock`](crate::RwLock) for an example.
+    ///
+    /// After [re-entry](Self::reenter), the hold stays a writer while another of its guards is one, so nested code
+    /// cannot admit readers under its caller. The hold becomes a reader when this is called and no such guard is left.
     ///
     /// # Errors
     ///
@@ -145,7 +252,18 @@ impl Guard {
     ///
     /// After cancellation the hold may be a reader or a writer. Treat it as a reader, or call this again.
     pub async fn downgrade(&self) -> Result<(), Error> {
-        self.change_share(Share::READER).await.map(drop)
+        self.ensure_rw_lock()?;
+        self.stop_writing();
+        {
+            let usage = self.record.usage();
+            if usage.writers > 0 {
+                drop(usage);
+                return engine::ensure_held(&self.driver.context, &self.record);
+            }
+            // `usage` is still locked, so no other thread can re-enter as a writer in between.
+            self.record.reduce_share(Share::READER.count);
+        }
+        engine::change_share(&self.driver.context, &self.record, Share::READER).await.map(drop)
     }
 
     /// Turns the only reader into the writer without releasing the lock, ahead of any queued writer.
@@ -155,7 +273,12 @@ impl Guard {
     /// the data again. See [`Refused`] for an example.
     #[doc = behaves_like!("Guard::downgrade")]
     pub async fn try_upgrade(&self) -> Result<Result<(), Refused>, Error> {
-        Ok(Refused::OtherReaders.unless(self.change_share(Share::WRITER).await?))
+        self.ensure_rw_lock()?;
+        let is_upgraded = engine::change_share(&self.driver.context, &self.record, Share::WRITER).await?;
+        if is_upgraded {
+            self.start_writing();
+        }
+        Ok(Refused::OtherReaders.unless(is_upgraded))
     }
 
     /// Like [`try_upgrade`](Self::try_upgrade), but returns `false` if there are other readers.
@@ -165,47 +288,12 @@ impl Guard {
         Ok(self.try_upgrade().await?.is_ok())
     }
 
-    async fn change_share(&self, share: Share) -> Result<bool, Error> {
+    fn ensure_rw_lock(&self) -> Result<(), Error> {
         if self.record.keys.kind() != Kind::RwLock {
             let message = "only a read-write lock can be upgraded or downgraded";
             return Err(Error::invalid(message).with_lock(self.lock()));
         }
-        engine::change_share(&self.driver.context, &self.record, share).await
-    }
-
-    /// Runs `work` as [`Lock::run`](crate::Lock::run) does, and then releases this guard.
-    ///
-    /// ```
-    /// # async fn migrate(_: leasehold::Held) -> std::io::Result<()> { Ok(()) }
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// let writer = client.rw_lock("schema")?.write().await?;
-    /// writer.run(migrate).await?.into_result()?;
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the lock is lost before `work` completes.
-    ///
-    /// # Cancel safety
-    ///
-    /// Cancelling drops `work` and releases the lock in the background.
-    pub async fn run<F, W>(self, work: F) -> Result<Done<W::Output>, Error>
-    where
-        F: FnOnce(Held) -> W,
-        W: Future,
-    {
-        match self.held.run_work(work).await {
-            Ok(output) => Ok(Done {
-                output,
-                stopped: self.stop_message(),
-                lock: self.lock().to_owned(),
-                release: self.release().await,
-            }),
-            Err(reason) => Err(Error::lost(reason).with_lock(self.lock())),
-        }
+        Ok(())
     }
 
     /// Releases the lock, and reports whether it was held to the end. See [`Outcome`] for an example.
@@ -255,6 +343,7 @@ impl Deref for Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
+        self.stop_writing();
         if !self.released && self.held.record.remove_guard() {
             engine::release_in_background(&self.held.driver.context, &self.held.record);
         }

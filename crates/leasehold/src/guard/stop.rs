@@ -8,7 +8,7 @@ use super::multi::AllHeld;
 
 impl Held {
     /// Waits until another client [asks this holder to stop](crate::Lock::request_stop), and returns the reason, which
-    /// can be empty. Never completes if the hold ends first.
+    /// can be empty. Never completes if the hold ends first, so a task should also wait for [`ended`](Self::ended).
     ///
     /// The request does not end the hold: the lease is renewed until the guard is released, so the work can take its
     /// time to clean up.

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 
 use super::open_slot::{OpenSlot, SlotState, Start};
 use super::records::{Once, Ran, Slot, SlotAttempt, Success};
+use crate::engine::IfAbandoned;
 use crate::guard::held::SlotWork;
 use crate::guard::{Guard, Held};
 use crate::primitives::Lock;
@@ -60,8 +61,9 @@ impl Lock {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling drops `work` and releases the lock in the background. An attempt that has started
-    /// counts as failed, unless `work` had succeeded and its record reaches the server first.
+    /// Cancelling drops `work` and releases the lock, as for [`run`](Self::run). An attempt that has started counts as
+    /// failed, unless `work` had succeeded and its record reaches the server first. To let `work` finish although the
+    /// caller may be dropped, call this method in a spawned task.
     #[doc(alias("SchedulerLock", "ShedLock", "cron"))]
     pub async fn once<T, E, F, W>(&self, slot: &Slot, work: F) -> Result<Once<T, E>, Error>
     where
@@ -69,7 +71,7 @@ impl Lock {
         W: Future<Output = Result<T, E>>,
     {
         match self.enter_slot(slot).await? {
-            Entry::Started(run) => run.execute(work).await,
+            Entry::Started(run) => run.execute(IfAbandoned::ReleaseAndWarn, work).await,
             Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
         }
     }
@@ -102,7 +104,8 @@ impl Lock {
                 }
                 tokio::time::sleep(delay).await;
             }
-            let guard = deadline.apply(lock).acquire().await?;
+            let mut guard = deadline.apply(lock).acquire().await?;
+            guard.take_turn().await?;
             let start = open.start(&guard).await;
             if let Ok(Start::Attempt(attempt)) = start {
                 return Ok(Entry::Started(SlotRun { guard, slot: open, attempt }));
@@ -140,12 +143,17 @@ pub struct SlotRun {
 
 impl SlotRun {
     /// Runs `work` while the lock is held, records its result and releases the lock.
-    pub(crate) async fn execute<T, E, W>(self, work: impl FnOnce(Held) -> W) -> Result<Once<T, E>, Error>
+    pub(crate) async fn execute<T, E, W>(
+        mut self,
+        if_abandoned: IfAbandoned,
+        work: impl FnOnce(Held) -> W,
+    ) -> Result<Once<T, E>, Error>
     where
         W: Future<Output = Result<T, E>>,
     {
+        self.guard.take_turn().await?;
         let held = self.held();
-        match held.run_work(work).await {
+        match self.guard.run_work(if_abandoned, || work(held.clone())).await {
             Ok(Ok(output)) => {
                 let record = record_completion(&self.slot, &self.attempt, &held).await;
                 Ok(Once::Ran(Ran {

@@ -17,6 +17,7 @@ use super::open_slot::{OpenSlot, Start};
 use super::read::SCHEDULE_LOG;
 use super::records::{Once, Ran, Slot, SlotAttempt};
 use crate::base::{Kind, panic};
+use crate::engine::IfAbandoned;
 use crate::guard::{Guard, Held};
 use crate::primitives::{Lock, RwLock};
 use crate::types::{Error, ErrorKind};
@@ -132,8 +133,8 @@ impl Scheduler {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling drops `work` and releases the lock in the background. An attempt that has started counts as failed,
-    /// so prefer `shutdown`.
+    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock in
+    /// the background. An attempt that has started counts as failed, so prefer `shutdown`.
     pub async fn run<E, F, W>(mut self, shutdown: impl Future, mut work: F) -> Result<(), Error>
     where
         E: Display,
@@ -190,7 +191,7 @@ impl Scheduler {
         W: Future<Output = Result<(), E>>,
     {
         let attempt = &run.attempt.clone();
-        let mut running = pin!(run.execute(|held| async move {
+        let mut running = pin!(run.execute(IfAbandoned::Release, |held| async move {
             let work = async { work(held.clone(), attempt.clone()).await };
             describe(&held, AssertUnwindSafe(work).catch_unwind().await)
         }));

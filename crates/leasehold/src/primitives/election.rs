@@ -9,8 +9,8 @@ use super::shared_options::{HoldOptions, MapLocks, shared_options};
 use super::watch::Watch;
 use crate::backend::api::Observation;
 use crate::base::{LostReason, panic};
-use crate::engine;
-use crate::guard::{Guard, Held, Leadership};
+use crate::engine::{self, IfAbandoned};
+use crate::guard::{Held, Leadership};
 use crate::types::{Done, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome, limits};
 
 /// An election of one leader among candidates. Created by [`Client::election`](crate::Client::election). Cheap to
@@ -105,7 +105,7 @@ impl Election {
     fn check_candidate(&self, value: &str) -> Result<(), Error> {
         limits::check_leader_value(value).map_err(|message| self.lock.invalid(message))?;
         // Re-entering the hold would give one term two values.
-        if Guard::from_scope(&self.lock.driver, &self.lock.spec).is_some() {
+        if self.lock.is_held_by_scope() {
             let message = "campaigning would deadlock, because the enclosing scope holds this election";
             return Err(self.lock.invalid(message.to_owned()));
         }
@@ -144,7 +144,8 @@ impl Election {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling drops `work` and resigns in the background.
+    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and resigns in the
+    /// background. A write that is in flight can arrive after the next leader has started, so fence it.
     pub async fn run<F, W>(&self, value: &str, mut work: F) -> Result<Done<W::Output>, Error>
     where
         F: FnMut(Held) -> W,
@@ -209,9 +210,10 @@ impl Election {
                 std::future::pending::<()>().await;
             }
         };
+        let work = leadership.guard.run_work(IfAbandoned::Release, || work(leadership.held()));
         let result = tokio::select! {
             biased;
-            result = panic::contain_async("leader", held.run_work(work)) => result,
+            result = panic::contain_async("leader", work) => result,
             () = ignored_request => None,
         };
         let result = result.unwrap_or_else(|| {

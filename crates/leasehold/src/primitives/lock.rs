@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::backend::api::Share;
 use crate::base::{AcquireTimer, Keys, holder_info};
 use crate::engine::{self, Acquired, Driver, OnWait, Spec};
-use crate::guard::{Guard, Owner};
+use crate::guard::{Guard, Owner, scope};
 use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopOutcome, limits};
 
 /// A distributed exclusive lock. Created by [`Client::lock`](crate::Client::lock). Cheap to clone.
@@ -65,6 +65,11 @@ impl Lock {
         Self { spec: Arc::new(spec), ..self }
     }
 
+    /// Returns `true` if the current task is in the [scope](crate::Held::scope) of a hold of this lock.
+    pub(crate) fn is_held_by_scope(&self) -> bool {
+        scope::find(&self.driver, &self.spec.keys).is_some()
+    }
+
     pub(crate) fn invalid(&self, message: String) -> Error {
         Error::invalid(message).with_lock(self.name())
     }
@@ -90,7 +95,7 @@ impl Lock {
     #[doc(alias("lock"))]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), within = self.max_wait.map(tracing::field::debug)))]
     pub async fn acquire(&self) -> Result<Guard, Error> {
-        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec) {
+        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec, self.max_wait) {
             return entered;
         }
         let timer = AcquireTimer::begin(&self.spec.class);
@@ -156,7 +161,7 @@ impl Lock {
     #[doc = behaves_like!("Lock::acquire")]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn wait_until_free(&self) -> Result<(), Error> {
-        if Guard::from_scope(&self.driver, &self.spec).is_some() {
+        if self.is_held_by_scope() {
             return Err(self
                 .invalid("waiting would deadlock, because the enclosing scope holds this lock".to_owned()));
         }

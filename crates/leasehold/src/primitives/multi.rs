@@ -83,7 +83,7 @@ impl AllLocks {
         let driver = &self.locks[0].driver;
         let (mut guards, mut specs) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
-            match Guard::from_scope(driver, &lock.spec) {
+            match Guard::from_scope(driver, &lock.spec, lock.max_wait) {
                 Some(entered) => guards.push(entered?),
                 None => specs.push(lock.spec.clone()),
             }
@@ -155,9 +155,12 @@ impl AllLocks {
     /// With [`no_wait`](Self::no_wait) this is one command, except in a cluster or behind a proxy when the names have
     /// different hash tags. The locks are then tried in order, and released again at the first one that is busy.
     #[doc = behaves_like!("Lock::acquire")]
-    #[tracing::instrument(level = "debug", skip_all, fields(locks = ?self))]
     pub async fn acquire(&self) -> Result<AllGuard, Error> {
-        let deadline = Deadline::start(&self.locks[0]);
+        self.acquire_until(Deadline::start(&self.locks[0])).await
+    }
+
+    #[tracing::instrument(name = "acquire", level = "debug", skip_all, fields(locks = ?self))]
+    async fn acquire_until(&self, deadline: Deadline<'_>) -> Result<AllGuard, Error> {
         // The metrics count one acquisition per lock.
         let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
         match self.try_all(deadline).await {
@@ -184,7 +187,33 @@ impl AllLocks {
         F: FnOnce(AllHeld) -> W,
         W: Future,
     {
-        self.acquire().await?.run(work).await
+        self.acquire_for_work().await?.run(work).await
+    }
+
+    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the locks until it ends.
+    #[doc = behaves_like!("Lock::run_spawned")]
+    pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(AllHeld) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.acquire_for_work().await?.run_spawned(work).await
+    }
+
+    /// Takes the turns of the locks that the current scope holds, and then acquires the other locks.
+    ///
+    /// In the opposite order, this call could hold a lock that a concurrent call needs to finish its turn.
+    pub(crate) async fn acquire_for_work(&self) -> Result<AllGuard, Error> {
+        let deadline = Deadline::start(&self.locks[0]);
+        let mut entered = Vec::new();
+        for lock in &self.locks {
+            if let Some(guard) = Guard::from_scope(&lock.driver, &lock.spec, deadline.left()) {
+                let mut guard = guard?;
+                guard.take_turn().await?;
+                entered.push(guard);
+            }
+        }
+        Ok(self.acquire_until(deadline).await?.replacing(entered))
     }
 
     /// Waits for the locks in turn, after the try for all of them has failed with `first`.
@@ -192,7 +221,7 @@ impl AllLocks {
         // An early return drops the guards, which releases them.
         let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
-            if let Some(entered) = Guard::from_scope(&lock.driver, &lock.spec) {
+            if let Some(entered) = Guard::from_scope(&lock.driver, &lock.spec, lock.max_wait) {
                 guards.push(entered?);
                 continue;
             }

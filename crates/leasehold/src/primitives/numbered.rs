@@ -73,6 +73,16 @@ impl NumberedPermits {
     {
         self.acquire().await?.run(work).await
     }
+
+    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the number until it ends.
+    #[doc = behaves_like!("Lock::run_spawned")]
+    pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(u32, Held) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.acquire().await?.run_spawned(work).await
+    }
 }
 
 impl HoldOptions for NumberedPermits {}

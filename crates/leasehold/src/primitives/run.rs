@@ -31,7 +31,12 @@ impl Lock {
     ///
     /// # Cancel safety
     ///
-    /// Cancelling drops `work` and releases the lock in the background.
+    /// Cancelling drops `work`, cancels its [`cancellation_token`](Held::cancellation_token), and releases the lock in
+    /// the background. **A write that `work` has already sent can then arrive after the next holder has started.** The
+    /// client counts such calls in the metric `leasehold_abandoned_work_total`, and logs a warning at most once a minute.
+    ///
+    /// If a timeout or a closed connection can cancel the call, as in a request handler, use
+    /// [`run_spawned`](Self::run_spawned).
     #[doc(alias("with_lock", "using"))]
     pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where
@@ -39,5 +44,48 @@ impl Lock {
         W: Future,
     {
         self.acquire().await?.run(work).await
+    }
+
+    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the lock until it ends, even if this call
+    /// is cancelled.
+    ///
+    /// Use this wherever the caller can be dropped, as in a request handler. A loss of the lock still drops `work`.
+    ///
+    /// `work` runs in the caller's `tracing` span, and in the caller's [scope](Held::scope), whose locks it keeps too.
+    /// It does not see other task-local values. If it panics, the panic continues in the caller.
+    ///
+    /// If the caller has gone, the client logs a panic or a loss, and drops the output of `work`. An error in that
+    /// output is not logged, so log it in `work`.
+    ///
+    /// [`Client::close_within`](crate::Client::close_within) waits for the task. If the runtime shuts down first, it
+    /// drops `work`, and the lock stays taken until its lease expires. A task that hangs keeps the lock, which
+    /// [`max_hold`](Self::max_hold) limits.
+    ///
+    /// ```
+    /// # async fn sell_one(_: u64) -> std::io::Result<u32> { Ok(3) }
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let product = 7;
+    /// let lock = client.lock(&format!("product:{product}"))?.max_wait(std::time::Duration::from_secs(1));
+    /// let stock = lock.run_spawned(move |_held| sell_one(product)).await?.into_result()?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// See [`run`](Self::run). It also fails with [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) outside a tokio
+    /// runtime.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Cancelling during the wait gives up the position in the queue, and `work` never
+    /// starts. Cancelling later discards only the result.
+    pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(Held) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.acquire().await?.run_spawned(work).await
     }
 }

@@ -16,6 +16,9 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// waits behind a waiting writer. Each hold has its own lease, so a crashed reader blocks a writer for at most one
 /// lease.
 ///
+/// For work that must outlive its caller, call [`Guard::run_spawned`] on the result of [`read`](Self::read) or
+/// [`write`](Self::write).
+///
 /// Use fencing tokens only for writers. Readers have tokens too, but a store that checked them would reject all
 /// concurrent readers except the newest.
 ///

@@ -88,6 +88,17 @@ impl Semaphore {
         self.lock.run(work).await
     }
 
+    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the permit until it ends. For several
+    /// permits, call [`Guard::run_spawned`] on the result of [`acquire_many`](Self::acquire_many).
+    #[doc = behaves_like!("Lock::run_spawned")]
+    pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(Held) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.lock.run_spawned(work).await
+    }
+
     /// Runs `work` with `count` permits. See [`acquire_many`](Self::acquire_many) for valid counts.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_many<F, W>(&self, count: u32, work: F) -> Result<Done<W::Output>, Error>

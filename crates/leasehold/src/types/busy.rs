@@ -172,6 +172,18 @@ pub struct ClientHolder {
 }
 
 impl ClientHolder {
+    /// Describes a holder of which only the owner ID and the token are known.
+    pub(crate) fn anonymous(owner: String, token: u64) -> Self {
+        Self {
+            owner,
+            token,
+            since: None,
+            lease: None,
+            observed_at: ServerTime(0),
+            holder_info: String::new(),
+        }
+    }
+
     /// Returns the owner ID, which consists of the client's UUID and a number that is new for each acquisition.
     #[must_use]
     pub fn owner(&self) -> &str {

@@ -7,3 +7,4 @@ pub(super) mod push;
 pub(super) mod renewal_reply;
 pub(super) mod timers;
 pub(super) mod withdrawal;
+pub(super) mod work;

@@ -38,7 +38,7 @@ pub(crate) fn handle(
 /// Applies one result. Returns whether the hold's state has changed, or the reason why it is lost.
 fn apply(
     context: &Context,
-    Hold { record, schedule, unclaimed, tracked }: &mut Hold,
+    Hold { record, schedule, unclaimed, tracked, .. }: &mut Hold,
     result: Result<Ownership, BackendError>,
     sent: Moment,
     now: Moment,

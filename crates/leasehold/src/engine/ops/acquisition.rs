@@ -11,7 +11,9 @@ use crate::base::{Moment, OwnerId, metrics};
 use crate::engine::context::Context;
 use crate::engine::events::acquire_reply::AcquireCall;
 use crate::engine::events::withdrawal;
-use crate::engine::state::{Hold, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY};
+use crate::engine::state::{
+    Hold, HolderKey, OwnerState, PendingAcquire, Purpose, Record, Spec, Stage, TRACKING_DELAY,
+};
 use crate::lease::{self, GrantedLease, Schedule};
 use crate::types::{Busy, Error, Phase};
 
@@ -250,6 +252,7 @@ impl<'a> Acquisition<'a> {
             schedule: Schedule::new(spec.lease_kind, spec.lease, first_renewal, deadline),
             unclaimed: unclaimed.then(|| spec.clone()),
             tracked: false,
+            holder: HolderKey::current(&spec.keys),
         });
         drop(table);
         (self.registered, self.changed_server) = (false, true);

@@ -6,8 +6,8 @@ use super::retry::retry;
 use crate::backend::api::{BackendError, Release, ReleaseReply, TOMBSTONE_TTL, Target};
 use crate::base::{Class, HoldState, Keys, LostReason, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
-use crate::engine::events::{grant, loss, timers};
-use crate::engine::state::{Record, ReleaseJob};
+use crate::engine::events::{grant, loss, timers, work};
+use crate::engine::state::{IfAbandoned, Record, ReleaseJob};
 use crate::types::{Error, Phase};
 
 /// Releases a hold whose last guard is gone. If the release fails or the future is dropped, the cleanup task takes
@@ -47,7 +47,29 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
 pub(crate) fn release_in_background(context: &Context, record: &Record) {
     // Report a loss that has not been noticed yet. That logs an event, and the subscriber may panic.
     panic::contain("drop", || loss::hold_state(context, record));
-    drop(ReleaseGuard::begin(context, record));
+    let abandoned = record.abandoned_work();
+    if abandoned.is_some() {
+        // The tasks and threads of the work must be told before the next holder can start.
+        record.cancellation_token().cancel();
+    }
+    if abandoned == Some(IfAbandoned::LeaveToExpire) {
+        panic::contain("drop", || leave_after_shutdown(context, record));
+        return;
+    }
+    let was_held = ReleaseGuard::begin(context, record).is_some();
+    if was_held && abandoned == Some(IfAbandoned::ReleaseAndWarn) {
+        panic::contain("drop", || work::report_abandoned(context, record));
+    }
+}
+
+fn leave_after_shutdown(context: &Context, record: &Record) {
+    if work::leave_to_expire(context, record) {
+        warn!(
+            lock = record.keys.name(),
+            "the runtime shut down during spawned work, so its lock stays taken until its lease expires. Call \
+             `close_within` first, which waits for the work"
+        );
+    }
 }
 
 /// Sends one release request, and applies what its reply means for this client's waiters.

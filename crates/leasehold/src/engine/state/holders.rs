@@ -16,11 +16,11 @@ pub(super) const MAX_WARNINGS: usize = 8;
 
 /// A hash of a lock's name and a task. A collision only causes a spurious warning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct HolderKey(u32);
+pub(crate) struct HolderKey(u32);
 
 impl HolderKey {
     /// Returns the key of the current task, or of the current thread outside a task, as in `block_on`.
-    pub(super) fn current(keys: &Keys) -> Self {
+    pub(crate) fn current(keys: &Keys) -> Self {
         let caller = tokio::task::try_id().ok_or_else(|| std::thread::current().id());
         let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((caller, keys.name()));
         Self((hash >> 32) as u32)

@@ -6,17 +6,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use leasehold_fencing::{MalformedToken, Token};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::holders::HolderKey;
 use super::limit::Limit;
+use super::phase::Phase;
 use super::spec::Spec;
 use super::stop::Stop;
+use super::usage::{IfAbandoned, Usage};
 use crate::backend::api::{Found, Ownership};
 use crate::base::clock::micros;
-use crate::base::{Class, HoldState, Keys, LostReason, Moment, OwnerId, metrics};
+use crate::base::{Class, HoldEnd, HoldState, Keys, LostReason, Moment, OwnerId, metrics};
 use crate::lease::LeaseKind;
 
 /// One hold. A client may have 100,000 of them, so the size matters.
@@ -34,7 +35,6 @@ pub(crate) struct Record {
     pub(crate) acquired_at: Moment,
     /// In microseconds, which takes half the space of a `Duration`.
     min_hold: AtomicU64,
-    pub(super) holder: HolderKey,
     status: Mutex<Status>,
     /// Created on first use, since most holds are never observed.
     observers: OnceLock<Box<Observers>>,
@@ -54,20 +54,6 @@ struct Status {
     share_change: u64,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Phase {
-    Safe,
-    AtRisk,
-    Released,
-    Lost(LostReason),
-}
-
-impl Phase {
-    fn is_live(self) -> bool {
-        matches!(self, Self::Safe | Self::AtRisk)
-    }
-}
-
 /// An observer creates this and then reads the status, while a writer changes the status and then looks for this.
 /// The status mutex orders the two, so no change is missed.
 #[derive(Debug)]
@@ -76,10 +62,12 @@ struct Observers {
     states: watch::Sender<HoldState>,
     cancellation: CancellationToken,
     stop: OnceLock<Stop>,
+    /// May be locked before the status, but not after it.
+    usage: Mutex<Usage>,
 }
 
 impl Record {
-    /// Creates a hold that belongs to the current task and has one guard.
+    /// Creates a hold that has one guard.
     pub(crate) fn new(
         spec: &Spec,
         owner: OwnerId,
@@ -98,7 +86,6 @@ impl Record {
             class: spec.class.clone(),
             acquired_at: now,
             min_hold: AtomicU64::new(micros(spec.min_hold)),
-            holder: HolderKey::current(&spec.keys),
             status: Mutex::new(Status {
                 phase: Phase::Safe,
                 sequence,
@@ -200,6 +187,12 @@ impl Record {
         (status.share, status.share_change) = (status.share.min(share), status.share_change.max(change));
     }
 
+    /// Records that only `share` is certain from now on, because a change to it is about to be requested.
+    pub(crate) fn reduce_share(&self, share: u64) {
+        let mut status = self.status.lock();
+        status.share = status.share.min(share);
+    }
+
     /// Records that a share change succeeded. The server applies changes in order, but their replies may be read
     /// out of order.
     pub(crate) fn confirm_share(&self, share: u64, change: u64) {
@@ -212,20 +205,27 @@ impl Record {
     /// Returns the stored state, without checking the deadline.
     pub(crate) fn state(&self, now: Moment) -> HoldState {
         let status = self.status.lock();
-        match status.phase {
-            Phase::Safe => HoldState::Safe,
-            Phase::AtRisk => HoldState::AtRisk { remaining: status.deadline.since(now) },
-            Phase::Released => HoldState::Released,
-            Phase::Lost(reason) => HoldState::Lost(reason),
+        match status.phase.end() {
+            Some(HoldEnd::Lost(reason)) => HoldState::Lost(reason),
+            Some(HoldEnd::Released | HoldEnd::HandedOff) => HoldState::Released,
+            None if status.phase == Phase::AtRisk => {
+                HoldState::AtRisk { remaining: status.deadline.since(now) }
+            }
+            None => HoldState::Safe,
         }
     }
 
+    /// Returns `true` if the client still renews the hold.
     pub(crate) fn is_live(&self) -> bool {
         self.status.lock().phase.is_live()
     }
 
+    fn end(&self) -> Option<HoldEnd> {
+        self.status.lock().phase.end()
+    }
+
     pub(crate) fn lost_reason(&self) -> Option<LostReason> {
-        if let Phase::Lost(reason) = self.status.lock().phase { Some(reason) } else { None }
+        if let HoldEnd::Lost(reason) = self.end()? { Some(reason) } else { None }
     }
 
     /// Returns the reason to report if the deadline has passed.
@@ -266,21 +266,26 @@ impl Record {
 
     /// Ends the hold as lost. Returns `false` if it had already ended.
     pub(crate) fn mark_lost(&self, reason: LostReason) -> bool {
-        self.transition(|_| Some(Phase::Lost(reason)))
+        self.transition(|_| Some(Phase::Ended(HoldEnd::Lost(reason))))
+    }
+
+    /// Reports the hold as lost to its users, without ending it. See [`Phase::Closing`].
+    pub(crate) fn mark_closing(&self) {
+        self.transition(|_| Some(Phase::Closing));
     }
 
     /// Ends the hold as released. Returns `false` if it had already ended.
     pub(crate) fn mark_released(&self) -> bool {
-        self.transition(|_| Some(Phase::Released))
+        self.transition(|_| Some(Phase::Ended(HoldEnd::Released)))
     }
 
     /// Ends the hold and removes its only guard. Returns `false`, and changes nothing, if the hold has other guards
     /// or had already ended.
     pub(crate) fn mark_handed_off(&self) -> bool {
         self.transition(|status| {
-            (status.guards == 1).then(|| {
+            (status.guards == 1 && status.phase != Phase::Closing).then(|| {
                 status.guards = 0;
-                Phase::Released
+                Phase::Ended(HoldEnd::HandedOff)
             })
         })
     }
@@ -289,7 +294,7 @@ impl Record {
     fn transition(&self, update: impl FnOnce(&mut Status) -> Option<Phase>) -> bool {
         let mut status = self.status.lock();
         let old = status.phase;
-        let new = if old.is_live() { update(&mut status).unwrap_or(old) } else { old };
+        let new = if old.is_live() { update(&mut status).map_or(old, |next| old.then(next)) } else { old };
         status.phase = new;
         drop(status);
         match (old == Phase::AtRisk, new == Phase::AtRisk) {
@@ -328,6 +333,7 @@ impl Record {
                 states,
                 cancellation: CancellationToken::new(),
                 stop: OnceLock::new(),
+                usage: Mutex::default(),
             })
         })
     }
@@ -336,15 +342,24 @@ impl Record {
         self.observers().stop.get_or_init(Stop::default)
     }
 
-    /// Waits until the hold is lost. Never completes if it is released first.
-    pub(crate) async fn lost(&self) -> LostReason {
+    /// Returns what must happen because work was dropped under this hold, if any was.
+    pub(crate) fn abandoned_work(&self) -> Option<IfAbandoned> {
+        self.observers.get()?.usage.lock().abandoned
+    }
+
+    pub(crate) fn usage(&self) -> MutexGuard<'_, Usage> {
+        self.observers().usage.lock()
+    }
+
+    /// Waits until the hold ends.
+    pub(crate) async fn ended(&self) -> HoldEnd {
         loop {
-            // Created before the check, so that a loss in between is not missed.
+            // Created before the check, so that an end in between is not missed.
             let ended = self.observers().ended.notified();
-            if let Some(reason) = self.lost_reason() {
+            if let Some(end) = self.end() {
                 // The thread that ended the hold may not have updated the other observers yet.
                 self.publish_end();
-                return reason;
+                return end;
             }
             ended.await;
         }
@@ -386,7 +401,6 @@ impl Record {
         if self.lost_reason().is_some() {
             observers.cancellation.cancel();
         }
-        // A release wakes the callers of `lost` too, so that `Held::timeout` rereads the state.
         observers.ended.notify_waiters();
     }
 }

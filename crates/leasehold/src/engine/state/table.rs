@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Waker;
 
-use super::holders::Holders;
+use super::holders::{HolderKey, Holders};
 use super::pending::{Abandoned, PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
@@ -36,6 +36,8 @@ pub(crate) struct Hold {
     pub(crate) unclaimed: Option<Arc<Spec>>,
     /// Whether the hold is in [`Table::tracked`].
     pub(crate) tracked: bool,
+    /// The task that is assumed to own the guard.
+    pub(crate) holder: HolderKey,
 }
 
 impl Hold {
@@ -110,7 +112,7 @@ impl Table {
                 if hold.tracked {
                     self.tracked.remove(&hold.record.keys, owner);
                 }
-                self.holders.remove(hold.record.holder);
+                self.holders.remove(hold.holder);
                 metrics::hold_ended(&hold.record.class, &self.clock, hold.record.acquired_at);
             }
             OwnerState::HandedOff(record) => self.renewals.remove(record.deadline(), owner),
@@ -251,13 +253,22 @@ impl Table {
     pub(crate) fn insert_hold(&mut self, hold: Hold) -> bool {
         let (owner, due) = (hold.record.owner.count, hold.wake_at());
         self.remove(owner);
-        self.holders.insert(hold.record.holder);
+        self.holders.insert(hold.holder);
         metrics::hold_started(&hold.record.class);
         self.renewals.insert(due, owner);
         self.owners.insert(owner, OwnerState::Held(Box::new(hold)));
         let is_earlier = due < self.renewal_wakeup;
         self.renewal_wakeup = self.renewal_wakeup.min(due);
         is_earlier
+    }
+
+    /// Records that the guard of a hold now belongs to the current task.
+    pub(crate) fn move_to_current_task(&mut self, owner: u64) {
+        if let Some(OwnerState::Held(hold)) = self.owners.get_mut(&owner) {
+            self.holders.remove(hold.holder);
+            hold.holder = HolderKey::current(&hold.record.keys);
+            self.holders.insert(hold.holder);
+        }
     }
 
     /// Changes a hold's renewal state and reschedules it. Returns `None` if the hold has ended.

@@ -94,7 +94,7 @@ fn released_hold_is_never_lost() {
     let record = record();
     assert!(record.mark_released());
     record.publish_end();
-    assert_eq!(record.lost().now_or_never(), None);
+    assert_eq!(record.ended().now_or_never(), Some(crate::HoldEnd::Released));
     assert!(!record.cancellation_token().is_cancelled());
 }
 

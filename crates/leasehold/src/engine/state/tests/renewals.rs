@@ -10,6 +10,7 @@ use crate::lease::Schedule;
 fn insert_with(table: &mut Table, spec: &Spec, owner: u64) -> bool {
     let schedule = Schedule::new(spec.lease_kind, spec.lease, at(1_000), at(2_600));
     table.insert_hold(Hold {
+        holder: super::holders::HolderKey::current(&spec.keys),
         record: Arc::new(record_with(spec, owner)),
         schedule,
         unclaimed: None,

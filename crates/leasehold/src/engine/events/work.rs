@@ -1,0 +1,80 @@
+//! Keeps a lock from passing on while work executes under it, and reports work that is abandoned.
+
+use parking_lot::MutexGuard;
+use tracing::warn;
+
+use super::loss;
+use crate::base::{LostReason, metrics, panic};
+use crate::engine::context::Context;
+use crate::engine::state::{Record, Usage, WorkKind};
+
+/// Ends a hold because the client is closing: at once if no work executes under it, and otherwise when that work ends.
+pub(crate) fn close_hold(context: &Context, record: &Record) {
+    let mut usage = record.usage();
+    if usage.is_closing {
+        return;
+    }
+    usage.is_closing = true;
+    // The release counts as unfinished from now on, so `close` waits for the work as well.
+    context.cleanup.release_started();
+    continue_closing(context, record, usage);
+}
+
+/// Records that work has completed or has been dropped.
+pub(crate) fn end_work(context: &Context, record: &Record, kind: WorkKind) {
+    let mut usage = record.usage();
+    usage.end_work(kind);
+    if usage.is_closing {
+        continue_closing(context, record, usage);
+    }
+}
+
+/// Takes the steps towards the end of a hold that its remaining work allows.
+fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_, Usage>) {
+    if usage.has_spawned_work() {
+        return;
+    }
+    // `usage` is still locked, so work that begins on another thread is either counted below or sees the loss.
+    record.mark_closing();
+    let has_work = usage.has_work();
+    usage.is_closing = has_work;
+    drop(usage);
+    record.publish_end();
+    if !has_work {
+        // This runs in destructors, and a tracing subscriber may panic.
+        panic::contain("close", || loss::lose(context, record, LostReason::Closed));
+        context.cleanup.release_finished();
+    }
+}
+
+/// Ends a hold without releasing it, because its work may still have effects. Returns `false` if it had already ended.
+pub(crate) fn leave_to_expire(context: &Context, record: &Record) -> bool {
+    if !record.mark_lost(LostReason::Closed) {
+        return false;
+    }
+    // The owner stays in the table. Otherwise a reply that reports its unclaimed grant would cause a release.
+    context.table().begin_release(record.owner.count);
+    record.publish_end();
+    metrics::lost(&record.class, LostReason::Closed);
+    true
+}
+
+/// Counts a call that was dropped during its work, and logs a warning unless there was one in the last minute.
+pub(crate) fn report_abandoned(context: &Context, record: &Record) {
+    metrics::work_abandoned(&record.class);
+    let Some(calls) = context.abandoned_work.lock().count(context.now()) else { return };
+    warn!(
+        lock = record.keys.name(),
+        calls,
+        "a call was dropped during its work, so the next holder can start while a write of that work is still in \
+         flight. Use `run_spawned` in place of `run`, or call `once` in a spawned task"
+    );
+}
+
+/// Records that the only guard of a hold has moved to the current task. The task that acquired the lock may then wait
+/// for it again without a warning about a deadlock.
+pub(crate) fn move_to_current_task(context: &Context, record: &Record) {
+    if record.guards() == 1 {
+        context.table().move_to_current_task(record.owner.count);
+    }
+}

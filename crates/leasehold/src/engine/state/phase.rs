@@ -1,0 +1,38 @@
+//! The phases of a hold, and how its users see them.
+
+use crate::base::{HoldEnd, LostReason};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    Safe,
+    AtRisk,
+    /// The client is closing while work executes under the hold. Users see the hold as lost, so that the work stops.
+    /// The client keeps renewing it until the work has stopped.
+    Closing,
+    Ended(HoldEnd),
+}
+
+impl Phase {
+    /// Returns `true` if the client still renews the hold.
+    pub(super) fn is_live(self) -> bool {
+        !matches!(self, Self::Ended(_))
+    }
+
+    /// Returns how the hold has ended for its users.
+    pub(super) fn end(self) -> Option<HoldEnd> {
+        match self {
+            Self::Safe | Self::AtRisk => None,
+            Self::Closing => Some(HoldEnd::Lost(LostReason::Closed)),
+            Self::Ended(end) => Some(end),
+        }
+    }
+
+    /// Returns the phase that results from a request to move to `next`. An end that users have seen never changes.
+    pub(super) fn then(self, next: Self) -> Self {
+        match (self, next) {
+            (Self::Safe | Self::AtRisk, _) => next,
+            (Self::Closing, Self::Ended(HoldEnd::Lost(_))) => Self::Ended(HoldEnd::Lost(LostReason::Closed)),
+            (Self::Closing | Self::Ended(_), _) => self,
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! What the guards of a hold use it for: the work that executes under it, and the access that they rely on.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+
+#[derive(Debug, Default)]
+pub(crate) struct Usage {
+    /// The number of futures and blocking closures that are executing under the hold.
+    pub(super) interruptible: u32,
+    /// The number of tasks of `run_spawned` that rely on the hold.
+    pub(super) spawned: u32,
+    /// The client is closing, and ends the hold when no work is left.
+    pub(crate) is_closing: bool,
+    /// Set if work was dropped before it completed. It takes effect if the last guard is dropped too.
+    pub(crate) abandoned: Option<IfAbandoned>,
+    /// The number of guards that rely on the write side of a read-write lock.
+    pub(crate) writers: u32,
+    /// Limits the calls that run concurrently in the hold's scope. The first of them creates it.
+    pub(crate) turns: Option<Arc<Semaphore>>,
+}
+
+/// How work responds when the client closes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WorkKind {
+    /// The hold is reported as lost, which drops async work and tells blocking work to return.
+    Interruptible,
+    /// The work continues to its end.
+    Spawned,
+}
+
+/// What the client does if work is dropped before it completes, and that ends the hold. It always cancels the hold's
+/// cancellation token first. If several calls are dropped, the greatest value applies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum IfAbandoned {
+    /// Release the lock. This is the ordinary way to end a loop, and also applies to work that has panicked.
+    Release,
+    /// Release the lock, count the event and log a warning.
+    ReleaseAndWarn,
+    /// Leave the lock to expire. Spawned work is dropped only when its runtime shuts down, and its threads and
+    /// requests may still have effects then.
+    LeaveToExpire,
+}
+
+impl Usage {
+    pub(crate) fn begin_work(&mut self, kind: WorkKind) {
+        *self.count_of(kind) += 1;
+    }
+
+    pub(crate) fn end_work(&mut self, kind: WorkKind) {
+        *self.count_of(kind) -= 1;
+    }
+
+    pub(crate) fn has_work(&self) -> bool {
+        self.interruptible > 0 || self.has_spawned_work()
+    }
+
+    pub(crate) fn has_spawned_work(&self) -> bool {
+        self.spawned > 0
+    }
+
+    fn count_of(&mut self, kind: WorkKind) -> &mut u32 {
+        match kind {
+            WorkKind::Interruptible => &mut self.interruptible,
+            WorkKind::Spawned => &mut self.spawned,
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! Runs work under a guard, in the caller's task or in a task of its own.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::slice;
+use std::task::Poll;
+
+use futures_util::FutureExt as _;
+use tracing::Instrument as _;
+
+use super::held::Held;
+use super::multi::{AllGuard, AllHeld};
+use super::scope::{self, SCOPE};
+use super::single::Guard;
+use super::spawn::spawn;
+use super::work::Executing;
+use crate::base::{HoldState, LostReason};
+use crate::engine::{IfAbandoned, WorkKind};
+use crate::types::{Done, Error};
+
+impl Held {
+    /// Runs `work` for as long as the hold lasts, including renewals.
+    ///
+    /// `work` is never polled after the hold's deadline, even if a timer is late. This does not stop a request that
+    /// has already reached another server; use the fencing token for that.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
+    /// # let query = async { 7 };
+    /// let rows = guard.timeout(query).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason if the hold is lost or released first. `work` is dropped.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe if `work` is.
+    pub async fn timeout<F: Future>(&self, work: F) -> Result<F::Output, LostReason> {
+        let _executing = Executing::begin(vec![self.clone()], WorkKind::Interruptible, None);
+        while_held(work, || self.state(), self.ended()).await
+    }
+}
+
+impl Guard {
+    /// Runs `work` as [`Lock::run`](crate::Lock::run) does, and then releases this guard.
+    ///
+    /// ```
+    /// # async fn migrate(_: leasehold::Held) -> std::io::Result<()> { Ok(()) }
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let writer = client.rw_lock("schema")?.write().await?;
+    /// writer.run(migrate).await?.into_result()?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the lock is lost before `work` completes. A guard that was
+    /// acquired in a [scope](Held::scope) first waits for concurrent calls, which can fail as an acquisition does.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Lock::run`](crate::Lock::run).
+    pub async fn run<F, W>(mut self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(Held) -> W,
+        W: Future,
+    {
+        self.take_turn().await?;
+        self.run_and_release(IfAbandoned::ReleaseAndWarn, work).await
+    }
+
+    /// Runs `work` as [`Lock::run_spawned`](crate::Lock::run_spawned) does, and then releases this guard.
+    ///
+    /// ```
+    /// # async fn migrate(_: leasehold::Held) -> std::io::Result<()> { Ok(()) }
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let writer = client.rw_lock("schema")?.write().await?;
+    /// writer.run_spawned(migrate).await?.into_result()?;
+    /// # Ok(()) }
+    /// ```
+    #[doc = behaves_like!("Lock::run_spawned")]
+    ///
+    /// [`Lock::run_spawned`]: crate::Lock::run_spawned
+    pub async fn run_spawned<F, W>(mut self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(Held) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.take_turn().await?;
+        let holds = vec![self.held()];
+        spawn(holds, self.run_and_release(IfAbandoned::LeaveToExpire, work)).await
+    }
+
+    async fn run_and_release<W: Future>(
+        self,
+        if_abandoned: IfAbandoned,
+        work: impl FnOnce(Held) -> W,
+    ) -> Result<Done<W::Output>, Error> {
+        let result = self.run_work(if_abandoned, || work(self.held())).await;
+        let output = result.map_err(|reason| Error::lost(reason).with_lock(self.lock()))?;
+        let stopped = self.stop_message();
+        let lock = self.lock().to_owned();
+        Ok(Done { output, stopped, lock, release: self.release().await })
+    }
+
+    /// Runs `work` in the hold's span until it completes or the hold ends. The guard must have its turn.
+    pub(crate) async fn run_work<W: Future>(
+        &self,
+        if_abandoned: IfAbandoned,
+        work: impl FnOnce() -> W,
+    ) -> Result<W::Output, LostReason> {
+        let executing = self.begin_work(if_abandoned);
+        let work = SCOPE.scope(self.scope_of_work(), async { work().await });
+        let result = while_held(work, || self.state(), self.ended()).instrument(self.span()).await;
+        executing.finish();
+        result
+    }
+
+    pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
+        Executing::begin(vec![self.held()], WorkKind::Interruptible, Some(if_abandoned))
+    }
+
+    pub(crate) fn scope_of_work(&self) -> Vec<Held> {
+        scope_of_work(slice::from_ref(self))
+    }
+}
+
+impl AllGuard {
+    /// Runs `work`, drops it if any of the locks is lost, and then releases this guard.
+    #[doc = behaves_like!("Guard::run")]
+    pub async fn run<F, W>(mut self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(AllHeld) -> W,
+        W: Future,
+    {
+        self.take_turn().await?;
+        self.run_and_release(IfAbandoned::ReleaseAndWarn, work).await
+    }
+
+    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the locks until it ends.
+    #[doc = behaves_like!("Guard::run_spawned")]
+    pub async fn run_spawned<F, W>(mut self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(AllHeld) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.take_turn().await?;
+        let AllHeld(holds) = self.held();
+        spawn(holds, self.run_and_release(IfAbandoned::LeaveToExpire, work)).await
+    }
+
+    async fn run_and_release<W: Future>(
+        self,
+        if_abandoned: IfAbandoned,
+        work: impl FnOnce(AllHeld) -> W,
+    ) -> Result<Done<W::Output>, Error> {
+        let executing = self.begin_work(if_abandoned);
+        let work = SCOPE.scope(self.scope_of_work(), async { work(self.held()).await });
+        let result = while_held(work, || self.state(), self.ended()).instrument(self.span()).await;
+        executing.finish();
+        let lock = self.name_for_error().to_owned();
+        let output = result.map_err(|reason| Error::lost(reason).with_lock(&lock))?;
+        let stopped = self.stop_message();
+        Ok(Done { output, stopped, lock, release: self.release().await })
+    }
+
+    pub(crate) fn begin_work(&self, if_abandoned: IfAbandoned) -> Executing {
+        Executing::begin(self.held().0, WorkKind::Interruptible, Some(if_abandoned))
+    }
+
+    pub(crate) fn scope_of_work(&self) -> Vec<Held> {
+        scope_of_work(self.guards())
+    }
+}
+
+/// Returns the current scope, extended so that calls in the work of `guards` take their turns within those guards'.
+fn scope_of_work(guards: &[Guard]) -> Vec<Held> {
+    let mut scope = scope::current();
+    scope.extend(guards.iter().filter(|guard| guard.has_turn()).map(Guard::held));
+    scope
+}
+
+/// Polls `work` until it completes, or drops it when the hold ends.
+async fn while_held<W: Future>(
+    work: W,
+    state: impl Fn() -> HoldState,
+    ended: impl Future,
+) -> Result<W::Output, LostReason> {
+    let mut work = pin!(work);
+    let mut ended = pin!(ended.fuse());
+    poll_fn(|context| {
+        // `ended` only registers the waker. The state is read from the clock, because timers can be late.
+        let _ = ended.as_mut().poll(context);
+        match state() {
+            HoldState::Lost(reason) => Poll::Ready(Err(reason)),
+            HoldState::Released => Poll::Ready(Err(LostReason::Released)),
+            HoldState::Safe | HoldState::AtRisk { .. } => work.as_mut().poll(context).map(Ok),
+        }
+    })
+    .await
+}

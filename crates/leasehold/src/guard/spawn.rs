@@ -1,0 +1,109 @@
+//! Runs a guard's work in a task of its own, and passes the result to the caller or to the log.
+
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::sync::Arc;
+use std::thread;
+
+use futures_util::FutureExt as _;
+use tokio::runtime::Handle;
+use tracing::{Instrument as _, Span, error, warn};
+
+use super::held::Held;
+use super::scope::{self, SCOPE};
+use super::single::Guard;
+use super::turn::Turn;
+use super::work::Executing;
+use crate::base::{Outcome, panic};
+use crate::engine::{self, WorkKind};
+use crate::types::{Done, Error, ErrorKind};
+
+/// Spawns `run`, which owns the guards of `holds`, and waits for its result.
+pub(super) async fn spawn<T: Send + 'static>(
+    holds: Vec<Held>,
+    run: impl Future<Output = Result<Done<T>, Error>> + Send + 'static,
+) -> Result<Done<T>, Error> {
+    let lock = holds.first().map_or("", Held::lock).to_owned();
+    let Ok(runtime) = Handle::try_current() else {
+        return Err(Error::invalid("`run_spawned` must be called on a tokio runtime").with_lock(&lock));
+    };
+    let scope = scope::current();
+    let enclosing = Enclosing::keep(&scope, &holds);
+    // The work counts from now, so that a client that closes before the task starts does not interrupt it.
+    let executing = Executing::begin([&holds[..], &scope[..]].concat(), WorkKind::Spawned, None);
+
+    let mut report = Report { lock: lock.clone(), span: Span::current(), result: None };
+    let task = async move {
+        for Held { driver, record, .. } in &holds {
+            engine::move_to_current_task(&driver.context, record);
+        }
+        report.result = Some(AssertUnwindSafe(SCOPE.scope(scope, run)).catch_unwind().await);
+        drop(enclosing);
+        drop(executing);
+        report
+    };
+
+    let report = runtime.spawn(task.in_current_span()).await;
+    match report.ok().and_then(|mut report| report.result.take()) {
+        Some(Ok(result)) => result,
+        Some(Err(panic)) => resume_unwind(panic),
+        None => {
+            let message = "the runtime shut down before the work completed";
+            Err(Error::new(ErrorKind::Closed, message).with_lock(&lock).with_may_have_run(true))
+        }
+    }
+}
+
+/// Keeps the holds of the caller's scope, on which the work relies even after the caller has gone.
+struct Enclosing {
+    _guards: Vec<Guard>,
+    _turns: Vec<Arc<Turn>>,
+}
+
+impl Enclosing {
+    /// Leaves out the work's `own` holds, so that their last guard is the one whose release is reported.
+    fn keep(scope: &[Held], own: &[Held]) -> Self {
+        let is_own = |held: &Held| own.iter().any(|own| Arc::ptr_eq(&own.record, &held.record));
+        let others = scope.iter().filter(|held| !is_own(held));
+        Self {
+            _guards: others.filter_map(|held| Guard::from_held(held.clone()).ok()).collect(),
+            _turns: scope.iter().filter_map(|held| held.turn.upgrade()).collect(),
+        }
+    }
+}
+
+/// The result of the task. If it is dropped before the caller takes the result, it logs what the caller has missed.
+///
+/// The task cannot decide this itself, because the caller can be dropped after the task has ended.
+struct Report<T> {
+    lock: String,
+    span: Span,
+    result: Option<thread::Result<Result<Done<T>, Error>>>,
+}
+
+impl<T> Drop for Report<T> {
+    fn drop(&mut self) {
+        let Some(result) = &self.result else { return };
+        let _span = self.span.enter();
+        let lock = self.lock.as_str();
+        match result {
+            Err(payload) => {
+                let panic = panic::message(&**payload);
+                error!(lock, panic, "spawned work panicked after its caller had gone");
+            }
+            Ok(Err(error)) => warn!(lock, "spawned work was stopped after its caller had gone: {error}"),
+            Ok(Ok(Done { release: Ok(Outcome::Lost(reason)), .. })) => {
+                warn!(
+                    lock,
+                    "spawned work completed after its caller had gone, but had lost its lock: {reason}"
+                );
+            }
+            Ok(Ok(Done { release: Err(error), .. })) => {
+                warn!(
+                    lock,
+                    "spawned work completed after its caller had gone, but the release failed: {error}"
+                );
+            }
+            Ok(Ok(_)) => {}
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Makes concurrent calls in the scope of one hold exclude each other.
+//!
+//! A call that has re-entered a hold takes a *turn* before it runs its work. A turn is a part of the hold, which a
+//! semaphore in this process counts. Each turn has a semaphore of its own, from which the calls nested in its work take
+//! their turns. A nested call therefore never waits for the call that encloses it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::base::Kind;
+use crate::engine::Record;
+
+/// The size of a read-write lock's semaphores, and the largest turn. tokio allows this size on 32-bit targets too.
+const MAX_PERMITS: u32 = 1 << 28;
+
+#[derive(Debug)]
+pub(crate) struct Turn {
+    /// The number of permits that the call has asked for.
+    size: u32,
+    /// The permits for the calls that are nested in this one.
+    nested: Arc<Semaphore>,
+    /// Spawned work can outlive the call that encloses it, and must keep that call's turn until it ends.
+    enclosing: Option<Arc<Turn>>,
+    _permits: Vec<OwnedSemaphorePermit>,
+}
+
+/// Why a call did not get its turn.
+pub(super) enum NoTurn {
+    /// Other calls kept their turns until the time limit.
+    Busy,
+    /// The call needs more than its enclosing call has, and other calls use the rest.
+    WouldDeadlock,
+}
+
+impl Turn {
+    /// Waits until `share` of the hold is free within the `enclosing` turn.
+    pub(super) async fn take(
+        record: &Record,
+        enclosing: Option<Arc<Self>>,
+        share: u64,
+        max_wait: Option<Duration>,
+    ) -> Result<Self, NoTurn> {
+        let size = permits_for(share);
+        let (semaphore, capacity) = semaphore_within(record, enclosing.as_deref());
+        let mut permits = vec![acquire(semaphore, size.min(capacity), max_wait).await?];
+
+        // A call that needs more than its enclosing call has takes the rest from further out. It does not wait for
+        // that, because two such calls would wait for each other.
+        let mut next = enclosing.as_deref();
+        while let Some(smaller) = next.filter(|turn| turn.size < size) {
+            next = smaller.enclosing.as_deref();
+            let (semaphore, capacity) = semaphore_within(record, next);
+            let missing = size.min(capacity).saturating_sub(smaller.size);
+            permits.push(semaphore.try_acquire_many_owned(missing).map_err(|_| NoTurn::WouldDeadlock)?);
+        }
+
+        let nested = Arc::new(Semaphore::new(capacity_of(record, size) as usize));
+        Ok(Self { size, nested, enclosing, _permits: permits })
+    }
+}
+
+/// Returns the semaphore for the calls within `turn`, or for the outermost calls, and its capacity.
+fn semaphore_within(record: &Record, turn: Option<&Turn>) -> (Arc<Semaphore>, u32) {
+    if let Some(turn) = turn {
+        return (turn.nested.clone(), capacity_of(record, turn.size));
+    }
+    let capacity = capacity_of(record, permits_for(record.share()));
+    let create = || Arc::new(Semaphore::new(capacity as usize));
+    let semaphore = record.usage().turns.get_or_insert_with(create).clone();
+    (semaphore, capacity)
+}
+
+/// Returns how many permits the calls within a hold or turn of `size` can divide among themselves.
+fn capacity_of(record: &Record, size: u32) -> u32 {
+    // One reader's share admits any number of readers.
+    if record.keys.kind() == Kind::RwLock { MAX_PERMITS } else { size }
+}
+
+fn permits_for(share: u64) -> u32 {
+    u32::try_from(share).unwrap_or(u32::MAX).min(MAX_PERMITS)
+}
+
+async fn acquire(
+    semaphore: Arc<Semaphore>,
+    count: u32,
+    max_wait: Option<Duration>,
+) -> Result<OwnedSemaphorePermit, NoTurn> {
+    // The async method can yield although permits are free, which a limit of zero would report as busy.
+    if let Ok(permit) = semaphore.clone().try_acquire_many_owned(count) {
+        return Ok(permit);
+    }
+    let wait = semaphore.acquire_many_owned(count);
+    let permit = match max_wait {
+        None => wait.await.ok(),
+        Some(Duration::ZERO) => None,
+        Some(limit) => tokio::time::timeout(limit, wait).await.ok().and_then(Result::ok),
+    };
+    permit.ok_or(NoTurn::Busy)
+}

@@ -1,0 +1,166 @@
+//! Calls that are dropped during their work.
+
+use std::future::pending;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, mpsc};
+
+use futures_util::FutureExt as _;
+use futures_util::future::LocalBoxFuture;
+use leasehold::memory::Store;
+use leasehold::{CancellationToken, Client, Held, Schedule, Slot};
+use leasehold_testkit::Server;
+use leasehold_tests::log::Log;
+use leasehold_tests::{client, ms};
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+use super::{SECOND, client_and_rival};
+
+/// Work that publishes its cancellation token and never ends.
+async fn hang(token: &OnceLock<CancellationToken>, held: Held) -> Result<(), String> {
+    token.set(held.cancellation_token()).unwrap();
+    pending().await
+}
+
+type Call = for<'a> fn(&'a Client, &'a OnceLock<CancellationToken>) -> LocalBoxFuture<'a, ()>;
+
+/// Each call that runs work under the lock `a`, and whether dropping it is a likely mistake.
+fn calls() -> [(&'static str, Call, bool); 5] {
+    let run: Call = |client, token| {
+        async { drop(client.lock("a").unwrap().run(|held| hang(token, held)).await) }.boxed_local()
+    };
+    let all: Call = |client, token| {
+        let work = |all: leasehold::AllHeld| hang(token, all.holds().next().unwrap().clone());
+        async move { drop(client.all(["a", "b"]).unwrap().run(work).await) }.boxed_local()
+    };
+    let once: Call = |client, token| {
+        let slot = Slot::named("today").unwrap();
+        async move { drop(client.lock("a").unwrap().once(&slot, |held| hang(token, held)).await) }
+            .boxed_local()
+    };
+    let election: Call = |client, token| {
+        async { drop(client.election("a").unwrap().run("me", |held| hang(token, held)).await) }.boxed_local()
+    };
+    let scheduler: Call = |client, token| {
+        let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
+        let scheduler = client.lock("a").unwrap().scheduler(slot).unwrap();
+        scheduler.run(pending::<()>(), |held, _| hang(token, held)).map(drop).boxed_local()
+    };
+    [
+        ("run", run, true),
+        ("run of a multi-lock", all, true),
+        ("once", once, true),
+        ("election", election, false),
+        ("scheduler", scheduler, false),
+    ]
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_call_cancels_the_token_and_releases_the_lock() {
+    for (name, call, is_reported) in calls() {
+        let log = Log::capture();
+        let (client, rival) = client_and_rival();
+        let token = OnceLock::new();
+        assert!(timeout(SECOND * 5, call(&client, &token)).await.is_err());
+        // No other task has run since the drop, so the release has not been sent yet.
+        assert!(token.get().unwrap().is_cancelled(), "{name}");
+        drop(rival.max_wait(SECOND).acquire().await.unwrap());
+        assert_eq!(log.containing("`run_spawned`").len(), usize::from(is_reported), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn thread_of_a_dropped_call_starts_no_step_beside_the_next_holder() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("a").unwrap();
+    let rival = client(&server).await.lock("a").unwrap();
+    let steps = Arc::new(AtomicU32::new(0));
+    let (allow_steps, may_step) = mpsc::channel::<()>();
+    let (started, thread) = oneshot::channel();
+
+    let work = async |held: Held| {
+        let token = held.cancellation_token();
+        let steps = steps.clone();
+        let thread = tokio::task::spawn_blocking(move || {
+            may_step.recv().unwrap();
+            for _ in (0..40).take_while(|_| !token.is_cancelled()) {
+                steps.fetch_add(1, Relaxed);
+            }
+        });
+        started.send(thread).unwrap();
+        pending::<()>().await;
+    };
+    let thread = tokio::select! {
+        result = lock.run(work) => panic!("{result:?}"),
+        thread = thread => thread.unwrap(),
+    };
+    let _next_holder = rival.acquire().await.unwrap();
+    allow_steps.send(()).unwrap();
+    thread.await.unwrap();
+    assert_eq!(steps.load(Relaxed), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn warning_is_logged_once_a_minute_and_counts_the_calls() {
+    let log = Log::capture();
+    let lock = Store::new().client().lock("a").unwrap();
+    for _ in 0..9 {
+        assert!(timeout(SECOND * 10, lock.run(|_| pending::<()>())).await.is_err());
+    }
+    let lines = log.containing("`run_spawned`");
+    assert!(
+        matches!(&lines[..], [first, second] if first.contains("calls=1") && second.contains("calls=6")),
+        "{lines:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn finished_work_and_cancelled_waits_cancel_and_log_nothing() {
+    let log = Log::capture();
+    let (client, rival) = client_and_rival();
+    let lock = client.lock("a").unwrap();
+    assert!(!lock.run(async |held| held.cancellation_token()).await.unwrap().output.is_cancelled());
+
+    let guard = lock.acquire().await.unwrap();
+    let token = guard.cancellation_token();
+    assert!(timeout(SECOND, guard.timeout(pending::<()>())).await.is_err());
+    assert!(timeout(SECOND, rival.run(async |_| ())).await.is_err());
+    drop(guard);
+    assert!(!token.is_cancelled());
+    assert_eq!(log.containing("`run_spawned`"), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn panic_cancels_the_token_without_the_warning() {
+    let log = Log::capture();
+    let guard = Store::new().client().lock("a").unwrap().acquire().await.unwrap();
+    let token = guard.cancellation_token();
+    assert!(tokio::spawn(guard.run(async |_| panic!("out of stock"))).await.is_err());
+    assert!(token.is_cancelled());
+    assert_eq!(log.containing("`run_spawned`"), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_inner_call_cancels_nothing_while_the_outer_work_continues() {
+    let lock = Store::new().client().lock("a").unwrap();
+    let outer = async |held: Held| {
+        assert!(timeout(SECOND, held.scope(lock.run(|_| pending::<()>()))).await.is_err());
+        sleep(ms(10)).await;
+        assert!(held.is_held());
+        held.cancellation_token()
+    };
+    assert!(!lock.run(outer).await.unwrap().into_output().unwrap().is_cancelled());
+}
+
+#[tokio::test(start_paused = true)]
+async fn inner_call_that_is_dropped_with_its_scope_cancels_the_token() {
+    let lock = Store::new().client().lock("a").unwrap();
+    let token = OnceLock::new();
+    let handler = async {
+        let guard = lock.acquire().await.unwrap();
+        guard.scope(lock.run(|held| hang(&token, held))).await
+    };
+    assert!(timeout(SECOND, handler).await.is_err());
+    assert!(token.get().unwrap().is_cancelled());
+}

@@ -1,0 +1,140 @@
+//! Closing a client while work executes under its locks.
+
+use std::future::pending;
+use std::pin::pin;
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use leasehold::{ErrorKind, LostReason, Outcome, Schedule, Slot, blocking};
+use leasehold_testkit::Server;
+use leasehold_tests::log::Log;
+use leasehold_tests::{Limited, client, ms};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{LEASE, SECOND, client_and_rival, seconds_to_acquire, settle};
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+#[tokio::test(start_paused = true)]
+async fn spawned_work_finishes_while_waits_and_plain_guards_end_at_once() {
+    let (client, rival) = client_and_rival();
+    let lock = client.lock("a").unwrap();
+    let plain = client.lock("b").unwrap().acquire().await.unwrap();
+    let started = Instant::now();
+    // The work outlasts several leases, so the client must keep renewing.
+    let work = lock.run_spawned(|_| sleep(SECOND * 100));
+    let waiter = async {
+        settle().await;
+        assert_eq!(lock.acquire().await.unwrap_err().kind(), ErrorKind::Closed);
+        assert_eq!(plain.lost().await, LostReason::Closed);
+        assert_eq!(started.elapsed().as_secs(), 1);
+    };
+    let close = async {
+        sleep(SECOND).await;
+        tokio::join!(client.close_within(HOUR), seconds_to_acquire(&rival)).1
+    };
+    let (done, (), waited) = tokio::join!(work, waiter, close);
+    assert_eq!(done.unwrap().release.unwrap(), Outcome::Released);
+    assert_eq!(waited, 99);
+    assert_eq!(started.elapsed().as_secs(), 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lock_of_work_that_outlasts_the_limit_is_left_to_expire() {
+    let log = Log::capture();
+    let (client, rival) = client_and_rival();
+    let lock = client.lock("a").unwrap();
+    let close = async {
+        settle().await;
+        client.close_within(SECOND * 5).await;
+    };
+    let started = Instant::now();
+    let (result, ()) = tokio::join!(lock.run_spawned(|_| pending::<()>()), close);
+    assert_eq!(result.unwrap_err().lost_reason(), Some(LostReason::Closed));
+    assert_eq!(started.elapsed().as_secs(), 5);
+    assert!(seconds_to_acquire(&rival).await >= (LEASE * 2 / 3).as_secs());
+    assert_eq!(log.containing("work was still executing").len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn async_work_keeps_its_lock_until_it_has_been_dropped() {
+    let (client, rival) = client_and_rival();
+    let guard = client.lock("a").unwrap().acquire().await.unwrap();
+    let held = guard.held();
+    // While the call is not polled, it stands for a task that is busy on another thread.
+    let mut call = pin!(guard.run(|_| pending::<()>()));
+    assert!(call.as_mut().now_or_never().is_none());
+    let close = tokio::spawn(async move { client.close_within(HOUR).await });
+
+    assert!(rival.max_wait(SECOND * 100).acquire().await.is_busy());
+    assert!(held.cancellation_token().is_cancelled() && !held.is_held() && !close.is_finished());
+    assert_eq!(call.await.unwrap_err().lost_reason(), Some(LostReason::Closed));
+    assert_eq!(seconds_to_acquire(&rival).await, 0);
+    timeout(SECOND, close).await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_hands_over_at_once() {
+    let (client, rival) = client_and_rival();
+    let election = client.election("a").unwrap();
+    let leader = tokio::spawn(async move { election.run("me", |_| pending::<()>()).await });
+    settle().await;
+    let started = Instant::now();
+    client.close_within(HOUR).await;
+    assert_eq!(seconds_to_acquire(&rival).await, 0);
+    assert_eq!(started.elapsed().as_secs(), 0);
+    assert_eq!(leader.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelled_close_still_releases_the_lock_when_the_work_ends() {
+    let (client, rival) = client_and_rival();
+    let guard = client.lock("a").unwrap().acquire().await.unwrap();
+    tokio::spawn(guard.reenter().run_spawned(|_| sleep(SECOND * 10)));
+    settle().await;
+    assert!(timeout(SECOND * 2 - ms(1), client.close_within(HOUR)).await.is_err());
+    assert!(guard.is_held());
+    assert_eq!(seconds_to_acquire(&rival).await, 8);
+    assert_eq!(guard.lost().await, LostReason::Closed);
+}
+
+#[tokio::test]
+async fn blocking_work_keeps_its_lock_until_it_returns() {
+    type Work = Box<dyn FnMut(blocking::Held) -> Result<(), String> + Send>;
+    let calls: [fn(&blocking::Client, Work); 5] = [
+        |client, work| drop(client.lock("a").unwrap().run(work)),
+        |client, mut work| drop(client.all(["a"]).unwrap().run(|all| work(all.holds().next().unwrap()))),
+        |client, work| drop(client.lock("a").unwrap().once(&Slot::named("today").unwrap(), work)),
+        |client, work| drop(client.election("a").unwrap().run("me", work)),
+        |client, mut work| {
+            let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
+            let scheduler = client.lock("a").unwrap().scheduler(slot).unwrap();
+            drop(scheduler.run(&leasehold::CancellationToken::new(), |held, _| work(held)));
+        },
+    ];
+    let server = Server::start().await;
+    let rival = client(&server).await.lock("a").unwrap();
+    for (index, call) in calls.into_iter().enumerate() {
+        let client = client(&server).await;
+        let (started, mut has_started) = tokio::sync::mpsc::unbounded_channel();
+        let (end_step, step) = mpsc::channel::<()>();
+        let work: Work = Box::new(move |held| {
+            started.send(held).unwrap();
+            step.recv().map_err(|error| error.to_string())
+        });
+        let blocking = blocking::Client::from(client.clone());
+        let worker = thread::spawn(move || call(&blocking, work));
+        let held = has_started.recv().await.unwrap();
+        let close = tokio::spawn(async move { client.close_within(HOUR).await });
+
+        assert_eq!(held.as_async().lost().await, LostReason::Closed);
+        assert!(rival.max_wait(ms(200)).acquire().await.is_busy(), "call {index} has lost its lock");
+        assert!(!close.is_finished());
+        end_step.send(()).unwrap();
+        close.await.unwrap();
+        assert_eq!(rival.no_wait().acquire().await.unwrap().release().await.unwrap(), Outcome::Released);
+        worker.join().unwrap();
+    }
+}
