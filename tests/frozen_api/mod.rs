@@ -1,12 +1,16 @@
 //! Checks that code written for a released version still compiles.
 //!
-//! Each release has a generated program that uses all its public items. Nothing calls it, so it is only type-checked.
-//! See `tests/compat/README.md`.
+//! `released.rs` is a generated program that uses all public items of all releases. Nothing calls it, so it is only
+//! type-checked. See `tests/compat/README.md`.
 //!
-//! A program has one line for each property, so a compiler error shows what broke. It pins paths, feature names, the
+//! Each release appends a module with the lines that are new. The modules keep the imports of a release away from
+//! earlier lines. Otherwise a method of a later trait could take the place of an inherent method that was removed.
+//!
+//! The program has one line for each property, so a compiler error shows what broke. It pins paths, feature names, the
 //! types of parameters, results and fields, generic bounds, `const`, trait impls, auto traits, `Send` futures, the
 //! variants of exhaustive enums, and the ability to implement a trait. Additions and deprecations pass. Items with
-//! `#[doc(hidden)]` and the supertraits that seal `Dialect` are not pinned.
+//! `#[doc(hidden)]` and the supertraits that seal `Dialect` are not pinned. The paths of hidden re-exports, such as those
+//! at the root of `leasehold`, are pinned.
 //!
 //! `cargo-semver-checks` is not used, because it does not compare types and needs its own build of the dependencies.
 
@@ -18,43 +22,41 @@ use serde_json::Value;
 
 #[allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code cannot follow deprecations or lints")]
 #[rustfmt::skip]
-#[path = "releases/0.1.0.rs"]
-mod v0_1_0;
+mod released;
 
-#[allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code cannot follow deprecations or lints")]
-#[rustfmt::skip]
-#[path = "releases/0.2.0.rs"]
-mod v0_2_0;
-
-#[allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code cannot follow deprecations or lints")]
-#[rustfmt::skip]
-#[path = "releases/0.3.0.rs"]
-mod v0_3_0;
-
-/// Each release, the SHA-1 of its program, and its features. Entries are only ever added.
+/// Each release, the SHA-1 of its module, and its features, oldest first. Entries are only ever added.
 const RELEASES: &[(&str, &str, &[&str])] = &[
-    ("0.1.0", "ce556d456b490bab159d2720712ee516f849159f", v0_1_0::FEATURES),
-    ("0.2.0", "dbbb4c4867005fec0a0a18a275d1567e1b6b4d02", v0_2_0::FEATURES),
-    ("0.3.0", "c8afcd62bf5591698cce6f38c134ed071a4e7fee", v0_3_0::FEATURES),
+    ("0.1.0", "f465afc803fcae02fa0f96949540f19db083a0e6", released::v0_1_0::FEATURES),
+    ("0.2.0", "c73a342cdb2e609e5ce1756005061e71deb27039", released::v0_2_0::FEATURES),
+    ("0.3.0", "6f28966b3b1bd1c14445807becded2d2a6a8a540", released::v0_3_0::FEATURES),
+    ("0.4.0", "741851b109807080028681a4c773de15a99baf3a", released::v0_4_0::FEATURES),
 ];
 
 #[test]
-fn every_release_has_an_intact_program() {
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut found = Vec::new();
-    for entry in fs::read_dir(tests.join("compat")).unwrap() {
-        let version = entry.unwrap().file_name().into_string().unwrap();
-        if version.starts_with(|first: char| first.is_ascii_digit()) {
-            let program = fs::read(tests.join(format!("frozen_api/releases/{version}.rs")))
-                .unwrap_or_else(|error| panic!("{version} has no frozen program: {error}"));
-            found.push((version, sha1_smol::Sha1::from(program).digest().to_string()));
+fn the_module_of_every_release_is_intact() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("frozen_api/released.rs");
+    let program = fs::read_to_string(path).unwrap();
+    let (header, modules) = program.split_once('\n').unwrap();
+    assert!(header.starts_with("//"), "no digest covers the first line, so it must be a comment");
+    let mut modules = modules.split_inclusive("\n}\n");
+    for (version, digest, _) in RELEASES {
+        let found = sha1_smol::Sha1::from(modules.next().unwrap_or_default()).digest().to_string();
+        assert_eq!(found, *digest, "the module of {version} is missing or has changed");
+    }
+    assert!(modules.next().is_none(), "the program has lines after the last release in RELEASES");
+}
+
+#[test]
+fn every_release_with_frozen_scripts_has_a_module() {
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("compat")).unwrap() {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        if name.starts_with(|first: char| first.is_ascii_digit()) {
+            assert!(
+                RELEASES.iter().any(|(version, ..)| *version == name),
+                "add {name} to the frozen program"
+            );
         }
     }
-    let mut listed: Vec<_> =
-        RELEASES.iter().map(|&(version, digest, _)| (version.to_owned(), digest.to_owned())).collect();
-    found.sort();
-    listed.sort();
-    assert_eq!(found, listed);
 }
 
 #[test]

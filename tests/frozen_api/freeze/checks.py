@@ -33,26 +33,37 @@ def exactly(expression: str) -> str:
     return f"let exact = ({expression},); exact"
 
 
+def is_public(item: Json) -> bool:
+    """Returns false for an item with `#[doc(hidden)]`, unless it is a re-export. Programs use the paths of those."""
+    return "use" in item["inner"] or {"other": "#[doc(hidden)]"} not in item["attrs"]
+
+
 class Crate:
     """The rustdoc JSON of one crate."""
 
     def __init__(self, document: Json, public: dict[str, str]) -> None:
-        self.items: dict[int, Json] = {int(key): item for key, item in document["index"].items()}
+        self.items: dict[int, Json] = {int(key): item for key, item in document["index"].items() if is_public(item)}
         definitions = {int(key): "::".join(entry["path"]) for key, entry in document["paths"].items()}
         self.syntax = Syntax(definitions, public)
         self.traits = {int(key) for key, entry in document["paths"].items() if entry["kind"] == "trait"}
         root = self.items[document["root"]]
-        self.exports = sorted(self.walk(root, root["name"]))
+        self.exports = sorted(set(self.walk(root, root["name"])))
         for path, item in sorted(self.exports, key=lambda export: export[0].count("::")):
             if item in self.items:
                 public.setdefault(definitions[item], path)
 
+    def public_items(self, items: list[int]) -> list[int]:
+        return [item for item in items if item in self.items]
+
     def walk(self, module: Json, prefix: str) -> Iterator[tuple[str, int]]:
-        for item in module["inner"]["module"]["items"]:
+        for item in self.public_items(module["inner"]["module"]["items"]):
             name, (kind, inner) = self.items[item]["name"], tagged(self.items[item]["inner"])
+            if kind == "use" and inner["is_glob"]:
+                if inner["id"] not in self.items or "module" not in self.items[inner["id"]]["inner"]:
+                    raise NotImplementedError(f"the glob import of {inner['source']} in {prefix}")
+                yield from self.walk(self.items[inner["id"]], prefix)
+                continue
             if kind == "use":
-                if inner["is_glob"]:
-                    raise NotImplementedError(f"the glob import in {prefix}")
                 name, item = inner["name"], inner["id"]
             yield f"{prefix}::{name}", item
             if item in self.items and "module" in self.items[item]["inner"]:
@@ -67,10 +78,7 @@ class Crate:
                 continue
             original = self.syntax.name(item)
             if original != path:
-                if item in self.traits:
-                    yield Check(path, [function(([], []), f"value: impl {path}", f"impl {original}", "value")])
-                    continue
-                yield Check(path, [function(([], []), f"value: {path}", original, "value")])
+                yield Check(path, [self.alias(path, original, item)])
                 continue
             kind, inner = tagged(self.items[item]["inner"])
             if kind == "function":
@@ -83,10 +91,21 @@ class Crate:
                 yield from (Check(path, [line]) for line in self.data(path, self.items[item]))
             elif kind != "module":
                 raise NotImplementedError(f"the {kind} {path}")
-            for impl in inner.get("impls", []) + inner.get("implementations", []):
+            for impl in self.public_items(inner.get("impls", []) + inner.get("implementations", [])):
                 if impl not in impls:
                     impls.add(impl)
                     yield from self.impl(path, self.items[impl]["inner"]["impl"])
+
+    def alias(self, path: str, original: str, item: int) -> str:
+        """Checks that two paths name the same type or trait."""
+        if item in self.traits:
+            return function(([], []), f"value: impl {path}", f"impl {original}", "value")
+        generics: tuple[list[str], list[str]] = ([], [])
+        # rustdoc has the parameters of this crate's types only.
+        if item in self.items:
+            generics = self.syntax.generics(tagged(self.items[item]["inner"])[1]["generics"])
+        params = angled(generics[0])
+        return function(generics, f"value: {path}{params}", original + params, "value")
 
     def call(self, syntax: Syntax, subject: str, callee: str, item: Json, *outer: Json) -> Iterator[Check]:
         """Calls a function from one that has the same signature."""
@@ -132,7 +151,8 @@ class Crate:
         if impl["blanket_impl"] or impl["is_negative"]:
             return
         syntax = replace(self.syntax, self_type=self.syntax.type(impl["for"]))
-        members = [(self.items[item]["name"], *tagged(self.items[item]["inner"])) for item in impl["items"]]
+        items = [self.items[item] for item in self.public_items(impl["items"])]
+        members = [(item["name"], *tagged(item["inner"])) for item in items]
         if not impl["trait"]:
             for name, kind, inner in members:
                 subject, member = f"{owner}::{name}", f"<{syntax.self_type}>::{name}"
@@ -233,7 +253,7 @@ class Crate:
 
         # The implementor is generic, so that it and its associated types have no more than the declared bounds.
         params, members = {"Base": self.syntax.bounds(supertraits)}, []
-        for item in map(self.items.__getitem__, trait["items"]):
+        for item in map(self.items.__getitem__, self.public_items(trait["items"])):
             name, (kind, inner) = item["name"], tagged(item["inner"])
             subject, member = f"{path}::{name}", f"<This as {path}>::{name}"
             if kind == "assoc_type":
