@@ -1,10 +1,11 @@
 //! Checks that the current client can share locks with released versions, as it must during a rolling upgrade.
 //!
-//! Each release has a frozen copy of its scripts in a directory here. [`old::OldClient`] runs those scripts with
+//! Each release has a snapshot of its scripts in a directory here. [`old::OldClient`] runs those scripts with
 //! the arguments that the release sent. The current client is used through its public API only.
 
 mod acknowledgement;
 mod exclusive;
+mod jobs;
 mod old;
 mod push;
 mod quorum;
@@ -16,6 +17,7 @@ mod slots;
 mod snapshot;
 mod stop;
 mod timeout;
+mod withdrawal;
 
 use std::sync::Arc;
 

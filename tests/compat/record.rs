@@ -21,10 +21,12 @@ use crate::compat::{HOUR, TIMEOUT, connect, join, quorum, raise, records, slots}
 const SCRIPTS: &[(&str, &str)] = &[
     ("job/check_slot", "check_slot"),
     ("job/forget_job", "forget_job"),
+    ("job/pause_job", "pause_job"),
     ("job/record_failure", "record_failure"),
     ("job/record_success", "record_success"),
     ("job/register_job", "register_job"),
     ("job/start_attempt", "start_attempt"),
+    ("job/stop_attempt", "stop_attempt"),
     ("lock/acquire", "take"),
     ("lock/acquire_all", "take_all"),
     ("lock/adopt", "adopt"),
@@ -60,14 +62,14 @@ async fn record_snapshot() {
     assert_library_sends(&snapshot).await;
     let (dir, records) = (root().join(&version), slots::record().await);
     let digest = snapshot
-        .save(&dir)
+        .save(&dir, &Snapshot::all())
         .unwrap_or_else(|error| panic!("cannot create the snapshot of {version}: {error}"));
     fs::write(dir.join(slots::FILE), &records).unwrap();
     println!("add to RELEASES in tests/compat/snapshot.rs: ({version:?}, {digest:?})");
     println!("add to RELEASES in tests/compat/slots/fixture.rs: ({version:?}, {:?})", sha1(&records));
     let records = records::record().await;
     fs::write(dir.join(records::FILE), &records).unwrap();
-    println!("add to RELEASES in tests/compat/records.rs: ({version:?}, {:?})", sha1(&records));
+    println!("add to RELEASES in tests/compat/records/mod.rs: ({version:?}, {:?})", sha1(&records));
 }
 
 /// Reads the version of the published crates. This package has a placeholder version of its own.
@@ -156,9 +158,14 @@ async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapsh
 
     let slot = Slot::named("slot").unwrap();
     let job = client.lock("once").unwrap();
-    let _ = job.once(&slot, async |_| Err::<(), _>(())).await.unwrap();
+    let stop_and_fail = async |_| {
+        let _ = job.request_stop(&job.inspect().await.unwrap(), "").await.unwrap();
+        Err::<(), _>(())
+    };
+    let _ = job.once(&slot, stop_and_fail).await.unwrap();
     slots::close(&job, &slot).await;
     job.register_job(&Slot::every(Duration::from_secs(60)).unwrap()).await.unwrap();
+    job.pause_job("", None).await.unwrap();
     job.forget_job().await.unwrap();
     assert!(client.health().await.is_ready());
 

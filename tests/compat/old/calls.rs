@@ -162,6 +162,8 @@ impl OldClient {
         let Keys { name, queue, permits, .. } = self.keys(resource);
         if resource.is_lock() {
             Inspection::of_lock(&self.eval("look", &[name, queue], &[]).await.array())
+        } else if self.is_since_0_4() {
+            self.inspect_shares_0_4(resource).await
         } else if self.is_since_0_2() {
             self.inspect_shares_0_2(resource).await
         } else {

@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use leasehold_testkit::Reply;
 
 use super::reply::{field, number};
-use super::{HOLDER_INFO, OldClient, Owner, Resource};
+use super::{HOLDER_INFO, JobSlot, OldClient, Owner, Resource};
 
-const DAY_MS: u64 = 86_400_000;
+pub(super) const DAY_MS: u64 = 86_400_000;
 
 /// A named slot or one period, with the default retention of 0.2.0.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct FixedSlot {
     pub(crate) id: String,
     pub(super) end_us: u64,
@@ -101,6 +101,9 @@ impl OldClient {
 
     /// Sends `check_slot` with the keys of the lock, of its last success and, optionally, of a slot.
     pub(crate) async fn check_keys(&mut self, keys: &[String]) -> SlotReply {
+        if self.is_since_0_4() {
+            return self.check_keys_0_4(keys).await;
+        }
         if self.is_since_0_3() {
             return self.eval_job("check_slot", keys, &[]).await;
         }
@@ -109,6 +112,9 @@ impl OldClient {
 
     /// Checks a slot under the lock.
     pub(crate) async fn recheck(&mut self, owner: &Owner, slot: &FixedSlot) -> SlotReply {
+        if self.is_since_0_4() {
+            return self.recheck_0_4(owner, slot).await;
+        }
         let keys = self.slot_keys(&owner.resource, Some(slot));
         if self.is_since_0_3() {
             return self.start_attempt(&keys, owner, slot).await;
@@ -117,6 +123,9 @@ impl OldClient {
     }
 
     pub(crate) async fn record_success(&mut self, owner: &Owner, slot: &FixedSlot) -> SlotReply {
+        if self.is_since_0_4() {
+            return self.succeed(owner, &JobSlot::new(slot)).await;
+        }
         let keys = self.slot_keys(&owner.resource, Some(slot));
         if self.is_since_0_3() {
             return self.record_success_0_3(&keys, owner, slot).await;
@@ -127,7 +136,7 @@ impl OldClient {
         SlotReply::parse(&self.eval("record_success", &keys, &args).await)
     }
 
-    fn slot_keys(&self, lock: &Resource, slot: Option<&FixedSlot>) -> Vec<String> {
+    pub(super) fn slot_keys(&self, lock: &Resource, slot: Option<&FixedSlot>) -> Vec<String> {
         let keys = self.keys(lock);
         let slot = slot.map(|slot| format!("{}:{}", keys.fence, slot.id));
         [keys.name, format!("{}:last-success", keys.fence)].into_iter().chain(slot).collect()

@@ -45,14 +45,9 @@ impl OldClient {
         self.eval_job("record_success", keys, &args).await
     }
 
-    /// Adds the keys of the job and of the attempts to those of 0.2.0. Returns the slot's success, or the last success
-    /// if there is no slot.
+    /// Returns the slot's success, or the last success if there is no slot.
     pub(super) async fn eval_job(&mut self, script: &str, keys: &[String], args: &[&str]) -> SlotReply {
-        let stem = keys[1].strip_suffix("last-success").unwrap();
-        let mut all = keys.to_vec();
-        all.insert(2, format!("{stem}job"));
-        all.extend(keys.get(2).map(|slot| format!("{stem}attempts-{}", &slot[stem.len()..])));
-        let fields = self.eval(script, &all, args).await.array();
+        let fields = self.eval(script, &job_keys(keys), args).await.array();
         match &*fields[0].text() {
             "no" => SlotReply::NotHeld,
             "records" => parse_success(&fields[if keys.len() == 2 { 4 } else { 5 }]),
@@ -61,8 +56,17 @@ impl OldClient {
     }
 }
 
+/// Adds the keys of the job and of the attempts to those of 0.2.0.
+pub(super) fn job_keys(keys: &[String]) -> Vec<String> {
+    let stem = keys[1].strip_suffix("last-success").unwrap();
+    let mut all = keys.to_vec();
+    all.insert(2, format!("{stem}job"));
+    all.extend(keys.get(2).map(|slot| format!("{stem}attempts-{}", &slot[stem.len()..])));
+    all
+}
+
 /// Returns the `next_run` argument, and the lifetimes of the slot's records and of the job. A period must be whole days.
-fn schedule(slot: &FixedSlot) -> (String, [String; 4]) {
+pub(super) fn schedule(slot: &FixedSlot) -> (String, [String; 4]) {
     let due = slot.end_us;
     let (next_run, overdue) = slot.id.strip_prefix("period=").map_or((String::new(), 0), |period| {
         let length_ms: u64 = period.split_once('+').unwrap().1.parse().unwrap();
@@ -73,7 +77,7 @@ fn schedule(slot: &FixedSlot) -> (String, [String; 4]) {
     (next_run, [due, slot.retention_ms, overdue, 30 * 86_400_000].map(|number| number.to_string()))
 }
 
-fn parse_success(record: &Reply) -> SlotReply {
+pub(super) fn parse_success(record: &Reply) -> SlotReply {
     let record = record.text();
     let [_, slot, finished, owner, rest] = record.splitn(5, ' ').collect::<Vec<_>>()[..] else {
         assert_eq!(record, "", "0.3.0 would fail on this success");

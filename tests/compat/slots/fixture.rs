@@ -15,9 +15,10 @@ use crate::compat::snapshot::{Snapshot, root, sha1};
 use crate::compat::timeout::TIMEOUT;
 
 /// Each release that has slots, and the SHA-1 of its file. Entries are only ever added.
-const RELEASES: [(&str, &str); 2] = [
+const RELEASES: &[(&str, &str)] = &[
     ("0.2.0", "63d5dbb58dc839b9565fae338cd8f2a6d300cbc9"),
     ("0.3.0", "4ab596713948f7b0d4faff289606cfcc1d562845"),
+    ("0.4.0", "009c622fcb44aadf68749c9c418a122f2a32f95f"),
 ];
 
 pub(crate) const FILE: &str = "slots.json";
@@ -29,7 +30,7 @@ pub(super) fn all() -> Vec<(Snapshot, Vec<Value>)> {
         assert_eq!(sha1(&text), digest, "{version}/{FILE} has changed");
         (Snapshot::of(version), serde_json::from_str(&text).unwrap())
     };
-    RELEASES.map(load).into()
+    RELEASES.iter().copied().map(load).collect()
 }
 
 fn calls() -> Vec<Value> {

@@ -6,7 +6,7 @@ mod stored;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use leasehold::{Held, Lock, Once, Outcome, Slot, Success};
+use leasehold::{Guard, Held, Lock, Once, OpenSlot, Outcome, Slot, SlotAttempt, SlotState, Start, Success};
 
 pub(crate) use self::fixture::{FILE, record};
 
@@ -21,8 +21,16 @@ pub(crate) async fn close(lock: &Lock, slot: &Slot) -> Success {
     }
 }
 
+/// Acquires the lock, and starts an attempt in an open slot.
+pub(crate) async fn start(lock: &Lock, slot: &Slot) -> (Guard, OpenSlot, SlotAttempt) {
+    let SlotState::Open(open) = lock.check_slot(slot).await.unwrap() else { panic!("the slot is closed") };
+    let guard = lock.acquire().await.unwrap();
+    let Start::Attempt(attempt) = open.start(&guard).await.unwrap() else { panic!("no attempt has started") };
+    (guard, open, attempt)
+}
+
 /// Calls `once` for a slot that must be closed, and returns its record.
-async fn skip(lock: &Lock, slot: &Slot) -> Success {
+pub(crate) async fn skip(lock: &Lock, slot: &Slot) -> Success {
     match lock.once(slot, async |_: Held| Ok::<_, ()>(())).await.unwrap() {
         Once::AlreadyDone(success) => success,
         other => panic!("the slot was not closed: {other:?}"),

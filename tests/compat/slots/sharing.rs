@@ -177,8 +177,11 @@ async fn a_failed_period_stays_failed_when_the_old_client_succeeds_in_an_earlier
 }
 
 #[tokio::test]
-async fn the_old_client_ignores_a_pause_and_keeps_it_and_the_count_of_lost_runs() {
+async fn a_client_before_0_4_ignores_a_pause_and_keeps_it_and_the_count_of_lost_runs() {
     for_each_job(async |old, Job { resource, old_slot, lock, slot }| {
+        if old.is_since_0_4() {
+            return;
+        }
         let failed = lock.once(&slot.attempts(1).unwrap(), async |_| Err::<(), _>(())).await.unwrap();
         assert!(matches!(failed, Once::Failed(())));
         lock.pause_job("maintenance", None).await.unwrap();

@@ -1,5 +1,5 @@
 local keys, fence_ttl, acquisitions = KEYS, ARGV[1], tonumber(ARGV[2])
-local releases = (#keys - 4 * acquisitions) / 2
+local releases, in_cluster = math.floor(#keys / 2) - 2 * acquisitions, #keys % 2 == 1
 local owner_prefix, next_number = ARGV[3] .. ':', string.gmatch(ARGV[4], '%d+')
 local fences_offset, names_offset = 3 * acquisitions + releases, 4 * acquisitions + releases
 local function server_time()
@@ -79,9 +79,12 @@ for i = 1, releases do
   channels[i] = redisson_channel(keys[names_offset + i])
 end
 local subscribers = releases > 0 and redis.pcall('PUBSUB', 'NUMSUB', unpack(channels))
+local shard_subscribers = subscribers and in_cluster and redis.REDIS_VERSION_NUM
+  and redis.pcall('PUBSUB', 'SHARDNUMSUB', unpack(channels)) or {}
 for i = 1, releases do
   local name, owner = keys[names_offset + i], owner_prefix .. next_number()
-  local done = (subscribers[2 * i] or 0) == 0 and redis.pcall('HEXISTS', name, owner) == 1
+  local done = (subscribers[2 * i] or 0) + (shard_subscribers[2 * i] or 0) == 0
+    and redis.pcall('HEXISTS', name, owner) == 1
     and (all_absent or redis.call('EXISTS', keys[3 * acquisitions + i]) == 0)
   if done then
     released[#released + 1] = name

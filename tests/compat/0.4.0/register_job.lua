@@ -1,0 +1,272 @@
+local next_run, replaces, loop_time, pause = unpack(ARGV)
+local function server_time()
+  local time = redis.call('TIME')
+  local stamp = time[1] .. string.sub('00000' .. time[2], -6)
+  return tonumber(stamp), stamp
+end
+local function optional_call(...)
+  if not redis.acl_check_cmd then
+    local reply = redis.pcall(...)
+    return type(reply) ~= 'table' and reply or nil
+  end
+  local known, allowed = pcall(redis.acl_check_cmd, ...)
+  if known and allowed then
+    return redis.pcall(...)
+  end
+  return nil
+end
+local function max_length()
+  return 1024
+end
+local function short_string(key)
+  local length = optional_call('STRLEN', key)
+  if type(length) == 'number' and (length == 0 or length > max_length()) then
+    return false
+  end
+  local value = redis.pcall('GET', key)
+  return type(value) == 'string' and value ~= '' and #value <= max_length() and value
+end
+local function parse_success(value)
+  local stamp, metadata = string.match(value, '^leasehold:success %S+ (%d+) %S+ ([^|]*)|')
+  return stamp and #stamp <= 17 and tonumber(string.match(metadata, ' a(%d+)') or 1) or nil
+end
+local function read_success(key)
+  if redis.call('EXISTS', key) == 0 then
+    return nil, false
+  end
+  local value = short_string(key)
+  if value and parse_success(value) then
+    return value, false
+  end
+  return nil, true
+end
+local function is_wrong_type(failure)
+  return string.find(failure.err, 'WRONGTYPE', 1, true) ~= nil
+end
+local function try_has_field(key, field)
+  local found = redis.pcall('HEXISTS', key, field)
+  if type(found) == 'table' and not is_wrong_type(found) then
+    return false, found
+  end
+  return found == 1, nil
+end
+local function has_field(key, field)
+  local found, failure = try_has_field(key, field)
+  if failure then
+    redis.call('HEXISTS', key, field)
+  end
+  return found
+end
+local function job_fields()
+  return {
+    'leasehold:job', 'running', 'failure', 'error', 'exit', 'failing',
+    'success', 'next_run', 'offsets', 'missed', 'created', 'lost', 'counted', 'uses', 'pause',
+  }
+end
+local function read_job_record(key)
+  if not has_field(key, 'leasehold:job') then
+    return redis.call('EXISTS', key) == 0 and {} or nil
+  end
+  local names, record = job_fields(), {}
+  for i, value in ipairs(redis.call('HMGET', key, unpack(names))) do
+    record[names[i]] = value or nil
+  end
+  return record
+end
+local function read_records(keys, now)
+  local values = {}
+  for i = 2, #keys do
+    local foreign
+    if i == 2 or i == 4 then
+      values[i], foreign = read_success(keys[i])
+    else
+      values[i] = read_job_record(keys[i])
+      foreign = not values[i]
+    end
+    if foreign then
+      return nil, {'foreign', now, keys[i]}
+    end
+  end
+  return {last_success = values[2], job = values[3], success = values[4], attempts = values[5] or {}}, nil
+end
+local function short_field(key, field)
+  local length = optional_call('HSTRLEN', key, field)
+  if type(length) == 'number' and (length == 0 or length > max_length()) then
+    return false
+  end
+  local value = redis.call('HGET', key, field)
+  return value and value ~= '' and #value <= max_length() and value
+end
+local function parse_attempt(attempt)
+  local time, number, owner, id, slot, metadata = string.match(attempt or '', '^(%d+) (%d+) (%S+) (%d+) (%S+) ([^|]*)')
+  return time and {
+    time = tonumber(time), number = tonumber(number), owner = owner, id = id, slot = slot,
+    is_last = string.find(metadata, ' e%d'), is_stopped = string.find(metadata, ' e2'),
+    by_loop = string.find(metadata, ' p1'),
+  } or nil
+end
+local function parse_hold(value)
+  local state, share, change, extras, expires, token_str, since, lease, who =
+    string.match(value or '', '^(%a)(%d+)([^ +]*)(%S*) e(%d+) t(%d+) s(%d+) l(%d+) ?(.*)$')
+  return state and {
+    state = state, share = share, change = change, extras = extras, expires = tonumber(expires), token = token_str,
+    since = since, lease = lease, who = who,
+  }
+end
+local function format_metadata(token_str, since, lease)
+  return 't' .. token_str .. ' s' .. since .. ' l' .. lease
+end
+local function worker_metadata(name, owner, now)
+  if not has_field(name, owner) then
+    return nil
+  end
+  local hold = parse_hold(short_field(name, owner))
+  if hold then
+    return hold.expires > now and format_metadata(hold.token, hold.since, hold.lease) or nil
+  end
+  return (string.gsub(short_field(name, 'f') or '', ' q%S*', ''))
+end
+local function records_reply(name, records, now)
+  local holder = has_field(name, 'owner') and short_field(name, 'owner')
+  local running = parse_attempt(records.job.running or records.attempts.running)
+  holder = holder and string.sub(holder, 2) or running and running.owner
+  local metadata = holder and worker_metadata(name, holder, now)
+  local reply = {
+    'records', now, metadata and holder or '', metadata or '',
+    records.last_success or '', records.success or '',
+  }
+  for _, record in ipairs({records.attempts, records.job}) do
+    for _, field in ipairs(job_fields()) do
+      table.insert(reply, record[field] or '')
+    end
+  end
+  return reply
+end
+local function ms_until(timestamp, now)
+  return math.ceil((timestamp - now) / 1000)
+end
+local function lifetime(from, keep, now)
+  return math.max(0, ms_until(tonumber(from), now)) + keep
+end
+local function format_int(value)
+  return string.format('%.0f', value)
+end
+local function call_in_chunks(command, key, members)
+  for i = 1, #members, 1000 do
+    redis.call(command, key, unpack(members, i, math.min(i + 999, #members)))
+  end
+end
+local function expire_later(key, ttl, call)
+  if redis.REDIS_VERSION_NUM then
+    return call('PEXPIRE', key, ttl, 'GT')
+  end
+  local remaining = call('PTTL', key)
+  if type(remaining) == 'table' then
+    return remaining
+  elseif remaining >= 0 and remaining < tonumber(ttl) then
+    return call('PEXPIRE', key, ttl)
+  end
+  local function require_writable(key, call)
+    call = call or redis.call
+    if redis.REDIS_VERSION_NUM then
+      return call('PEXPIRE', key, 1, 'GT')
+    end
+    local command = {'HDEL', key, 'leasehold:no such field'}
+    local reply = redis.pcall(unpack(command))
+    if type(reply) == 'table' and not string.find(reply.err, 'WRONGTYPE', 1, true) then
+      return call(unpack(command))
+    end
+    return 0
+  end
+  return require_writable(key, call)
+end
+local function restore_expiry(key, ttl)
+  local remaining = redis.call('PTTL', key)
+  if remaining ~= -1 then
+    return remaining
+  end
+  redis.call('PEXPIRE', key, ttl)
+  return ttl
+end
+local function extend_expiry(key, ttl)
+  if expire_later(key, ttl, redis.call) == 1 then
+    return ttl
+  end
+  return restore_expiry(key, ttl)
+end
+local function write_job_record(key, record, ttl)
+  record['leasehold:job'] = '1'
+  local present, absent = {}, {}
+  for _, field in ipairs(job_fields()) do
+    if record[field] then
+      table.insert(present, field)
+      table.insert(present, record[field])
+    else
+      table.insert(absent, field)
+    end
+  end
+  redis.call('HSET', key, unpack(present))
+  call_in_chunks('HDEL', key, absent)
+  extend_expiry(key, format_int(ttl))
+end
+local function write_job(key, job, ttl, now)
+  job.created = job.created or format_int(now)
+  write_job_record(key, job, ttl)
+end
+local function parse_next_run(next_run, now)
+  local fingerprint, start, due = string.match(next_run or '', '^(%S+) (%d+) (%d+) ')
+  if not fingerprint or tonumber(start) > now + 30000000 then
+    return nil, nil, nil
+  end
+  return fingerprint, tonumber(due), tonumber(start)
+end
+local function count_lost(job, count)
+  job.lost = format_int((job.lost or 0) + count)
+end
+local function set_next_run(job, next_run, now)
+  local start, due = string.match(job.next_run or '', '^%S+ (%d+) (%d+) ')
+  if start and start - now > math.max(due - start, 30000000) then
+    count_lost(job, 1)
+  end
+  local value, offsets = string.match(next_run, '^(.*)\n(.*)$')
+  job.next_run, job.offsets = value, offsets ~= '' and offsets or nil
+end
+local function note_use(job, next_run, loop_time, now)
+  local fingerprint, overdue, text = string.match(next_run, '^(%S+) %d+ %d+ (%d+) ([^\n]*)')
+  local own, own_end = fingerprint .. ' loop', now + loop_time * 1000
+  if loop_time == '0' then
+    own, own_end = fingerprint .. ' call', math.max(now, overdue) + 600000000
+  end
+  local since, lines = format_int(now), {}
+  for line, user, first, last, ends in string.gmatch(job.uses or '', '((%S+ %a+) (%d+) (%d+) (%d+) [^\n]*)') do
+    local is_current = tonumber(last) <= now and now < tonumber(ends)
+    if is_current and user == own then
+      since = first
+    elseif is_current and #lines < 3 then
+      table.insert(lines, line)
+    end
+  end
+  table.insert(lines, 1, table.concat({own, since, format_int(now), format_int(own_end), text}, ' '))
+  job.uses = table.concat(lines, '\n')
+end
+local now = server_time()
+local records, foreign = read_records(KEYS, now)
+if foreign then
+  return foreign
+end
+local job = records.job
+local fingerprint, _, start = parse_next_run(next_run, now)
+local known_fingerprint, known_due = parse_next_run(job.next_run, now)
+local running = parse_attempt(job.running)
+local must_yield = loop_time ~= '0' and running and running.by_loop and worker_metadata(KEYS[1], running.owner, now)
+if fingerprint and fingerprint == known_fingerprint then
+  if start == known_due and (records.success or next(records.attempts)) then
+    set_next_run(job, next_run, now)
+  end
+elseif fingerprint and replaces == '1' and not (known_fingerprint and must_yield) then
+  set_next_run(job, next_run, now)
+end
+note_use(job, next_run, loop_time, now)
+job.pause = job.pause or pause ~= '' and pause or nil
+write_job(KEYS[3], job, lifetime(ARGV[5], ARGV[6], now), now)
+return records_reply(KEYS[1], records, now)

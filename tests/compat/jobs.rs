@@ -1,0 +1,193 @@
+//! A client of 0.4.0 or later and the current client share the attempts, results, stops and pauses of a job.
+
+use std::time::Duration;
+
+use leasehold::{ErrorKind, JobStatus, Lock, Outcome, Schedule, Slot, StopOutcome};
+
+use crate::compat::Pair;
+use crate::compat::old::{FixedSlot, JobSlot, OldClient, Resource, Retry, StartReply};
+use crate::compat::slots::{close, micros, skip, start};
+use crate::compat::snapshot::Snapshot;
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// The lock of a job, as each client names it.
+struct Job {
+    old: OldClient,
+    resource: Resource,
+    lock: Lock,
+}
+
+impl Job {
+    async fn per_release(test: impl AsyncFn(Self)) {
+        Pair::each_of(Snapshot::since("0.4.0"), async |Pair { old, new, .. }| {
+            test(Self { old, resource: Resource::lock("job"), lock: new.lock("job").unwrap() }).await;
+        })
+        .await;
+    }
+
+    /// Lets the old client start an attempt and release the lock without a result.
+    async fn old_start(&mut self, slot: &JobSlot) -> StartReply {
+        let (owner, _) = self.old.acquire(&self.resource).await;
+        let reply = self.old.start(&owner, slot).await;
+        assert!(self.old.release(&owner).await);
+        reply
+    }
+
+    /// Lets the old client run a slot successfully.
+    async fn old_close(&mut self, slot: &JobSlot) {
+        let (owner, _) = self.old.acquire(&self.resource).await;
+        self.old.start(&owner, slot).await.attempt();
+        self.old.succeed(&owner, slot).await.success();
+        assert!(self.old.release(&owner).await);
+    }
+
+    /// Returns why the current client does not run a slot.
+    async fn refusal(&self, slot: &Slot) -> ErrorKind {
+        self.lock.no_wait().once(slot, async |_| Ok::<_, ()>(())).await.unwrap_err().kind()
+    }
+
+    async fn status(&self) -> JobStatus {
+        self.lock.job_status().await.unwrap().unwrap()
+    }
+}
+
+/// Returns the occurrence at 02:00 in Berlin on a day of January 2020, as each client names it.
+fn night(day: u32, attempts: u32) -> (JobSlot, Slot) {
+    let time = humantime::parse_rfc3339(&format!("2020-01-{day:02}T01:00:00Z")).unwrap();
+    let mut old_slot = JobSlot::nightly(micros(time), 3_600);
+    old_slot.attempts = attempts;
+    let slot = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin").unwrap());
+    (old_slot, slot.attempts(attempts).unwrap().retry_after(Duration::ZERO).unwrap().at(time))
+}
+
+#[tokio::test]
+async fn attempts_of_both_versions_count_towards_one_limit() {
+    Job::per_release(async |mut job| {
+        let (mut old_slot, slot) = night(1, 3);
+        let first = job.old_start(&old_slot).await.attempt();
+        assert_eq!((first.number, first.retry), (1, Retry::AfterMs(0)));
+
+        let (guard, _, second) = start(&job.lock, &slot).await;
+        assert_eq!(second.number(), 2);
+        let seen = job.old.records(&job.resource, &old_slot).await.attempts.running.unwrap();
+        assert_eq!((seen.number, seen.owner, seen.retry), (2, guard.owner_id(), Retry::AfterMs(0)));
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+
+        let third = job.old_start(&old_slot).await.attempt();
+        assert_eq!((third.number, third.retry), (3, Retry::Exhausted));
+        assert_eq!(job.refusal(&slot).await, ErrorKind::Exhausted);
+        assert!(matches!(job.old_start(&old_slot).await, StartReply::Refused));
+        assert_eq!(job.status().await.lost_runs(), 1);
+
+        // A forced attempt exceeds the limit, and the run stays counted once.
+        old_slot.force = true;
+        job.old_close(&old_slot).await;
+        assert_eq!(skip(&job.lock, &slot).await.attempt(), 4);
+        assert_eq!(job.status().await.lost_runs(), 1);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn each_version_reads_the_results_of_the_other() {
+    Job::per_release(async |mut job| {
+        let (mut old_slot, slot) = night(1, 2);
+        old_slot.retry_after_ms = 3_600_000;
+        let attempt = job.old_start(&old_slot).await.attempt();
+        job.old.fail(&job.resource, &old_slot, &attempt, "old | é", Some(3)).await;
+        let status = job.status().await;
+        let failure = status.last_failure().unwrap();
+        assert_eq!((failure.error(), failure.exit_code()), (Some("old | é"), Some(3)));
+        assert!(status.is_retry_due());
+        assert_eq!(job.refusal(&slot.clone().retry_after(HOUR).unwrap()).await, ErrorKind::TooSoon);
+
+        let (guard, open, attempt) = start(&job.lock, &slot).await;
+        open.record_failure(&attempt, "new | é", Some(4)).await.unwrap();
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+        let seen = job.old.records(&job.resource, &old_slot).await.job;
+        assert_eq!((seen.error.as_deref(), seen.exit_code), (Some("new | é"), Some(4)));
+        assert_eq!((seen.failure.unwrap().retry, seen.is_failing, seen.lost), (Retry::Exhausted, true, 1));
+
+        let (old_slot, slot) = night(2, 1);
+        job.old_close(&old_slot).await;
+        assert_eq!(skip(&job.lock, &slot).await.holder().label(), Some("old-label"));
+        let status = job.status().await;
+        assert_eq!((status.is_failed(), status.lost_runs()), (false, 1));
+
+        let (old_slot, slot) = night(3, 1);
+        let success = close(&job.lock, &slot).await;
+        let reply = job.old_start(&old_slot).await;
+        assert!(matches!(&reply, StartReply::Closed(seen) if seen.token == success.token()), "{reply:?}");
+    })
+    .await;
+}
+
+/// Neither holder reports a result, so only the client that asks can mark the attempt.
+#[tokio::test]
+async fn a_run_that_the_other_version_has_stopped_is_not_repeated_by_an_old_loop() {
+    Job::per_release(async |mut job| {
+        let (mut old_slot, slot) = night(1, 3);
+        old_slot.by_loop = true;
+        let (guard, ..) = start(&job.lock, &slot).await;
+        job.old.stop_job(&job.resource, &guard.owner_id(), "a%20b").await;
+        guard.confirm().await.unwrap();
+        assert_eq!(guard.stop_reason(), Some("a b"));
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+        let status = job.status().await;
+        assert_eq!((status.is_retry_due(), status.lost_runs()), (false, 1));
+        assert!(matches!(job.old_start(&old_slot).await, StartReply::Refused));
+
+        let (mut old_slot, _) = night(2, 3);
+        old_slot.by_loop = true;
+        let owner = job.old.acquire_stoppable(&job.resource).await;
+        job.old.start(&owner, &old_slot).await.attempt();
+        let outcome = job.lock.request_stop(&job.lock.inspect().await.unwrap(), "why").await;
+        assert_eq!(outcome.unwrap(), StopOutcome::Requested);
+        let seen = job.old.records(&job.resource, &old_slot).await.attempts.running.unwrap();
+        assert_eq!(seen.retry, Retry::Stopped);
+        assert!(job.old.release(&owner).await);
+        assert!(matches!(job.old_start(&old_slot).await, StartReply::Refused));
+        assert_eq!(job.status().await.lost_runs(), 2);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn each_version_obeys_and_ends_a_pause_of_the_other() {
+    Job::per_release(async |mut job| {
+        let named = |name| (JobSlot::new(&FixedSlot::named(name)), Slot::named(name).unwrap());
+        let (old_slot, slot) = named("first");
+        job.old_start(&old_slot).await.attempt();
+
+        job.old.pause_job(&job.resource, "old | é", Some(3_600_000), false).await;
+        let status = job.status().await;
+        let pause = status.pause().unwrap();
+        assert_eq!((pause.reason(), pause.until()), ("old | é", Some(pause.since() + HOUR)));
+        assert_eq!(job.refusal(&slot).await, ErrorKind::Paused);
+        assert!(job.lock.resume_job().await.unwrap());
+        job.old_close(&old_slot).await;
+
+        let (old_slot, slot) = named("second");
+        job.lock.pause_job("new | é", None).await.unwrap();
+        let since = micros(job.status().await.pause().unwrap().since());
+        let seen = job.old.records(&job.resource, &old_slot).await.job.pause.unwrap();
+        assert_eq!((&*seen.reason, seen.since_us, seen.until_us), ("new | é", since, None));
+        assert!(matches!(job.old_start(&old_slot).await, StartReply::Refused));
+        assert!(job.old.resume_job(&job.resource).await);
+        close(&job.lock, &slot).await;
+    })
+    .await;
+}
+
+/// The difference is more than the two hours within which a client can estimate an offset that is not recorded.
+#[tokio::test]
+async fn the_new_client_uses_the_zone_offsets_of_the_old_one() {
+    Job::per_release(async |mut job| {
+        let at_offset_of_five_hours = humantime::parse_rfc3339("2020-01-01T21:00:00Z").unwrap();
+        job.old_close(&JobSlot::nightly(micros(at_offset_of_five_hours), 5 * 3_600)).await;
+        let (_, slot) = night(2, 1);
+        assert_eq!(skip(&job.lock, &slot).await.slot_name().unwrap(), "2020-01-01T21:00:00Z");
+    })
+    .await;
+}
