@@ -6,7 +6,7 @@ use leasehold::{ErrorKind, JobStatus, Lock, Outcome, Schedule, Slot, StopOutcome
 
 use crate::compat::Pair;
 use crate::compat::old::{FixedSlot, JobSlot, OldClient, Resource, Retry, StartReply};
-use crate::compat::slots::{close, micros, skip, start};
+use crate::compat::slots::{close, micros, refusal, skip, start};
 use crate::compat::snapshot::Snapshot;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -42,11 +42,6 @@ impl Job {
         assert!(self.old.release(&owner).await);
     }
 
-    /// Returns why the current client does not run a slot.
-    async fn refusal(&self, slot: &Slot) -> ErrorKind {
-        self.lock.no_wait().once(slot, async |_| Ok::<_, ()>(())).await.unwrap_err().kind()
-    }
-
     async fn status(&self) -> JobStatus {
         self.lock.job_status().await.unwrap().unwrap()
     }
@@ -76,7 +71,7 @@ async fn attempts_of_both_versions_count_towards_one_limit() {
 
         let third = job.old_start(&old_slot).await.attempt();
         assert_eq!((third.number, third.retry), (3, Retry::Exhausted));
-        assert_eq!(job.refusal(&slot).await, ErrorKind::Exhausted);
+        assert_eq!(refusal(&job.lock, &slot).await, ErrorKind::Exhausted);
         assert!(matches!(job.old_start(&old_slot).await, StartReply::Refused));
         assert_eq!(job.status().await.lost_runs(), 1);
 
@@ -100,7 +95,7 @@ async fn each_version_reads_the_results_of_the_other() {
         let failure = status.last_failure().unwrap();
         assert_eq!((failure.error(), failure.exit_code()), (Some("old | é"), Some(3)));
         assert!(status.is_retry_due());
-        assert_eq!(job.refusal(&slot.clone().retry_after(HOUR).unwrap()).await, ErrorKind::TooSoon);
+        assert_eq!(refusal(&job.lock, &slot.clone().retry_after(HOUR).unwrap()).await, ErrorKind::TooSoon);
 
         let (guard, open, attempt) = start(&job.lock, &slot).await;
         open.record_failure(&attempt, "new | é", Some(4)).await.unwrap();
@@ -164,7 +159,7 @@ async fn each_version_obeys_and_ends_a_pause_of_the_other() {
         let status = job.status().await;
         let pause = status.pause().unwrap();
         assert_eq!((pause.reason(), pause.until()), ("old | é", Some(pause.since() + HOUR)));
-        assert_eq!(job.refusal(&slot).await, ErrorKind::Paused);
+        assert_eq!(refusal(&job.lock, &slot).await, ErrorKind::Paused);
         assert!(job.lock.resume_job().await.unwrap());
         job.old_close(&old_slot).await;
 

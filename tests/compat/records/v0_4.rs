@@ -8,7 +8,7 @@ use leasehold_testkit::{Server, eventually};
 use serde_json::{Value, json};
 
 use super::{HOUR, RELEASES, connect, describe_server, load, time, write_keys};
-use crate::compat::slots::{close, micros, start};
+use crate::compat::slots::{close, micros, refusal, start};
 use crate::compat::timeout::{TIMEOUT, finish};
 
 const JOBS: [&str; 8] =
@@ -132,11 +132,6 @@ fn move_to_present(text: &str, recorded_at: i64, now: i64) -> String {
             _ => run.to_owned(),
         })
         .collect()
-}
-
-/// Returns why `once` does not run a slot.
-async fn refusal(lock: &Lock, slot: &Slot) -> ErrorKind {
-    lock.no_wait().once(slot, async |_| Ok::<_, ()>(())).await.unwrap_err().kind()
 }
 
 async fn job_field(server: &Server, job: &str, field: &str) -> String {

@@ -6,13 +6,16 @@ mod stored;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use leasehold::{Guard, Held, Lock, Once, OpenSlot, Outcome, Slot, SlotAttempt, SlotState, Start, Success};
+use leasehold::{
+    ErrorKind, Guard, Held, Lock, Once, OpenSlot, Outcome, Slot, SlotAttempt, SlotState, Start, Success,
+};
 
 pub(crate) use self::fixture::{FILE, record};
+use crate::compat::timeout::finish;
 
 /// Runs empty work in an open slot, and returns its record.
 pub(crate) async fn close(lock: &Lock, slot: &Slot) -> Success {
-    match lock.no_wait().once(slot, async |_| Ok::<_, ()>(())).await.unwrap() {
+    match finish("the run", lock.no_wait().once(slot, async |_| Ok::<_, ()>(()))).await.unwrap() {
         Once::Ran(ran) => {
             assert_eq!(ran.release.unwrap(), Outcome::Released);
             ran.record.unwrap()
@@ -35,6 +38,11 @@ pub(crate) async fn skip(lock: &Lock, slot: &Slot) -> Success {
         Once::AlreadyDone(success) => success,
         other => panic!("the slot was not closed: {other:?}"),
     }
+}
+
+/// Calls `once` for a slot that must not start, and returns the kind of the error.
+pub(crate) async fn refusal(lock: &Lock, slot: &Slot) -> ErrorKind {
+    finish("the refusal", lock.no_wait().once(slot, async |_| Ok::<_, ()>(()))).await.unwrap_err().kind()
 }
 
 pub(crate) fn micros(time: SystemTime) -> u64 {
