@@ -5,6 +5,7 @@ mod process;
 mod quorum_refusals;
 mod server;
 mod soak;
+mod support;
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Starts and controls the `holder` program.
+//! Starts and controls the `holder` and `shop` programs.
 
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -18,14 +18,14 @@ pub(crate) fn now() -> u64 {
     u64::try_from(at.tv_sec).unwrap() * 1_000_000 + u64::try_from(at.tv_nsec).unwrap() / 1_000
 }
 
-/// A running `holder` process. It is killed on drop.
-pub(crate) struct HolderProcess {
-    process: Child,
+/// A running program that prints its replies line by line. It is killed on drop.
+pub(crate) struct Process {
+    child: Child,
     stdin: ChildStdin,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
-/// The latest activity of the process, in the time of [`now`].
+/// The latest activity of a `holder` process, in the time of [`now`].
 #[derive(Debug)]
 pub(crate) struct Activity {
     /// The start of the last check that reported the lock as held.
@@ -34,18 +34,19 @@ pub(crate) struct Activity {
     pub(crate) last_poll: u64,
 }
 
-impl HolderProcess {
-    pub(crate) async fn start(server: &Server) -> Self {
-        let mut process = Command::new(env!("CARGO_BIN_EXE_holder"))
-            .args([&server.url(), server.prefix()])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .unwrap();
-        let stdin = process.stdin.take().unwrap();
-        let lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        let mut holder = Self { process, stdin, lines };
+impl Process {
+    pub(crate) fn spawn(command: &mut Command) -> Self {
+        let mut child =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let stdin = child.stdin.take().unwrap();
+        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        Self { child, stdin, lines }
+    }
+
+    /// Starts the `holder` program, and waits until it has connected.
+    pub(crate) async fn holder(server: &Server) -> Self {
+        let mut holder =
+            Self::spawn(Command::new(env!("CARGO_BIN_EXE_holder")).args([&server.url(), server.prefix()]));
         holder.expect_reply("ready").await;
         holder
     }
@@ -79,13 +80,13 @@ impl HolderProcess {
     }
 
     fn pid(&self) -> Pid {
-        Pid::from_raw(i32::try_from(self.process.id().unwrap()).unwrap()).unwrap()
+        Pid::from_raw(i32::try_from(self.child.id().unwrap()).unwrap()).unwrap()
     }
 
     /// Sends SIGSTOP and waits until all threads are suspended.
     pub(crate) async fn suspend(&self) {
         kill_process(self.pid(), Signal::STOP).unwrap();
-        let tasks = format!("/proc/{}/task", self.process.id().unwrap());
+        let tasks = format!("/proc/{}/task", self.child.id().unwrap());
         eventually("the process is suspended", SOON, async || {
             std::fs::read_dir(&tasks).unwrap().all(|task| {
                 let stat = std::fs::read_to_string(task.unwrap().path().join("stat")).unwrap();
@@ -107,11 +108,11 @@ impl HolderProcess {
 
     /// Sends SIGKILL.
     pub(crate) async fn kill(&mut self) {
-        self.process.kill().await.unwrap();
+        self.child.kill().await.unwrap();
     }
 
     pub(crate) async fn wait_for_exit(&mut self) -> ExitStatus {
-        tokio::time::timeout(scale_timeout(SOON), self.process.wait())
+        tokio::time::timeout(scale_timeout(SOON), self.child.wait())
             .await
             .expect("the process did not exit")
             .unwrap()

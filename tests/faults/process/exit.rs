@@ -6,14 +6,14 @@ use leasehold_testkit::Server;
 use leasehold_tests::{Limited, client, wait_for_waiters};
 use tokio::task::JoinSet;
 
-use super::controller::{HolderProcess, SOON};
+use super::controller::{Process, SOON};
 
 #[tokio::test]
 async fn killed_holder_blocks_the_lock_until_its_lease_expires() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client(&server).await;
-    let mut process = HolderProcess::start(&server).await;
+    let mut process = Process::holder(&server).await;
     let first = process.request_number("hold a 2000", "held").await;
     let next = tokio::spawn({
         let lock = client.lock("a").unwrap();
@@ -38,7 +38,7 @@ async fn killed_holder_blocks_the_lock_until_its_lease_expires() {
 async fn a_hold_that_was_handed_off_outlives_its_process() {
     let server = Server::dedicated().await;
     let client = client(&server).await;
-    let (mut first, mut second) = (HolderProcess::start(&server).await, HolderProcess::start(&server).await);
+    let (mut first, mut second) = (Process::holder(&server).await, Process::holder(&server).await);
     first.send("hand-off a").await;
     let hand_off = first.expect_reply("handed-off").await;
     first.terminate();
@@ -57,7 +57,7 @@ async fn a_hold_that_was_handed_off_outlives_its_process() {
 async fn sigterm_releases_all_holds_and_exits_cleanly() {
     let server = Server::dedicated().await;
     let client = client(&server).await;
-    let mut process = HolderProcess::start(&server).await;
+    let mut process = Process::holder(&server).await;
     let mut next = JoinSet::new();
     for n in 0..20 {
         process.request_number(&format!("hold a{n} 30000"), "held").await;

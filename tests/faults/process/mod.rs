@@ -3,4 +3,5 @@
 mod controller;
 mod example;
 mod exit;
+mod shop;
 mod suspend;

@@ -6,7 +6,7 @@ use leasehold::Outcome;
 use leasehold_testkit::{Server, eventually, stats};
 use leasehold_tests::{client, client_without_push};
 
-use super::controller::{HolderProcess, SOON, now};
+use super::controller::{Process, SOON, now};
 
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
@@ -14,7 +14,7 @@ async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
     let client = client_without_push(&server).await;
-    let mut process = HolderProcess::start(&server).await;
+    let mut process = Process::holder(&server).await;
     let held = process.request_number("hold a 1500", "held").await;
     let running = process.request_number("run b 1500", "running").await;
     // The program never checks this hold, so only the background thread can detect its expiry.
@@ -73,7 +73,7 @@ async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
 async fn hold_survives_a_suspension_shorter_than_its_lease() {
     let server = Server::dedicated().await;
     let client = client(&server).await;
-    let mut process = HolderProcess::start(&server).await;
+    let mut process = Process::holder(&server).await;
     let token = process.request_number("hold a 30000", "held").await;
     process.suspend().await;
     let resumed = now();
