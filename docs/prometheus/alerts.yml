@@ -100,3 +100,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot renew its holds. Check its connection to the server.'
+
+      # The second part detects a new counter, as for `LeaseholdHoldLost`.
+      - alert: LeaseholdWorkAbandoned
+        expr: |
+          increase(leasehold_abandoned_work_total[10m]) > 0
+          or (
+            leasehold_abandoned_work_total
+            unless leasehold_abandoned_work_total offset 10m
+            unless (
+              leasehold_abandoned_work_total == last_over_time(leasehold_abandoned_work_total[1d] offset 10m)
+              unless on (job, instance) up offset 10m == 1
+            )
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has dropped a call during its work. Its log names the lock.'

@@ -77,6 +77,23 @@ tests:
       - { eval_time: 36m, alertname: LeaseholdHoldLost, exp_alerts: *lost }
       - { eval_time: 50m, alertname: LeaseholdHoldLost }
 
+  - name: the first abandoned work, later work and the first after a restart alert
+    interval: 1m
+    input_series:
+      - { series: 'leasehold_abandoned_work_total{instance="a",class="orders"}', values: _x15 1x19 2x19 stale _x19 2x9 }
+      - { series: 'up{instance="a"}', values: 1x90 }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: LeaseholdWorkAbandoned }
+      - eval_time: 16m
+        alertname: LeaseholdWorkAbandoned
+        exp_alerts: &abandoned
+          - exp_labels: { instance: a, class: orders, severity: warning }
+            exp_annotations: { summary: 'a has dropped a call during its work. Its log names the lock.' }
+      - { eval_time: 30m, alertname: LeaseholdWorkAbandoned }
+      - { eval_time: 36m, alertname: LeaseholdWorkAbandoned, exp_alerts: *abandoned }
+      - { eval_time: 50m, alertname: LeaseholdWorkAbandoned }
+      - { eval_time: 76m, alertname: LeaseholdWorkAbandoned, exp_alerts: *abandoned }
+
   - name: holds that stay at risk or are often at risk alert, but not one failed renewal
     interval: 15s
     input_series:
@@ -162,6 +179,7 @@ tests:
       - { series: 'leasehold_job_lost_runs{name="a"}', values: 2x34 stale 2x30 }
       - { series: 'leasehold_job_created_timestamp_seconds{name="a"}', values: 5x34 stale 5x30 }
       - { series: 'leasehold_losses_total{instance="a",reason="gone"}', values: 1x34 stale 1x30 }
+      - { series: 'leasehold_abandoned_work_total{instance="a"}', values: 1x34 stale 1x30 }
       - { series: 'up{instance="a"}', values: 1x34 0 1x30 }
     promql_expr_test:
       - eval_time: 1h
