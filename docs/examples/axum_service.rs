@@ -45,15 +45,16 @@ async fn serve(
         served = axum::serve(listener, app).with_graceful_shutdown(shutdown) => served?,
         () = lead => {}
     }
-    // `select!` has dropped the leader's work. This waits until the next instance can take over.
+    // `select!` has dropped the leader's work. This waits for orders whose callers have gone, and frees all locks.
     client.close_within(Duration::from_secs(5)).await;
     Ok(())
 }
 
 async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<StatusCode, StatusCode> {
-    let lock = client.lock(&format!("orders:{id}")).map_err(status)?;
-    // If the caller disconnects, axum drops this future, which releases the lock.
-    let shipped = lock.max_wait(Duration::from_secs(2)).run(|held| mark_shipped(id, held.token())).await;
+    // Keep `max_wait` below any timeout around this handler.
+    let lock = client.lock(&format!("orders:{id}")).map_err(status)?.max_wait(Duration::from_secs(2));
+    // If the caller disconnects, axum drops this future. Work that has started still finishes under the lock.
+    let shipped = lock.run_spawned(move |held| mark_shipped(id, held.token())).await;
     shipped.map_err(status)?.into_output().map_err(status)?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -79,6 +80,7 @@ async fn send_outbox(held: Held) {
     }
 }
 
+/// Log errors here, because the handler may have been dropped.
 async fn mark_shipped(id: u64, token: Token) {
     println!("shipping order {id} with token {token}");
 }

@@ -59,6 +59,7 @@ macro_rules! behaves_like {
 /// [ACL]: ErrorKind::Denied
 /// [Deployments]: ConnectionInfo
 /// [Fencing]: leasehold_fencing
+/// [Guarantees]: LostReason
 /// [quorum lock]: QuorumClient
 /// [Recipes]: Client::health
 /// [Scheduled jobs]: Slot

@@ -4,8 +4,10 @@ mod setup;
 mod sharing;
 
 // `run` extracts these from docs/switching.md.
-#[path = "block_3.rs"]
+#[path = "block_4.rs"]
 mod by_name;
+#[path = "block_3.rs"]
+mod handler;
 #[path = "block_2.rs"]
 mod with_leasehold;
 #[path = "block_1.rs"]
@@ -24,6 +26,7 @@ async fn main() -> Result {
         "metrics" => setup::metrics_reach_the_recorder(url).await,
         "role" => setup::role_is_advised_and_optional(url).await,
         "contention" => sharing::holders_never_overlap(url).await,
+        "dropped-handler" => sharing::dropped_handler_excludes_rslock_until_its_work_ends(url).await,
         "by-name" => sharing::locks_by_name_exclude_rslock(url).await,
         "old-code" => sharing::old_code_has_the_documented_effects(url).await,
         _ => Err(format!("unknown check {check}").into()),

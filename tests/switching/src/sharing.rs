@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use leasehold::{Client, ErrorKind, Outcome};
 use rslock::{LockError, LockManager};
+use tokio::sync::oneshot;
 
 use crate::by_name::Locks;
-use crate::{Result, send, with_leasehold, with_rslock};
+use crate::{Result, handler, send, with_leasehold, with_rslock};
 
 const TTL: Duration = Duration::from_secs(30);
 
@@ -33,6 +34,26 @@ pub async fn holders_never_overlap(url: &str) -> Result {
         }
     };
     tokio::join!(contend("rslock"), contend("leasehold"), contend("rslock"));
+    Ok(())
+}
+
+pub async fn dropped_handler_excludes_rslock_until_its_work_ends(url: &str) -> Result {
+    let old = LockManager::new(vec![url]);
+    let new = Client::connect(url).await?;
+    let (started, has_started) = oneshot::channel();
+    let (finish, may_finish) = oneshot::channel();
+    let work = async move {
+        started.send(()).unwrap();
+        may_finish.await.unwrap();
+    };
+    tokio::select! {
+        result = handler::order(&new, work) => panic!("{result:?}"),
+        result = has_started => result?,
+    }
+    assert!(matches!(old.lock("stock", TTL).await, Err(LockError::Unavailable)));
+
+    finish.send(()).unwrap();
+    old.acquire("stock", TTL).await?.release().await;
     Ok(())
 }
 

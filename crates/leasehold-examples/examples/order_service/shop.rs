@@ -186,18 +186,27 @@ pub(crate) enum Answer {
 }
 
 /// Handles one order, and refuses it if the product's lock stays busy.
+///
+/// An HTTP server drops a handler whose customer has disconnected. With `run_spawned`, a sale that has started still
+/// finishes under its lock.
 pub(crate) async fn order(product: &Lock, stock: &Stock) -> Result<Answer> {
-    let guard = match product.max_wait(Duration::from_millis(500)).acquire().await {
-        Err(error) if error.kind() == ErrorKind::Busy => return Ok(Answer::Busy),
-        guard => guard?,
-    };
-    let left = stock.read_fenced(&guard.token()).await?;
-    if left > 0 {
-        tokio::time::sleep(Duration::from_millis(20)).await; // checks the address
-        stock.write_fenced(&guard.token(), left - 1).await?;
+    let stock = stock.clone();
+    // Keep this limit below the server's request timeout.
+    let product = product.max_wait(Duration::from_millis(500));
+    match product.run_spawned(move |held| sell_one(stock, held.token())).await {
+        Err(error) if error.kind() == ErrorKind::Busy => Ok(Answer::Busy),
+        done => Ok(done?.into_output()??),
     }
-    guard.release().await?.into_result()?;
-    Ok(if left > 0 { Answer::Sold } else { Answer::SoldOut })
+}
+
+async fn sell_one(stock: Stock, token: Token) -> Result<Answer, FenceError<sqlx::Error>> {
+    let left = stock.read_fenced(&token).await?;
+    if left == 0 {
+        return Ok(Answer::SoldOut);
+    }
+    tokio::time::sleep(Duration::from_millis(20)).await; // checks the address
+    stock.write_fenced(&token, left - 1).await?;
+    Ok(Answer::Sold)
 }
 
 async fn release(guard: Guard) -> Result<()> {
