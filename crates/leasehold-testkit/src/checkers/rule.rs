@@ -10,8 +10,9 @@ use crate::random::random_id;
 /// A property that a history must satisfy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// C1: the holds of a lock that are valid at the same time never exceed its capacity. This relies on the lock's
-    /// assumptions: clocks run at the right rate, and the server does not lose keys.
+    /// C1: the holds of a lock that are valid at the same time never exceed its capacity, and the calls in a scope
+    /// never exceed what the scope holds. This relies on the lock's assumptions: clocks run at the right rate, and the
+    /// server does not lose keys.
     Exclusion,
     /// C2: tokens increase from one hold to the next, and no token has two holders.
     Tokens,

@@ -25,10 +25,14 @@ pub struct Hold {
     /// When the acquisition returned.
     pub acquired: u64,
     /// The end of the interval: the last lease deadline that the holder saw, the start of the release, or the time the
-    /// loss was reported, whichever is earliest.
+    /// loss was reported, whichever is earliest. A hold without work also ends when its client starts to close.
     pub until: u64,
     /// Whether the holder has released the hold or learned that it is lost.
     pub ended: bool,
+    /// Whether work has executed under the hold.
+    pub has_work: bool,
+    /// The ID of the acquisition in whose scope the work ran.
+    pub within: Option<String>,
 }
 
 impl History {
@@ -38,6 +42,7 @@ impl History {
         let mut starts = BTreeMap::new();
         let mut holds: Vec<Hold> = Vec::new();
         let mut indexes = BTreeMap::new();
+        let mut closing_times = BTreeMap::new();
         for line in self.lines() {
             let op = line.op.as_str();
             match &line.event {
@@ -61,7 +66,18 @@ impl History {
                         acquired: line.at,
                         until: *until,
                         ended: false,
+                        has_work: false,
+                        within: None,
                     });
+                }
+                Event::Work { within } => {
+                    if let Some(hold) = indexes.get(op).map(|index| &mut holds[*index]) {
+                        hold.has_work = true;
+                        hold.within.clone_from(within);
+                    }
+                }
+                Event::Closing { process } => {
+                    closing_times.entry(process.as_str()).or_insert(line.at);
                 }
                 Event::Held { until } => {
                     if let Some(hold) = indexes.get(op).map(|index| &mut holds[*index])
@@ -77,6 +93,11 @@ impl History {
                     }
                 }
                 _ => {}
+            }
+        }
+        for hold in holds.iter_mut().filter(|hold| !hold.has_work) {
+            if let Some(at) = hold.op.rsplit_once('.').and_then(|(process, _)| closing_times.get(process)) {
+                hold.until = hold.until.min(*at);
             }
         }
         holds

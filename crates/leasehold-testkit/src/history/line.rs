@@ -38,6 +38,12 @@ pub enum Event {
     GaveUp { why: String },
     /// The holder checked its guard, and the hold is guaranteed to last until `until`.
     Held { until: u64 },
+    /// Work starts under the hold, and has effects until `Release`. If the call has re-entered a hold, `within` is the
+    /// ID of the acquisition in whose scope it runs.
+    Work {
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        within: Option<String>,
+    },
     /// The holder learned that the hold is lost.
     Lost { reason: String },
     /// A release starts, or the guard is dropped. No `Released` event follows a drop.
@@ -56,6 +62,8 @@ pub enum Event {
     },
     /// The test deleted the lock's record while it was held.
     Removed { lock: String },
+    /// A process starts to close its client. This ends its holds, except those with `Work`.
+    Closing { process: String },
     /// A process was killed. Its pending operations never complete.
     Died { process: String },
     /// The test has stopped injecting faults.

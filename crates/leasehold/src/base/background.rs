@@ -100,6 +100,11 @@ impl Background {
             }
         }))
     }
+
+    /// Runs a user's work on that user's `runtime` instead of the thread.
+    pub(crate) fn spawn_work(&self, runtime: &Handle, task: impl Future<Output = ()> + Send + 'static) {
+        self.thread.executor.start_work(runtime, Box::pin(task));
+    }
 }
 
 /// Polls `future` on the calling thread until it completes. The background thread drives its timers.

@@ -9,6 +9,11 @@ pub(crate) trait Executor: Send + Sync {
     fn runtime(&self) -> &Handle;
 
     fn start(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()>;
+
+    /// Starts a user's work on that user's `runtime`. The simulation overrides this to schedule the task itself.
+    fn start_work(&self, runtime: &Handle, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
+        runtime.spawn(task)
+    }
 }
 
 impl Executor for Handle {

@@ -22,7 +22,7 @@ const RESTART_DELAY: Duration = Duration::from_millis(50);
 pub(crate) struct Driver {
     pub(crate) context: Arc<Context>,
     /// Keeps the thread, whose timers the blocking API uses, running for as long as a handle exists.
-    background: Background,
+    pub(crate) background: Background,
     stop: CancellationToken,
     abort_handles: Vec<AbortHandle>,
     tasks: Mutex<Vec<JoinHandle<()>>>,

@@ -6,6 +6,7 @@ use std::thread;
 
 use futures_util::FutureExt as _;
 use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span, error, warn};
 
 use super::held::Held;
@@ -17,12 +18,13 @@ use crate::base::{Outcome, panic};
 use crate::engine::{self, WorkKind};
 use crate::types::{Done, Error, ErrorKind};
 
-/// Spawns `run`, which owns the guards of `holds`, and waits for its result.
+/// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty.
 pub(super) async fn spawn<T: Send + 'static>(
     holds: Vec<Held>,
     run: impl Future<Output = Result<Done<T>, Error>> + Send + 'static,
 ) -> Result<Done<T>, Error> {
-    let lock = holds.first().map_or("", Held::lock).to_owned();
+    let lock = holds[0].lock().to_owned();
+    let driver = holds[0].driver.clone();
     let Ok(runtime) = Handle::try_current() else {
         return Err(Error::invalid("`run_spawned` must be called on a tokio runtime").with_lock(&lock));
     };
@@ -32,6 +34,7 @@ pub(super) async fn spawn<T: Send + 'static>(
     let executing = Executing::begin([&holds[..], &scope[..]].concat(), WorkKind::Spawned, None);
 
     let mut report = Report { lock: lock.clone(), span: Span::current(), result: None };
+    let (send_report, receive_report) = oneshot::channel();
     let task = async move {
         for Held { driver, record, .. } in &holds {
             engine::move_to_current_task(&driver.context, record);
@@ -39,11 +42,12 @@ pub(super) async fn spawn<T: Send + 'static>(
         report.result = Some(AssertUnwindSafe(SCOPE.scope(scope, run)).catch_unwind().await);
         drop(enclosing);
         drop(executing);
-        report
+        // If the caller has gone, this drops the report.
+        drop(send_report.send(report));
     };
 
-    let report = runtime.spawn(task.in_current_span()).await;
-    match report.ok().and_then(|mut report| report.result.take()) {
+    driver.background.spawn_work(&runtime, task.in_current_span());
+    match receive_report.await.ok().and_then(|mut report| report.result.take()) {
         Some(Ok(result)) => result,
         Some(Err(panic)) => resume_unwind(panic),
         None => {

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::world::{Process, World};
 use crate::base::clock::micros;
-use crate::{Error, ErrorKind, Held, HoldState};
+use crate::{Error, ErrorKind, Held, HoldState, LostReason};
 
 /// The part of a primitive that a hold takes, and the capacity of the primitive.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,7 +71,18 @@ impl History {
     fn begin_at(&self, started: Duration, process: &Process, lock: &str, share: Share) -> Operation {
         let id = format!("{}.{}", process.name, self.lines.lock().len());
         self.record(started, &id, Event::Acquire { lock: lock.to_owned(), share: share.0, of: share.1 });
-        Operation { history: self.clone(), process: process.clone(), id, started, share, held: None }
+        let process = process.clone();
+        Operation { history: self.clone(), process, id, started, share, held: None, has_work: false }
+    }
+
+    /// Records that the work of a call starts in `scope`.
+    pub(super) fn begin_nested_work(&self, scope: &Scope, held: &Held, share: Share) -> Operation {
+        // The call has the token of the scope, so its acquisition counts from the same time.
+        let mut operation = self.begin_at(scope.started, &scope.process, held.lock(), share);
+        operation.acquired(held);
+        operation.record(Event::Work { within: Some(scope.id.clone()) });
+        operation.has_work = true;
+        operation
     }
 
     /// Panics if there is a key in `leftovers`.
@@ -97,6 +108,15 @@ impl History {
     }
 }
 
+/// Refers to an operation in whose scope other calls run. It does not keep that operation from ending.
+#[derive(Clone)]
+pub(super) struct Scope {
+    process: Process,
+    id: String,
+    started: Duration,
+    pub(super) share: Share,
+}
+
 /// One acquisition. Dropping it records that the caller has given up, or has stopped using its hold.
 pub(super) struct Operation {
     history: History,
@@ -105,6 +125,8 @@ pub(super) struct Operation {
     started: Duration,
     share: Share,
     held: Option<Held>,
+    /// Work executes under the hold. It relies on the lease until it ends, unless a fault ends the hold first.
+    has_work: bool,
 }
 
 impl Operation {
@@ -112,9 +134,9 @@ impl Operation {
         self.history.record(self.history.world.now(), &self.id, event);
     }
 
-    /// Returns the hold's deadline in simulated time, and checks that its key does not expire earlier.
-    fn until(&self, held: &Held) -> u64 {
-        let (History { world, has_lost_data, .. }, remaining) = (&self.history, held.remaining());
+    /// Returns the end of `remaining` in simulated time, and checks that the hold's key does not expire earlier.
+    fn until(&self, held: &Held, remaining: Duration) -> u64 {
+        let History { world, has_lost_data, .. } = &self.history;
         let until = world.now() + self.process.true_duration(remaining);
         let expiry = world.network().latest_expiry(held.lock()).unwrap_or(Duration::MAX);
         assert!(
@@ -130,9 +152,19 @@ impl Operation {
         self.record(Event::Acquired {
             holder: held.owner_id(),
             token: held.token().sequence(),
-            until: self.until(held),
+            until: self.until(held, held.remaining()),
         });
         self.held = Some(held.clone());
+    }
+
+    /// Records that work starts under the hold, and executes until this operation is dropped.
+    pub(super) fn begin_work(&mut self) {
+        self.record(Event::Work { within: None });
+        self.has_work = true;
+    }
+
+    pub(super) fn scope(&self) -> Scope {
+        Scope { process: self.process.clone(), id: self.id.clone(), started: self.started, share: self.share }
     }
 
     /// Ends this operation, and continues its hold with another share.
@@ -147,17 +179,25 @@ impl Operation {
         self.history.begin_at(self.started, &self.process, held.token().resource(), Share::LOCK)
     }
 
-    /// Records the state of the hold, and returns whether it is still held.
+    /// Records the state of the hold, and returns whether the operation still relies on it.
     pub(super) fn is_held(&self) -> bool {
         let held = self.held.as_ref().unwrap();
-        match held.state() {
-            HoldState::Lost(reason) => self.record(Event::Lost { reason: reason.to_string() }),
-            HoldState::Released => {}
-            HoldState::Safe | HoldState::AtRisk { .. } => {
-                self.record(Event::Held { until: self.until(held) });
+        let has_ended_without_fault = match held.state() {
+            HoldState::Safe | HoldState::AtRisk { .. } => false,
+            HoldState::Released => true,
+            HoldState::Lost(LostReason::Closed) if self.process.is_closing() => true,
+            HoldState::Lost(reason) => {
+                self.record(Event::Lost { reason: reason.to_string() });
+                return false;
             }
+        };
+        // `Held::remaining` is zero once the hold has ended for its users, although the lease may continue.
+        let remaining = held.record.remaining(held.driver.context.now());
+        if has_ended_without_fault && (!self.has_work || remaining.is_zero()) {
+            return false;
         }
-        held.is_held()
+        self.record(Event::Held { until: self.until(held, remaining) });
+        true
     }
 
     /// Keeps the hold for `duration` or until it is lost, and writes to the store meanwhile.
@@ -175,6 +215,14 @@ impl Operation {
         // The reply to a renewal may still arrive, and must not revive the hold.
         sleep(Duration::from_millis(700)).await;
         self.is_held();
+    }
+
+    /// Takes a step that needs no time. The operation then relies on the hold only until now, unless it takes another.
+    pub(super) fn step(&self) {
+        if self.is_held() {
+            self.write();
+            self.record(Event::Held { until: micros(self.history.world.now()) });
+        }
     }
 
     /// Writes to the store, if the hold is exclusive.
@@ -200,16 +248,19 @@ impl Drop for Operation {
     }
 }
 
-/// Returns the value, or `None` for an error that the simulated faults can cause. Panics at any other error.
+/// Returns the value, or `None` for an error that the simulated faults or a closing client can cause. Panics at any
+/// other error.
 #[track_caller]
 pub(super) fn tolerate<T>(result: Result<T, Error>) -> Option<T> {
-    use ErrorKind::{Busy, Exhausted, Lost, QueueFull, ServerFull};
+    use ErrorKind::{Busy, Closed, Exhausted, Lost, QueueFull, ServerFull};
     if let Err(error) = &result {
         tracing::debug!("a call failed: {error}");
-        assert!(
-            error.is_temporary() || matches!(error.kind(), Busy | Lost | ServerFull | QueueFull | Exhausted),
-            "{error:?}"
-        );
+        let is_expected = match error.kind() {
+            Busy | Lost | ServerFull | QueueFull | Exhausted => true,
+            Closed if Process::current().is_some_and(|process| process.is_closing()) => true,
+            _ => error.is_temporary(),
+        };
+        assert!(is_expected, "{error:?}");
     }
     result.ok()
 }

@@ -73,6 +73,10 @@ impl Injector<'_> {
 
     async fn against_clients(mut self, fleet: &mut Fleet) {
         while let Some(duration) = self.next().await {
+            // Closing is no fault. It continues in the background, so that it meets the faults that follow.
+            if self.rng.u8(..4) == 0 {
+                fleet.close_and_replace().await;
+            }
             let (world, index) = (self.world, self.rng.usize(..fleet.members.len()));
             let process = fleet.members[index].process.clone();
             let note = |fault: &str| {

@@ -4,23 +4,32 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use leasehold_testkit::Event;
+use tokio::sync::Notify;
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::plan::Plan;
 use super::workload::{Shared, Worker};
 use crate::simulation::history::History;
+use crate::simulation::ms;
 use crate::simulation::world::{Deployment, Layout, Process, World};
 use crate::{Ack, AnyClient, ClientBuilder, QuorumClient};
 
 const PROCESSES: usize = 3;
 const WORKERS_PER_PROCESS: usize = 3;
 
+/// How long a process that is replaced waits for work to start, so that it can close its client during that work.
+const WAIT_FOR_WORK: Duration = Duration::from_secs(3);
+
+/// How long a process lives after closing its client. Work that has outlasted the limit continues meanwhile.
+const EXIT_DELAY: Duration = Duration::from_secs(1);
+
 pub(super) struct Member {
     pub(super) process: Process,
     pub(super) client: AnyClient,
     pub(super) polls: bool,
     tasks: Vec<JoinHandle<()>>,
+    work_starts: Arc<Notify>,
 }
 
 pub(super) struct Fleet {
@@ -31,6 +40,8 @@ pub(super) struct Fleet {
     builders: (ClientBuilder, ClientBuilder<QuorumClient>),
     /// The number of processes that have been started.
     started: usize,
+    /// The tasks that close the clients of former members.
+    shutdowns: Vec<JoinHandle<()>>,
 }
 
 impl Fleet {
@@ -47,6 +58,7 @@ impl Fleet {
             shared,
             builders: (builder, quorum),
             started: 0,
+            shutdowns: Vec::new(),
         };
         for _ in 0..PROCESSES {
             fleet.add().await;
@@ -73,10 +85,11 @@ impl Fleet {
             let client = builder.connect_lazy_in(environment).unwrap();
             (AnyClient::from(client.clone()), Some(client))
         };
-        let worker = || Worker::new(&self.shared, &process, &client, single.as_ref());
+        let work_starts = Arc::default();
+        let worker = || Worker::new(&self.shared, &process, &client, single.as_ref(), &work_starts);
         let mut tasks: Vec<_> = (0..WORKERS_PER_PROCESS).map(|_| process.spawn(worker().run())).collect();
         tasks.push(process.spawn(worker().run_schedule()));
-        self.members.push(Member { process, client, polls, tasks });
+        self.members.push(Member { process, client, polls, tasks, work_starts });
     }
 
     /// Kills a process, and starts another.
@@ -86,6 +99,33 @@ impl Fleet {
         self.shared.history.note(Event::Died { process: member.process.name.clone() });
         drop(member);
         self.add().await;
+    }
+
+    /// Starts a process, and lets a random other one close its client and exit, as in a rolling deployment.
+    pub(super) async fn close_and_replace(&mut self) {
+        let mut rng = self.world.rng();
+        let Member { process, client, work_starts, .. } =
+            self.members.remove(rng.usize(..self.members.len()));
+        let limit = rng.choice([Duration::ZERO, ms(30), ms(300), Duration::from_secs(10)]).unwrap();
+        let history = self.shared.history.clone();
+        self.shutdowns.push(process.clone().spawn(async move {
+            let _ = timeout(WAIT_FOR_WORK, work_starts.notified()).await;
+            sleep(ms(rng.u64(..40))).await;
+            process.note_closing();
+            history.note(Event::Closing { process: process.name.clone() });
+            client.close_within(limit).await;
+            sleep(EXIT_DELAY).await;
+            process.kill();
+            history.note(Event::Died { process: process.name.clone() });
+        }));
+        self.add().await;
+    }
+
+    /// Waits until the processes that close their clients have exited.
+    pub(super) async fn finish_shutdowns(&mut self) {
+        for shutdown in self.shutdowns.drain(..) {
+            shutdown.await.unwrap();
+        }
     }
 
     /// Waits until the scheduled job has started after `since`.

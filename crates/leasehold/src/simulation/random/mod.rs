@@ -6,6 +6,7 @@ mod plan;
 mod slots;
 mod stops;
 mod traffic;
+mod work;
 mod workload;
 
 use std::fmt;
@@ -23,6 +24,9 @@ use super::world::{Deployment, Layout, World};
 
 /// How long faults are injected.
 const FAULT_TIME: Duration = Duration::from_secs(40);
+
+/// How often a client is closed and replaced in a run without faults.
+const CLOSE_INTERVAL: Duration = Duration::from_secs(4);
 
 /// The time after the last fault in which a client must have recovered. It notices a dead connection at its next ping,
 /// after at most 30 s, and may then wait for up to 15 s before it connects.
@@ -58,10 +62,14 @@ async fn simulate(world: &World, plan: Plan, mut deployment: Deployment) -> Repo
     world.network().latency = 1..=plan.max_latency;
     let mut fleet = Fleet::start(world, plan, &deployment, &history).await;
     if plan.severity == Severity::None {
-        sleep(FAULT_TIME).await;
+        while world.now() < FAULT_TIME {
+            sleep(CLOSE_INTERVAL).await;
+            fleet.close_and_replace().await;
+        }
     } else {
         faults::inject(world, &history, &mut fleet, &mut deployment, FAULT_TIME).await;
     }
+    fleet.finish_shutdowns().await;
     history.note(Event::FaultsEnded);
     let faults_ended = world.now();
 

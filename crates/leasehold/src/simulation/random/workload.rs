@@ -8,15 +8,17 @@ use std::task::Poll;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::plan::Plan;
 use super::slots::SlotLog;
 use super::stops::StopLog;
+use super::work::{Caller, Primitive};
 use crate::simulation::history::{History, Operation, Share, tolerate};
 use crate::simulation::world::{Process, World};
 use crate::simulation::{crowd, ms};
-use crate::{AnyClient, CancellationToken, Client, Guard, Held, Kind, Lock, Schedule, Slot};
+use crate::{AnyClient, CancellationToken, Client, ErrorKind, Guard, Held, Kind, Lock, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
 pub(super) const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
@@ -67,6 +69,8 @@ pub(super) struct Worker {
     any: AnyClient,
     /// `None` for a quorum, which has only exclusive locks.
     client: Option<Client>,
+    /// Notified when a worker of the process is about to start work.
+    work_starts: Arc<Notify>,
     rng: fastrand::Rng,
 }
 
@@ -76,6 +80,7 @@ impl Worker {
         process: &Process,
         any: &AnyClient,
         client: Option<&Client>,
+        work_starts: &Arc<Notify>,
     ) -> Self {
         let rng = shared.world.rng();
         Self {
@@ -83,12 +88,13 @@ impl Worker {
             process: process.clone(),
             any: any.clone(),
             client: client.cloned(),
+            work_starts: work_starts.clone(),
             rng,
         }
     }
 
     pub(super) async fn run(mut self) {
-        while !self.shared.stop.is_cancelled() {
+        while !self.shared.stop.is_cancelled() && !self.process.is_closing() {
             sleep(self.millis_up_to(800)).await;
             let polls = if self.rng.u8(..5) == 0 { self.rng.usize(1..12) } else { usize::MAX };
             drop_after(polls, Box::pin(self.call())).await;
@@ -106,12 +112,14 @@ impl Worker {
             sleep(Duration::from_millis(300)).await;
             Ok::<_, String>(())
         };
-        scheduler.run(shared.stop.cancelled(), work).await.unwrap();
+        if let Err(error) = scheduler.run(shared.stop.cancelled(), work).await {
+            assert!(error.kind() == ErrorKind::Closed && self.process.is_closing(), "{error:?}");
+        }
     }
 
     /// Returns `None` if a call failed or found its primitive busy.
     async fn call(&mut self) -> Option<()> {
-        match (self.rng.u8(..20), self.client.clone()) {
+        match (self.rng.u8(..25), self.client.clone()) {
             (0, _) => self.observe().await,
             (1 | 2, Some(client)) => self.read_or_write(&client).await,
             (3 | 4, Some(client)) => self.take_permits(&client).await,
@@ -125,6 +133,7 @@ impl Worker {
             (11, _) if self.rng.bool() => self.rush().await,
             (12 | 13, Some(client)) => self.take_number(&client).await,
             (14 | 15, _) => self.ask_to_stop().await,
+            (20.., _) => self.run_work().await,
             _ => self.take_lock().await,
         }
     }
@@ -179,6 +188,28 @@ impl Worker {
             operation.is_held();
         }
         self.release(operation, guard).await
+    }
+
+    async fn run_work(&mut self) -> Option<()> {
+        let limit = self.wait_limit();
+        let (primitive, share) = match (self.rng.u8(..4), &self.client) {
+            (0, Some(client)) => {
+                (Primitive::RwLock(client.rw_lock("rw").unwrap().max_wait(limit)), Share::WRITER)
+            }
+            (1, Some(client)) => (
+                Primitive::Semaphore(client.semaphore("permits", PERMITS).unwrap().max_wait(limit)),
+                Share(self.rng.u32(1..=PERMITS).into(), PERMITS.into()),
+            ),
+            _ => (Primitive::Lock(self.any_lock().max_wait(limit)), Share::LOCK),
+        };
+        let caller = Caller {
+            world: self.shared.world.clone(),
+            history: self.shared.history.clone(),
+            process: self.process.clone(),
+            primitive,
+            work_starts: self.work_starts.clone(),
+        };
+        caller.call(share).await
     }
 
     /// Acquires so many locks at once that the client batches its calls.

@@ -1,6 +1,7 @@
 //! A process that runs a client, with its own tasks, clock and connections.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -18,6 +19,11 @@ use crate::backend::Environment;
 use crate::base::clock::VirtualClock;
 use crate::base::{Background, Clock, Executor, Moment};
 
+tokio::task_local! {
+    /// The process that has [spawned](Process::spawn) the current task.
+    static CURRENT: Process;
+}
+
 /// Cheap to clone.
 #[derive(Clone)]
 pub(in crate::simulation) struct Process {
@@ -28,6 +34,7 @@ pub(in crate::simulation) struct Process {
     world: World,
     tasks: Arc<Tasks>,
     clock: Arc<DriftingClock>,
+    is_closing: Arc<AtomicBool>,
 }
 
 impl Process {
@@ -37,7 +44,15 @@ impl Process {
         let tasks = Arc::new(Tasks { id: scheduler.add_process(name), scheduler, runtime });
         let clock = Arc::new(DriftingClock { started: Instant::now(), rate });
         let host = world.network().add_client(name);
-        Self { name: name.to_owned(), host, tap: None, world: world.clone(), tasks, clock }
+        Self {
+            name: name.to_owned(),
+            host,
+            tap: None,
+            world: world.clone(),
+            tasks,
+            clock,
+            is_closing: Arc::default(),
+        }
     }
 
     /// Returns the environment for a new client. There is one runtime, so with a foreground connection the background
@@ -60,7 +75,21 @@ impl Process {
         &self,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
-        self.tasks.start(Box::pin(task))
+        self.tasks.start(Box::pin(CURRENT.scope(self.clone(), task)))
+    }
+
+    /// Returns the process that has [spawned](Self::spawn) the current task.
+    pub(in crate::simulation) fn current() -> Option<Self> {
+        CURRENT.try_with(Clone::clone).ok()
+    }
+
+    /// Notes that the process is about to close its client, which may report `Closed` from now on.
+    pub(in crate::simulation) fn note_closing(&self) {
+        self.is_closing.store(true, Relaxed);
+    }
+
+    pub(in crate::simulation) fn is_closing(&self) -> bool {
+        self.is_closing.load(Relaxed)
     }
 
     /// Stops all tasks for a while, as `SIGSTOP` does. The process's clock keeps running.
@@ -98,6 +127,10 @@ impl Executor for Tasks {
 
     fn start(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
         self.scheduler.spawn(self.id, task)
+    }
+
+    fn start_work(&self, _: &Handle, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
+        self.start(task)
     }
 }
 
