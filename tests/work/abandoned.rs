@@ -142,6 +142,41 @@ async fn panic_cancels_the_token_without_the_warning() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn panic_in_scheduled_work_cancels_the_token() {
+    async fn fail(token: &OnceLock<CancellationToken>, held: Held) -> Result<(), String> {
+        token.get_or_init(|| held.cancellation_token());
+        panic!("out of stock");
+    }
+    let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());
+    let scheduler = Store::new().client().lock("a").unwrap().scheduler(slot).unwrap();
+    let token = OnceLock::new();
+    scheduler.run(sleep(SECOND * 3), |held, _| fail(&token, held)).await.unwrap();
+    assert!(token.get().unwrap().is_cancelled());
+}
+
+#[tokio::test(start_paused = true)]
+async fn loss_of_one_lock_cancels_the_tokens_of_the_others() {
+    let store = Store::new();
+    let guard = store.client().all(["a", "b"]).unwrap().acquire().await.unwrap();
+    let tokens: Vec<_> = guard.holds().map(Held::cancellation_token).collect();
+    assert!(store.delete("a"));
+    assert!(guard.run(|_| pending::<()>()).await.unwrap_err().lost_reason().is_some());
+    assert!(tokens.iter().all(CancellationToken::is_cancelled));
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_call_cancels_the_token_when_its_nested_spawned_work_has_ended() {
+    let lock = Store::new().client().lock("a").unwrap();
+    let guard = lock.acquire().await.unwrap();
+    let held = guard.held();
+    let outer = guard.run(async |held| held.scope(lock.run_spawned(|_| sleep(SECOND * 5))).await);
+    assert!(timeout(SECOND, outer).await.is_err());
+    assert!(!held.cancellation_token().is_cancelled());
+    held.ended().await;
+    assert!(held.cancellation_token().is_cancelled());
+}
+
+#[tokio::test(start_paused = true)]
 async fn dropped_inner_call_cancels_nothing_while_the_outer_work_continues() {
     let lock = Store::new().client().lock("a").unwrap();
     let outer = async |held: Held| {

@@ -1,13 +1,17 @@
 //! Concurrent and nested calls in the scope of a hold.
 
+use std::future::pending;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::thread;
 
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use leasehold::memory::Store;
-use leasehold::{ErrorKind, Held, Outcome, Slot, blocking};
-use leasehold_tests::{Limited, ms};
+use leasehold::{ErrorKind, Held, LostReason, Outcome, Slot, blocking};
+use leasehold_testkit::Server;
+use leasehold_tests::{Limited, client, ms};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{SECOND, client_and_rival, seconds_to_acquire, settle};
@@ -118,6 +122,47 @@ async fn nested_call_gets_a_larger_share_unless_concurrent_calls_use_it() {
     assert_eq!(writer.scope(calls).await.unwrap().output.unwrap_err().kind(), ErrorKind::Invalid);
 }
 
+/// This also shows that three nested calls compile within the default recursion limit.
+#[tokio::test(start_paused = true)]
+async fn nested_calls_may_each_take_more_permits() {
+    let permits = &Store::new().client().semaphore("permits", 3).unwrap();
+    let guard = permits.acquire_many(3).await.unwrap();
+    let three = async |_| drop(permits.run_many(3, async |_| ()).await.unwrap());
+    let two = async |_| drop(permits.run_many(2, three).await.unwrap());
+    drop(guard.scope(permits.run(two)).await.unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_for_a_concurrent_call_ends_with_the_hold() {
+    let client = Store::new().client();
+    let lock = client.lock("a").unwrap();
+    let guard = lock.acquire().await.unwrap();
+    // While the call is not polled, it stands for blocking work in a long step.
+    let mut first = pin!(guard.scope(lock.run(|_| pending::<()>())));
+    assert!(first.as_mut().now_or_never().is_none());
+    let second = timeout(SECOND, guard.scope(lock.run(async |_| ())));
+    let (second, ()) = tokio::join!(biased; second, client.close_within(SECOND * 10));
+    assert_eq!(second.unwrap().unwrap_err().lost_reason(), Some(LostReason::Closed));
+}
+
+#[tokio::test(start_paused = true)]
+async fn multi_lock_takes_no_turn_before_it_has_the_earlier_locks() {
+    let client = Store::new().client();
+    let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
+    let all = client.all(["a", "b"]).unwrap();
+    let guard = b.acquire().await.unwrap();
+    let one_by_one = a.run(async |_| {
+        sleep(ms(10)).await;
+        b.run(async |_| ()).await
+    });
+    let together = async {
+        settle().await;
+        all.run(async |_| ()).await.unwrap()
+    };
+    let calls = async { tokio::join!(biased; one_by_one, together) };
+    assert!(timeout(SECOND, guard.scope(calls)).await.is_ok(), "the calls wait for each other");
+}
+
 #[tokio::test(start_paused = true)]
 async fn multi_lock_takes_no_lock_that_a_concurrent_call_needs() {
     let client = Store::new().client();
@@ -166,6 +211,18 @@ async fn downgrade_by_an_inner_guard_admits_no_reader() {
     }
     outer.downgrade().await.unwrap();
     assert!(!other.read().await.is_busy());
+}
+
+#[tokio::test]
+async fn downgrade_by_an_inner_guard_does_not_undo_an_upgrade_in_flight() {
+    let server = Server::start().await;
+    let schema = client(&server).await.rw_lock("schema").unwrap();
+    let outer = schema.read().await.unwrap();
+    let inner = outer.reenter();
+    let (upgraded, downgraded) = tokio::join!(biased; outer.try_upgrade(), inner.downgrade());
+    upgraded.unwrap().unwrap();
+    downgraded.unwrap();
+    assert!(schema.no_wait().read().await.is_busy());
 }
 
 #[test]

@@ -188,3 +188,21 @@ fn runtime_that_shuts_down_leaves_the_lock_to_expire() {
     assert!(observer.block_on(rival.no_wait().acquire()).is_busy());
     assert_eq!(log.containing("Call `close_within` first").len(), 1);
 }
+
+#[test]
+fn runtime_that_shuts_down_leaves_the_locks_of_the_scope_to_expire() {
+    let observer = current_thread_runtime();
+    let server = observer.block_on(Server::start());
+    let rival = observer.block_on(client(&server)).lock("a").unwrap();
+
+    let service = current_thread_runtime();
+    service.block_on(async {
+        let client = client(&server).await;
+        let enclosing = client.lock("a").unwrap().acquire().await.unwrap();
+        let guard = client.lock("b").unwrap().acquire().await.unwrap();
+        let call = enclosing.scope(guard.run_spawned(|_| pending::<()>()));
+        assert!(timeout(ms(1), call).await.is_err());
+    });
+    drop(service);
+    assert!(observer.block_on(rival.no_wait().acquire()).is_busy());
+}

@@ -34,25 +34,20 @@ macro_rules! guard {
             /// Runs `work` as [`Lock::run`](super::Lock::run) does, and then releases this guard.
             pub fn run<T>(mut self, work: impl FnOnce($held) -> T) -> crate::Done<T> {
                 // This method has no error to return, so it cannot give up.
-                self.0.remove_turn_limit();
-                if let Err(error) = self.take_turn() {
+                if let Err(error) = block_on(self.0.take_turn_without_limit()) {
                     tracing::warn!("the work runs beside concurrent calls in its scope: {error}");
                 }
+                self.1 = $held(self.0.held());
                 let output = self.execute(self.0.begin_work(IfAbandoned::Release), || work(self.held()));
                 self.into_done(output)
             }
 
             /// Like [`run`](Self::run), but fails instead of starting `work` without the lock.
             pub(super) fn run_if_held<T>(mut self, work: impl FnOnce($held) -> T) -> Result<crate::Done<T>, Error> {
-                self.take_turn()?;
-                let output = self.run_work(|| work(self.held()))?;
-                Ok(self.into_done(output))
-            }
-
-            fn take_turn(&mut self) -> Result<(), Error> {
                 block_on(self.0.take_turn())?;
                 self.1 = $held(self.0.held());
-                Ok(())
+                let output = self.run_work(|| work(self.held()))?;
+                Ok(self.into_done(output))
             }
 
             /// Calls `work`, unless the hold is already lost. The guard must have its turn.

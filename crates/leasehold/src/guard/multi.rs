@@ -182,16 +182,12 @@ impl AllGuard {
     }
 
     #[cfg(feature = "blocking")]
-    pub(crate) fn remove_turn_limit(&mut self) {
-        self.guards.iter_mut().for_each(Guard::remove_turn_limit);
-    }
-
-    /// Returns the guard with `others` in place of the guards of the same locks.
-    pub(crate) fn replacing(self, mut others: Vec<Guard>) -> Self {
-        let mut guards = self.guards;
-        guards.retain(|guard| others.iter().all(|other| other.lock() != guard.lock()));
-        guards.append(&mut others);
-        Self::new(guards)
+    pub(crate) async fn take_turn_without_limit(&mut self) -> Result<(), Error> {
+        for (guard, held) in self.guards.iter_mut().zip(&mut self.held.0) {
+            guard.take_turn_without_limit().await?;
+            held.turn = guard.turn.clone();
+        }
+        Ok(())
     }
 
     /// Releases all of the locks, 64 at a time, and returns the worst outcome. If one fails, the others are still

@@ -1,7 +1,7 @@
 //! Runs work under a guard, in the caller's task or in a task of its own.
 
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::slice;
 use std::task::Poll;
 
@@ -43,7 +43,7 @@ impl Held {
     /// This method is cancel safe if `work` is.
     pub async fn timeout<F: Future>(&self, work: F) -> Result<F::Output, LostReason> {
         let _executing = Executing::begin(vec![self.clone()], WorkKind::Interruptible, None);
-        while_held(work, || self.state(), self.ended()).await
+        while_held(pin!(work), || self.state(), self.ended()).await
     }
 }
 
@@ -121,7 +121,8 @@ impl Guard {
     ) -> Result<W::Output, LostReason> {
         let executing = self.begin_work(if_abandoned);
         let work = SCOPE.scope(self.scope_of_work(), async { work().await });
-        let result = while_held(work, || self.state(), self.ended()).instrument(self.span()).await;
+        // The work is dropped at the end of this statement, before it is recorded as finished.
+        let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
         executing.finish();
         result
     }
@@ -166,8 +167,13 @@ impl AllGuard {
     ) -> Result<Done<W::Output>, Error> {
         let executing = self.begin_work(if_abandoned);
         let work = SCOPE.scope(self.scope_of_work(), async { work(self.held()).await });
-        let result = while_held(work, || self.state(), self.ended()).instrument(self.span()).await;
-        executing.finish();
+        let result = while_held(pin!(work.instrument(self.span())), || self.state(), self.ended()).await;
+        if result.is_ok() {
+            executing.finish();
+        } else {
+            // The loss has cancelled the token of one lock, and the work's helpers may watch that of another.
+            executing.interrupt();
+        }
         let lock = self.name_for_error().to_owned();
         let output = result.map_err(|reason| Error::lost(reason).with_lock(&lock))?;
         let stopped = self.stop_message();
@@ -190,13 +196,15 @@ fn scope_of_work(guards: &[Guard]) -> Vec<Held> {
     scope
 }
 
-/// Polls `work` until it completes, or drops it when the hold ends.
-async fn while_held<W: Future>(
-    work: W,
+/// Polls `work` until it completes or the hold ends.
+///
+/// The caller pins `work`, so that it is not a part of this future. Each future that contains it counts towards the
+/// compiler's recursion limit, which a few nested calls of `run` can reach.
+pub(super) async fn while_held<W: Future>(
+    mut work: Pin<&mut W>,
     state: impl Fn() -> HoldState,
     ended: impl Future,
 ) -> Result<W::Output, LostReason> {
-    let mut work = pin!(work);
     let mut ended = pin!(ended.fuse());
     poll_fn(|context| {
         // `ended` only registers the waker. The state is read from the clock, because timers can be late.

@@ -2,12 +2,14 @@
 
 use std::fmt;
 use std::ops::Deref;
+use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use super::held::Held;
+use super::run::while_held;
 use super::scope;
 use super::turn::{NoTurn, Turn};
 use crate::backend::api::Share;
@@ -113,14 +115,31 @@ impl Guard {
         Err(error.with_lock(held.lock()))
     }
 
-    /// Waits until concurrent calls in the scope leave room for this guard's work. Does nothing outside a scope.
+    /// Waits until concurrent calls in the scope leave room for this guard's work, and fails if the hold ends first.
+    /// Does nothing outside a scope.
     pub(crate) async fn take_turn(&mut self) -> Result<(), Error> {
-        let Entry::NeedsTurn { share, max_wait } = self.entry else { return Ok(()) };
+        let Entry::NeedsTurn { max_wait, .. } = self.entry else { return Ok(()) };
+        // Boxed, because this rare wait would otherwise enlarge the future of every `run`.
+        Box::pin(async {
+            let held = self.held();
+            let result = while_held(pin!(self.wait_for_turn(max_wait)), || held.state(), held.ended()).await;
+            result.map_err(|reason| Error::lost(reason).with_lock(held.lock()))?
+        })
+        .await
+    }
+
+    /// Like [`take_turn`](Self::take_turn), but waits without a limit, and also after the hold has ended.
+    #[cfg(feature = "blocking")]
+    pub(crate) async fn take_turn_without_limit(&mut self) -> Result<(), Error> {
+        self.wait_for_turn(None).await
+    }
+
+    async fn wait_for_turn(&mut self, max_wait: Option<Duration>) -> Result<(), Error> {
+        let Entry::NeedsTurn { share, .. } = self.entry else { return Ok(()) };
         // A reader may have been upgraded since it re-entered.
         let share = if *self.is_writer.get_mut() { Share::WRITER.count } else { share };
         let enclosing = scope::innermost_view(&self.held).turn.upgrade();
-        // Boxed, because this rare wait would otherwise enlarge the future of every `run`.
-        let turn = Box::pin(Turn::take(&self.record, enclosing, share, max_wait)).await;
+        let turn = Turn::take(&self.record, enclosing, share, max_wait).await;
         let turn = Arc::new(turn.map_err(|refusal| self.turn_error(&refusal))?);
         self.held.turn = Arc::downgrade(&turn);
         self.entry = Entry::HasTurn { _turn: turn };
@@ -139,14 +158,6 @@ impl Guard {
             ),
         };
         error.with_lock(self.lock())
-    }
-
-    /// Lets [`take_turn`](Self::take_turn) wait without a limit.
-    #[cfg(feature = "blocking")]
-    pub(crate) fn remove_turn_limit(&mut self) {
-        if let Entry::NeedsTurn { max_wait, .. } = &mut self.entry {
-            *max_wait = None;
-        }
     }
 
     pub(super) fn has_turn(&self) -> bool {
@@ -254,16 +265,16 @@ impl Guard {
     pub async fn downgrade(&self) -> Result<(), Error> {
         self.ensure_rw_lock()?;
         self.stop_writing();
-        {
+        let change = {
             let usage = self.record.usage();
             if usage.writers > 0 {
                 drop(usage);
                 return engine::ensure_held(&self.driver.context, &self.record);
             }
-            // `usage` is still locked, so no other thread can re-enter as a writer in between.
-            self.record.reduce_share(Share::READER.count);
-        }
-        engine::change_share(&self.driver.context, &self.record, Share::READER).await.map(drop)
+            // `usage` is still locked, so a guard that becomes a writer on another thread comes after this change.
+            engine::change_share(&self.driver.context, &self.record, Share::READER)
+        };
+        change.await.map(drop)
     }
 
     /// Turns the only reader into the writer without releasing the lock, ahead of any queued writer.
@@ -274,11 +285,15 @@ impl Guard {
     #[doc = behaves_like!("Guard::downgrade")]
     pub async fn try_upgrade(&self) -> Result<Result<(), Refused>, Error> {
         self.ensure_rw_lock()?;
-        let is_upgraded = engine::change_share(&self.driver.context, &self.record, Share::WRITER).await?;
-        if is_upgraded {
-            self.start_writing();
+        // The guard counts as a writer from now on. Otherwise another guard's downgrade could undo the upgrade before
+        // its reply arrives.
+        let was_writer = self.is_writer.load(Relaxed);
+        self.start_writing();
+        let result = engine::change_share(&self.driver.context, &self.record, Share::WRITER).await;
+        if !was_writer && !matches!(result, Ok(true)) {
+            self.stop_writing();
         }
-        Ok(Refused::OtherReaders.unless(is_upgraded))
+        Ok(Refused::OtherReaders.unless(result?))
     }
 
     /// Like [`try_upgrade`](Self::try_upgrade), but returns `false` if there are other readers.

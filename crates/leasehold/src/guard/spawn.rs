@@ -15,7 +15,7 @@ use super::single::Guard;
 use super::turn::Turn;
 use super::work::Executing;
 use crate::base::{Outcome, panic};
-use crate::engine::{self, WorkKind};
+use crate::engine::{self, IfAbandoned, WorkKind};
 use crate::types::{Done, Error, ErrorKind};
 
 /// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty.
@@ -31,7 +31,7 @@ pub(super) async fn spawn<T: Send + 'static>(
     let scope = scope::current();
     let enclosing = Enclosing::keep(&scope, &holds);
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
-    let executing = Executing::begin([&holds[..], &scope[..]].concat(), WorkKind::Spawned, None);
+    let executing = Executing::begin(holds.clone(), WorkKind::Spawned, None);
 
     let mut report = Report { lock: lock.clone(), span: Span::current(), result: None };
     let (send_report, receive_report) = oneshot::channel();
@@ -40,7 +40,7 @@ pub(super) async fn spawn<T: Send + 'static>(
             engine::move_to_current_task(&driver.context, record);
         }
         report.result = Some(AssertUnwindSafe(SCOPE.scope(scope, run)).catch_unwind().await);
-        drop(enclosing);
+        enclosing.finish();
         drop(executing);
         // If the caller has gone, this drops the report.
         drop(send_report.send(report));
@@ -59,19 +59,27 @@ pub(super) async fn spawn<T: Send + 'static>(
 
 /// Keeps the holds of the caller's scope, on which the work relies even after the caller has gone.
 struct Enclosing {
+    /// Declared first, because it must be dropped before the guards.
+    executing: Executing,
     _guards: Vec<Guard>,
     _turns: Vec<Arc<Turn>>,
 }
 
 impl Enclosing {
-    /// Leaves out the work's `own` holds, so that their last guard is the one whose release is reported.
+    /// Leaves out those of the work's `own` holds that it has not re-entered, so that it reports their release.
     fn keep(scope: &[Held], own: &[Held]) -> Self {
-        let is_own = |held: &Held| own.iter().any(|own| Arc::ptr_eq(&own.record, &held.record));
-        let others = scope.iter().filter(|held| !is_own(held));
+        let direct = || own.iter().filter(|own| own.turn.strong_count() == 0);
+        let is_direct = |held: &Held| direct().any(|own| Arc::ptr_eq(&own.record, &held.record));
+        let others: Vec<_> = scope.iter().filter(|held| !is_direct(held)).cloned().collect();
         Self {
-            _guards: others.filter_map(|held| Guard::from_held(held.clone()).ok()).collect(),
+            _guards: others.iter().filter_map(|held| Guard::from_held(held.clone()).ok()).collect(),
             _turns: scope.iter().filter_map(|held| held.turn.upgrade()).collect(),
+            executing: Executing::begin(others, WorkKind::Spawned, Some(IfAbandoned::LeaveToExpire)),
         }
+    }
+
+    fn finish(self) {
+        self.executing.finish();
     }
 }
 

@@ -49,10 +49,13 @@ impl Turn {
         // A call that needs more than its enclosing call has takes the rest from further out. It does not wait for
         // that, because two such calls would wait for each other.
         let mut next = enclosing.as_deref();
+        // What one turn has taken from further out is not taken again.
+        let mut covered = 0;
         while let Some(smaller) = next.filter(|turn| turn.size < size) {
             next = smaller.enclosing.as_deref();
             let (semaphore, capacity) = semaphore_within(record, next);
-            let missing = size.min(capacity).saturating_sub(smaller.size);
+            covered = smaller.size.max(covered);
+            let missing = size.min(capacity).saturating_sub(covered);
             permits.push(semaphore.try_acquire_many_owned(missing).map_err(|_| NoTurn::WouldDeadlock)?);
         }
 

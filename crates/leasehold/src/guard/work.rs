@@ -25,6 +25,11 @@ impl Executing {
     pub(crate) fn finish(mut self) {
         self.if_abandoned = None;
     }
+
+    /// Records that the work was dropped because one of its holds was lost. The others then cancel their tokens too.
+    pub(super) fn interrupt(mut self) {
+        self.if_abandoned = Some(IfAbandoned::Release);
+    }
 }
 
 impl Drop for Executing {

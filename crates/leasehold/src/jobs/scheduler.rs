@@ -343,7 +343,8 @@ impl Scheduler {
     }
 }
 
-/// Converts an error or a panic of the work to text, and makes that the description that is recorded.
+/// Converts an error or a panic of the work to text, and makes that the description that is recorded. A panic
+/// also cancels the hold's token.
 pub(crate) fn describe(
     held: &Held,
     result: std::thread::Result<Result<(), impl Display>>,
@@ -352,7 +353,13 @@ pub(crate) fn describe(
         Ok(Ok(())) => return Ok(()),
         // The alternate form of an `anyhow::Error` includes its causes.
         Ok(Err(error)) => format!("{error:#}"),
-        Err(payload) => format!("the work panicked: {}", panic::message(&*payload)),
+        Err(payload) => {
+            // The panic was caught before it reached the guard. In a scope, the enclosing work still needs the token.
+            if held.hold_count() == 1 {
+                held.cancellation_token().cancel();
+            }
+            format!("the work panicked: {}", panic::message(&*payload))
+        }
     };
     held.describe_failure(&text);
     Err(text)

@@ -41,6 +41,28 @@ pub struct AllLocks {
     locks: Vec<Lock>,
 }
 
+/// How an acquisition re-enters the locks that the current scope holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reentry {
+    AtOnce,
+    /// The call waits for each turn where it would otherwise wait for that lock. In any other order, it could hold a
+    /// lock or a turn that a concurrent call needs to finish.
+    WithTurn,
+}
+
+impl Reentry {
+    /// Re-enters the hold of `lock`, or returns `None` if the current scope has none.
+    async fn enter(self, lock: &Lock, max_wait: Option<Duration>) -> Result<Option<Guard>, Error> {
+        let max_wait = if self == Self::WithTurn { max_wait } else { lock.max_wait };
+        let Some(entered) = Guard::from_scope(&lock.driver, &lock.spec, max_wait) else { return Ok(None) };
+        let mut guard = entered?;
+        if self == Self::WithTurn {
+            guard.take_turn().await?;
+        }
+        Ok(Some(guard))
+    }
+}
+
 impl AllLocks {
     pub(crate) fn new(locks: impl Iterator<Item = Result<Lock, Error>>) -> Result<Self, Error> {
         let mut locks = locks.take(MAX_LOCKS + 1).collect::<Result<Vec<_>, _>>()?;
@@ -79,12 +101,12 @@ impl AllLocks {
         self.try_map_locks(|lock| lock.min_hold(minimum))
     }
 
-    async fn try_all(&self, deadline: Deadline<'_>) -> Result<AllGuard, Error> {
+    async fn try_all(&self, deadline: Deadline<'_>, reentry: Reentry) -> Result<AllGuard, Error> {
         let driver = &self.locks[0].driver;
         let (mut guards, mut specs) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
-            match Guard::from_scope(driver, &lock.spec, lock.max_wait) {
-                Some(entered) => guards.push(entered?),
+            match reentry.enter(lock, Some(Duration::ZERO)).await? {
+                Some(entered) => guards.push(entered),
                 None => specs.push(lock.spec.clone()),
             }
         }
@@ -156,20 +178,21 @@ impl AllLocks {
     /// different hash tags. The locks are then tried in order, and released again at the first one that is busy.
     #[doc = behaves_like!("Lock::acquire")]
     pub async fn acquire(&self) -> Result<AllGuard, Error> {
-        self.acquire_until(Deadline::start(&self.locks[0])).await
+        self.acquire_with(Reentry::AtOnce).await
     }
 
     #[tracing::instrument(name = "acquire", level = "debug", skip_all, fields(locks = ?self))]
-    async fn acquire_until(&self, deadline: Deadline<'_>) -> Result<AllGuard, Error> {
+    async fn acquire_with(&self, reentry: Reentry) -> Result<AllGuard, Error> {
+        let deadline = Deadline::start(&self.locks[0]);
         // The metrics count one acquisition per lock.
         let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
-        match self.try_all(deadline).await {
+        match self.try_all(deadline, reentry).await {
             // The waits retry during an outage, and record their own metrics.
             Err(error)
                 if (error.kind() == ErrorKind::Busy || error.is_temporary()) && !deadline.has_passed() =>
             {
                 timers.into_iter().for_each(AcquireTimer::forget);
-                self.wait_for_each(deadline, error).await
+                self.wait_for_each(deadline, reentry, error).await
             }
             result => {
                 for timer in timers {
@@ -200,29 +223,23 @@ impl AllLocks {
         self.acquire_for_work().await?.run_spawned(work).await
     }
 
-    /// Takes the turns of the locks that the current scope holds, and then acquires the other locks.
-    ///
-    /// In the opposite order, this call could hold a lock that a concurrent call needs to finish its turn.
+    /// Like [`acquire`](Self::acquire), but also takes the turns of the locks that the current scope holds.
     pub(crate) async fn acquire_for_work(&self) -> Result<AllGuard, Error> {
-        let deadline = Deadline::start(&self.locks[0]);
-        let mut entered = Vec::new();
-        for lock in &self.locks {
-            if let Some(guard) = Guard::from_scope(&lock.driver, &lock.spec, deadline.left()) {
-                let mut guard = guard?;
-                guard.take_turn().await?;
-                entered.push(guard);
-            }
-        }
-        Ok(self.acquire_until(deadline).await?.replacing(entered))
+        self.acquire_with(Reentry::WithTurn).await
     }
 
     /// Waits for the locks in turn, after the try for all of them has failed with `first`.
-    async fn wait_for_each(&self, deadline: Deadline<'_>, first: Error) -> Result<AllGuard, Error> {
+    async fn wait_for_each(
+        &self,
+        deadline: Deadline<'_>,
+        reentry: Reentry,
+        first: Error,
+    ) -> Result<AllGuard, Error> {
         // An early return drops the guards, which releases them.
         let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
-            if let Some(entered) = Guard::from_scope(&lock.driver, &lock.spec, lock.max_wait) {
-                guards.push(entered?);
+            if let Some(entered) = reentry.enter(lock, deadline.left()).await? {
+                guards.push(entered);
                 continue;
             }
             let is_cut_short =
@@ -240,6 +257,10 @@ impl AllLocks {
             guards.push(next);
         }
         let all = AllGuard::new(guards);
+        if fresh.is_empty() {
+            // The call has waited only for turns, and the holds keep the terms of their scope.
+            return Ok(all);
+        }
         if self.is_fixed() {
             self.restart_leases(&all, deadline).await?;
         } else if let Some(Err(error)) = deadline.cut_off(all.confirm()).await

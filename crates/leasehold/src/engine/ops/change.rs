@@ -14,20 +14,28 @@ use crate::types::{Error, Phase};
 
 /// Changes a hold's share without waiting. Returns `false` if other holders leave too little capacity. If the future
 /// is dropped, the hold has either share.
-pub(crate) async fn change_share(context: &Context, record: &Record, share: Share) -> Result<bool, Error> {
-    loss::ensure_held(context, record)?;
+///
+/// The change gets its place among the hold's changes in this call, and not when the future is first polled.
+pub(crate) fn change_share(
+    context: &Context,
+    record: &Record,
+    share: Share,
+) -> impl Future<Output = Result<bool, Error>> {
     // The owner counter doubles as a source of increasing change numbers.
     let number = context.new_owner().count;
     record.request_share(share.count, number);
-    match change(context, &record.keys, record.owner, ChangeOp::Share(share, number)).await? {
-        ChangeReply::Applied(_) => {
-            record.confirm_share(share.count, number);
-            Ok(true)
-        }
-        ChangeReply::Busy => Ok(false),
-        ChangeReply::NotHeld => {
-            loss::lose(context, record, LostReason::Gone);
-            Err(loss::ended_error(record))
+    async move {
+        loss::ensure_held(context, record)?;
+        match change(context, &record.keys, record.owner, ChangeOp::Share(share, number)).await? {
+            ChangeReply::Applied(_) => {
+                record.confirm_share(share.count, number);
+                Ok(true)
+            }
+            ChangeReply::Busy => Ok(false),
+            ChangeReply::NotHeld => {
+                loss::lose(context, record, LostReason::Gone);
+                Err(loss::ended_error(record))
+            }
         }
     }
 }

@@ -187,12 +187,6 @@ impl Record {
         (status.share, status.share_change) = (status.share.min(share), status.share_change.max(change));
     }
 
-    /// Records that only `share` is certain from now on, because a change to it is about to be requested.
-    pub(crate) fn reduce_share(&self, share: u64) {
-        let mut status = self.status.lock();
-        status.share = status.share.min(share);
-    }
-
     /// Records that a share change succeeded. The server applies changes in order, but their replies may be read
     /// out of order.
     pub(crate) fn confirm_share(&self, share: u64, change: u64) {
