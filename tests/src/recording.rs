@@ -123,7 +123,6 @@ impl RecordingGuard {
     }
 
     /// Returns whether the lock is still held, and records the result.
-    #[expect(clippy::must_use_candidate, reason = "callers often need only the recorded event")]
     pub fn check_held(&self) -> bool {
         let at = Recorder::now();
         let remaining = self.guard().remaining();

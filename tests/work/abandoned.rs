@@ -145,6 +145,7 @@ async fn panic_cancels_the_token_without_the_warning() {
 async fn panic_in_scheduled_work_cancels_the_token() {
     async fn fail(token: &OnceLock<CancellationToken>, held: Held) -> Result<(), String> {
         token.get_or_init(|| held.cancellation_token());
+        sleep(ms(1)).await;
         panic!("out of stock");
     }
     let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap());

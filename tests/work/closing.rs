@@ -94,7 +94,7 @@ async fn cancelled_close_still_releases_the_lock_when_the_work_ends() {
     let guard = client.lock("a").unwrap().acquire().await.unwrap();
     tokio::spawn(guard.reenter().run_spawned(|_| sleep(SECOND * 10)));
     settle().await;
-    assert!(timeout(SECOND * 2 - ms(1), client.close_within(HOUR)).await.is_err());
+    assert!(timeout(ms(1_999), client.close_within(HOUR)).await.is_err());
     assert!(guard.is_held());
     assert_eq!(seconds_to_acquire(&rival).await, 8);
     assert_eq!(guard.lost().await, LostReason::Closed);

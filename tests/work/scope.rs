@@ -46,7 +46,7 @@ async fn concurrent_calls_exclude_each_other() {
             3 => drop(lock.acquire().await.unwrap().run(|_| work).await.unwrap()),
             _ => {
                 let slot = Slot::named(&number.to_string()).unwrap();
-                drop(lock.once(&slot, async |_| anyhow::Ok(work.await)).await.unwrap());
+                drop(lock.once(&slot, |_| work.map(anyhow::Ok)).await.unwrap());
             }
         }
     };

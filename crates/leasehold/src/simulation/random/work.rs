@@ -74,7 +74,9 @@ impl Caller {
         let result = match rng.u8(..4) {
             0 => timeout(patience, self.run_spawned(guard, operation, duration)).await,
             1 => timeout(patience, self.run_with_helper(guard, operation, duration)).await,
-            2 => timeout(patience, guard.scope(self.call_concurrently(operation.scope(), 1)).map(Some)).await,
+            2 => {
+                timeout(patience, guard.scope(self.call_concurrently(&operation.scope(), 1)).map(Some)).await
+            }
             _ => Ok(run_blocking(guard, operation, duration).await),
         };
         result.ok()?
@@ -125,7 +127,7 @@ impl Caller {
     }
 
     /// Makes several calls together in the current scope. `depth` counts the scopes that enclose them.
-    fn call_concurrently(&self, scope: Scope, depth: u32) -> BoxFuture<'_, ()> {
+    fn call_concurrently(&self, scope: &Scope, depth: u32) -> BoxFuture<'_, ()> {
         // The checker does not know that the scope of one reader admits any number of readers.
         let count = if scope.share == Share::READER { 1 } else { self.world.rng().usize(2..=3) };
         Box::pin(join_all((0..count).map(|_| self.call_in(scope.clone(), depth))).map(drop))
@@ -145,7 +147,7 @@ impl Caller {
         let work = async move |held: Held| {
             let operation = this.history.begin_nested_work(&scope, &held, share);
             if has_nested_calls {
-                this.call_concurrently(operation.scope(), depth + 1).await;
+                this.call_concurrently(&operation.scope(), depth + 1).await;
             } else if is_spawned {
                 this.send_statement(operation, duration).await;
             } else {
