@@ -1,11 +1,8 @@
 //! Runs work under a guard, in the caller's task or in a task of its own.
 
-use std::future::poll_fn;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::slice;
-use std::task::Poll;
 
-use futures_util::FutureExt as _;
 use tracing::Instrument as _;
 
 use super::held::Held;
@@ -13,8 +10,8 @@ use super::multi::{AllGuard, AllHeld};
 use super::scope::{self, SCOPE};
 use super::single::Guard;
 use super::spawn::spawn;
-use super::work::Executing;
-use crate::base::{HoldState, LostReason};
+use super::work::{Executing, while_held};
+use crate::base::LostReason;
 use crate::engine::{IfAbandoned, WorkKind};
 use crate::types::{Done, Error};
 
@@ -194,26 +191,4 @@ fn scope_of_work(guards: &[Guard]) -> Vec<Held> {
     let mut scope = scope::current();
     scope.extend(guards.iter().filter(|guard| guard.has_turn()).map(Guard::held));
     scope
-}
-
-/// Polls `work` until it completes or the hold ends.
-///
-/// The caller pins `work`, so that it is not a part of this future. Each future that contains it counts towards the
-/// compiler's recursion limit, which a few nested calls of `run` can reach.
-pub(super) async fn while_held<W: Future>(
-    mut work: Pin<&mut W>,
-    state: impl Fn() -> HoldState,
-    ended: impl Future,
-) -> Result<W::Output, LostReason> {
-    let mut ended = pin!(ended.fuse());
-    poll_fn(|context| {
-        // `ended` only registers the waker. The state is read from the clock, because timers can be late.
-        let _ = ended.as_mut().poll(context);
-        match state() {
-            HoldState::Lost(reason) => Poll::Ready(Err(reason)),
-            HoldState::Released => Poll::Ready(Err(LostReason::Released)),
-            HoldState::Safe | HoldState::AtRisk { .. } => work.as_mut().poll(context).map(Ok),
-        }
-    })
-    .await
 }

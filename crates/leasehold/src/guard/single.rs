@@ -9,9 +9,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use super::held::Held;
-use super::run::while_held;
 use super::scope;
 use super::turn::{NoTurn, Turn};
+use super::work::while_held;
 use crate::backend::api::Share;
 use crate::base::{HoldState, Kind, Outcome};
 use crate::engine::{self, Driver, Record, Spec};

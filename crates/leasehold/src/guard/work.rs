@@ -1,6 +1,13 @@
-//! Records that work is executing under holds, so that closing the client does not release them meanwhile.
+//! Polls work while its holds last, and records that it is executing, so that closing does not release them meanwhile.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::task::Poll;
+
+use futures_util::FutureExt as _;
 
 use super::held::Held;
+use crate::base::{HoldState, LostReason};
 use crate::engine::{self, IfAbandoned, WorkKind};
 
 /// Marks holds as in use until it is dropped. It must be dropped after the work, and before the guards.
@@ -47,4 +54,26 @@ impl Drop for Executing {
             engine::end_work(&driver.context, record, self.kind);
         }
     }
+}
+
+/// Polls `work` until it completes or the hold ends.
+///
+/// The caller pins `work`, so that it is not a part of this future. Each future that contains it counts towards the
+/// compiler's recursion limit, which a few nested calls of `run` can reach.
+pub(super) async fn while_held<W: Future>(
+    mut work: Pin<&mut W>,
+    state: impl Fn() -> HoldState,
+    ended: impl Future,
+) -> Result<W::Output, LostReason> {
+    let mut ended = pin!(ended.fuse());
+    poll_fn(|context| {
+        // `ended` only registers the waker. The state is read from the clock, because timers can be late.
+        let _ = ended.as_mut().poll(context);
+        match state() {
+            HoldState::Lost(reason) => Poll::Ready(Err(reason)),
+            HoldState::Released => Poll::Ready(Err(LostReason::Released)),
+            HoldState::Safe | HoldState::AtRisk { .. } => work.as_mut().poll(context).map(Ok),
+        }
+    })
+    .await
 }
