@@ -8,6 +8,24 @@ use leasehold_tests::{client, client_without_push};
 
 use super::controller::{Process, SOON, now};
 
+/// Suspends a process that holds `a`, `b` and `c` with leases of 1.5 s, at a moment when no renewal is due. A renewal
+/// that has begun before the suspension would be sent after it.
+async fn suspend_between_renewals(process: &Process, server: &Server) {
+    let mut admin = server.admin().await;
+    eventually("the process is suspended between two renewals", SOON, async || {
+        process.suspend().await;
+        for lock in ["a", "b", "c"] {
+            // A renewal is due when 1 s is left.
+            if admin.call(&["PTTL", &format!("{}{lock}", server.prefix())]).await.int() < 1_200 {
+                process.resume();
+                return false;
+            }
+        }
+        true
+    })
+    .await;
+}
+
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
@@ -25,7 +43,7 @@ async fn expired_holder_never_reports_held_renews_or_works_after_resuming() {
     })
     .await;
 
-    process.suspend().await;
+    suspend_between_renewals(&process, &server).await;
     let mut next = Vec::new();
     for (lock, before) in [("a", held), ("b", running), ("c", kept)] {
         // A fixed hold sends nothing for a third of its lease, so it does not affect the counts below.
