@@ -237,8 +237,9 @@ fn every_async_method_has_a_blocking_counterpart() {
     let blocking = functions(&read_sources(&source.join("blocking"), None), &["pub fn ", "wait fn ", "fn "]);
     assert!(asynchronous.len() > 30, "{asynchronous:?}");
     // `timeout` cancels a future, and the blocking `run` already accepts every closure. `flush` is for callers of
-    // `Scheduler::next`, which has no blocking form.
-    assert_eq!(asynchronous.difference(&blocking).collect::<Vec<_>>(), ["flush", "run_mut", "timeout"]);
+    // `Scheduler::next`, which has no blocking form. A blocking caller cannot be dropped, so it needs no `run_spawned`.
+    let missing: Vec<_> = asynchronous.difference(&blocking).collect();
+    assert_eq!(missing, ["flush", "run_mut", "run_spawned", "timeout"]);
 }
 
 #[test]

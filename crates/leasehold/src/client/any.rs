@@ -66,7 +66,7 @@ impl AnyClient {
         self.0.health().await
     }
 
-    /// Cancels all waits, releases all holds and disconnects, taking at most `within`. This also closes the client
+    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This also closes the client
     /// from which this one was converted.
     ///
     /// # Cancel safety

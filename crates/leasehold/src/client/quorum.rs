@@ -114,7 +114,7 @@ impl QuorumClient {
         self.0.health().await
     }
 
-    /// Cancels all waits, releases all holds and disconnects, taking at most `within`.
+    /// Cancels all waits, ends all holds and disconnects, taking at most `within`.
     ///
     /// # Cancel safety
     ///

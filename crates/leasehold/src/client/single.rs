@@ -301,6 +301,8 @@ impl Client {
     /// | Their blocking forms | The hold is lost, so `is_held` returns `false`. | When the work has returned |
     /// | [`run_spawned`](Lock::run_spawned) | The work continues, but cannot acquire further locks. | When the work has finished |
     ///
+    /// Each hold follows its own row, so a `run` inside spawned work is still dropped.
+    ///
     /// At the limit, the remaining holds are lost and their locks are left to expire. The same applies to a release that
     /// the server does not answer in time.
     ///

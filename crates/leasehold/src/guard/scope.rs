@@ -37,6 +37,8 @@ impl Held {
     /// as they do outside it. They share only what this hold has: in the scope of two permits, two calls for one
     /// permit run at a time. A call inside the work of another call re-enters at once.
     ///
+    /// Such calls can also deadlock as they do outside a scope, for example if they nest two locks in opposite orders.
+    ///
     /// `acquire` always re-enters at once, because the client cannot tell whether two guards are nested or concurrent.
     ///
     /// # Cancel safety
