@@ -15,6 +15,8 @@ mod message;
 mod overload;
 mod peers;
 mod probe;
+mod requests;
+mod spawned;
 mod stop;
 mod suite;
 mod waiting;
@@ -54,16 +56,18 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 12] = [
+pub(crate) const BENCHMARKS: [Benchmark; 14] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
+    Benchmark::new("requests", 280, |results| Box::pin(requests::measure(results))).beside(&requests::PEERS),
     Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
     Benchmark::new("capacity", 115, |results| Box::pin(capacity::measure(results))),
     Benchmark::new("costs", 20, |results| Box::pin(costs::measure(results))),
+    Benchmark::new("spawned", 25, |results| Box::pin(spawned::measure(results))),
     Benchmark::new("failover", 30, |results| Box::pin(failover::measure(results))),
     Benchmark::new("election", 15, |results| Box::pin(election::measure(results))),
     Benchmark::new("stop", 5, |results| Box::pin(stop::measure(results))),

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::libraries::Peer;
 use super::protocol::{Failure, now};
+use super::release::Release;
 use super::rush::{Rush, Tally};
 
 /// The time allowed beyond a command's own duration. It is twice the longest lease that a waiter may wait
@@ -87,6 +88,19 @@ impl Driver {
     pub(crate) async fn pairs(&mut self, lock: &str, tasks: u32, count: u32) -> Result<Duration, Failure> {
         self.send(&format!("pairs {lock} {tasks} {count}")).await?;
         Ok(Duration::from_nanos(self.expect_reply("pairs", TIMEOUT).await?.parse()?))
+    }
+
+    /// Times `count` requests, shared among `tasks` tasks, until the last release has ended. Each request has its
+    /// own lock.
+    pub(crate) async fn requests(
+        &mut self,
+        lock: &str,
+        tasks: u32,
+        count: u32,
+        release: Release,
+    ) -> Result<Duration, Failure> {
+        self.send(&format!("requests {lock} {tasks} {count} {release:?}")).await?;
+        Ok(Duration::from_nanos(self.expect_reply("requests", TIMEOUT).await?.parse()?))
     }
 
     /// Makes `tasks` tasks take turns holding one lock until the time `until`. Each task's last turn may begin later.

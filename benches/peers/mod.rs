@@ -7,6 +7,8 @@ mod libraries;
 // Shared with the driver of the other Rust libraries, so that the same code measures all of them.
 #[path = "cargo/src/protocol.rs"]
 mod protocol;
+#[path = "cargo/src/release.rs"]
+mod release;
 #[path = "cargo/src/rush.rs"]
 mod rush;
 #[cfg_attr(target_os = "linux", path = "cargo/src/timer.rs")]
@@ -18,5 +20,6 @@ pub(crate) use self::driver::{Driver, Turn};
 pub(crate) use self::leasehold::serve;
 pub(crate) use self::libraries::{LEASEHOLD, Peer, install, peers};
 pub(crate) use self::protocol::now;
+pub(crate) use self::release::Release;
 pub(crate) use self::rush::{Rush, Tally, Wait};
 pub(crate) use self::timer::Timer;

@@ -5,6 +5,7 @@
 mod async_redis_lock;
 mod distkit;
 mod protocol;
+mod release;
 mod rlock;
 mod rslock;
 mod rush;

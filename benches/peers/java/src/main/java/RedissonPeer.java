@@ -1,6 +1,8 @@
 import java.net.URI;
+import java.util.concurrent.Future;
 import java.util.concurrent.locks.Lock;
 import org.redisson.Redisson;
+import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
@@ -31,6 +33,11 @@ final class RedissonPeer implements Driver.Peer {
     @Override
     public Lock lock(String name) {
         return fair ? client.getFairLock(name) : client.getLock(name);
+    }
+
+    @Override
+    public Future<?> unlockAsync(Lock lock) {
+        return ((RLock) lock).unlockAsync();
     }
 
     @Override
