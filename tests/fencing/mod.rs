@@ -2,6 +2,7 @@
 
 mod deadline;
 mod losses;
+mod marks;
 mod paused_holder;
 mod repair;
 #[allow(dead_code)]

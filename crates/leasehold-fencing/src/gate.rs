@@ -20,7 +20,9 @@ use crate::verdict::{Mark, Verdict};
 /// holder sends again. It also rejects a message that was sent under a valid hold, if a newer holder's overtakes it.
 ///
 /// The marks are lost when the process exits. To keep them, save [`marks`](Gate::marks) together with the
-/// consumer's offsets and restore them with [`from_marks`](Gate::from_marks).
+/// consumer's offsets and restore them with [`from_marks`](Gate::from_marks). A gate without a mark accepts any token,
+/// and cannot tell the valid holder that a stale one has written meanwhile. So keep the mark when you delete the data
+/// that it protects.
 ///
 /// # Examples
 ///
@@ -325,6 +327,19 @@ mod tests {
         let Poll::Ready(Ok(passage)) = poll(waiting) else { panic!("the older passages are closed") };
         drop(passage);
         assert!(gate.forget("stock"));
+    }
+
+    #[test]
+    fn cancelled_waiter_keeps_its_mark_and_can_enter_later() {
+        let gate = Gate::new();
+        let old = token(1, 1);
+        let new = token(2, 2);
+        let Poll::Ready(Ok(open)) = poll(pin!(gate.enter(&old))) else { panic!("the gate is free") };
+        assert!(poll(pin!(gate.enter(&new))).is_pending());
+        drop(open);
+        assert!(gate.admit(&old).unwrap_err().is_refused());
+        assert!(matches!(poll(pin!(gate.enter(&new))), Poll::Ready(Ok(_))));
+        assert!(gate.forget("stock"), "the cancelled wait has left nothing behind");
     }
 
     #[test]

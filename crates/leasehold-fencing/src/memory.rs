@@ -17,6 +17,9 @@ use crate::token::Token;
 /// which the next holder then sees. Use this type for a service that keeps its state in memory, or read it as
 /// a minimal example of a [`FencedStore`]. Clones share their data.
 ///
+/// Setting a value to `None` keeps its mark, so a stale holder cannot bring the value back. Marks are never removed, and
+/// the store grows with the number of resources.
+///
 /// # Examples
 ///
 /// ```
@@ -180,6 +183,18 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+
+    #[test]
+    fn mark_outlives_a_removed_value_and_a_panic() {
+        let store = Memory::new();
+        let claim = store.claim(&Token::new("stock", 2, [2; 16]).unwrap()).unwrap();
+        claim.update(|value| *value = Some(1)).unwrap();
+        claim.update(Option::take).unwrap();
+        let panicked = thread::scope(|scope| scope.spawn(|| claim.update(|_| panic!("on purpose"))).join());
+        assert!(panicked.is_err());
+        assert!(store.claim(&Token::new("stock", 1, [1; 16]).unwrap()).unwrap_err().is_refused());
+        assert_eq!(claim.read(), Ok(None));
+    }
 
     /// The conformance suite runs on one thread, so it never contends for the mutex.
     #[test]

@@ -1,10 +1,15 @@
 //! Assembles and runs Lua scripts.
 
+use std::time::Duration;
+
 use fred::error::Error;
 use fred::types::Value;
 
 use crate::lua;
 use crate::send::Sender;
+
+/// The longest expiry that a script sets, which is about a century. The server rejects one near [`Duration::MAX`].
+pub(crate) const MAX_EXPIRY: Duration = Duration::from_secs(100 * 366 * 24 * 3600);
 
 /// The fragments that a script can insert with a `--@include name` line.
 const FRAGMENTS: [(&str, &str); 4] = [

@@ -61,7 +61,8 @@ use crate::token::Token;
 /// handler blocks the newer holder. Work that a handler leaves running after its response is not fenced,
 /// and neither is a write that it had already sent when the timeout cancelled it.
 ///
-/// A gate only knows the tokens that this process has seen. If the service has several instances or can restart,
+/// A gate only knows the tokens that this process has seen. After a restart it accepts a stale holder until the valid one
+/// sends its next request, and neither gets an error. If the service has several instances or its data outlives it,
 /// keep the marks with the data instead: use the layer without a gate, claim in the handler with
 /// `SqlFence` or another store, and convert errors with [`problem`](super::problem()).
 #[doc(alias = "middleware")]

@@ -11,7 +11,7 @@ use fred::types::Value;
 use super::error::IssueError;
 use super::key::counter_key;
 use crate::repair::Reissue;
-use crate::script::Script;
+use crate::script::{MAX_EXPIRY, Script};
 use crate::send::{Repeat, Sender};
 use crate::token::Token;
 use crate::verdict::Mark;
@@ -105,7 +105,7 @@ impl Issuer {
     /// Sets how long a counter is kept after the server's clock has passed its last token.
     ///
     /// Tokens keep increasing as long as that clock is never set back by more than `keep`. The default is
-    /// 1 minute and the minimum 1 second. Has no effect with plain numbering.
+    /// 1 minute, the minimum 1 second and the maximum a century. Has no effect with plain numbering.
     ///
     /// These cases and the memory figures also apply to the lock client's option of the same name:
     ///
@@ -128,7 +128,7 @@ impl Issuer {
     /// permanent key is the size set by `Semaphore::resize`, until `unset_size` removes it.
     #[must_use]
     pub fn keep_counters(mut self, keep: Duration) -> Self {
-        self.keep = self.keep.map(|_| keep.max(Duration::from_secs(1)));
+        self.keep = self.keep.map(|_| keep.clamp(Duration::from_secs(1), MAX_EXPIRY));
         self
     }
 

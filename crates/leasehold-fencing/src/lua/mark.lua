@@ -3,12 +3,17 @@
 -- The mark is the token's string form, a space, and the ID of the claim that raised it. If the mark is
 -- lost and another task claims again with the same token, the ID shows that earlier reads are invalid.
 
+-- Runs a command that the ACL does not have to allow. Returns its reply, or false or an error if it is not allowed.
+local function call_if_allowed(command, key)
+  -- Redis 6 cannot check the ACL, so there the command is tried.
+  local known, allowed = pcall(redis.acl_check_cmd, command, key)
+  return (known and allowed or not redis.acl_check_cmd) and redis.pcall(command, key)
+end
+
 -- Returns the mark at `key`, nil if there is none, or false if it is invalid.
 local function read_mark(key, max_length)
-  -- GET would copy a large unrelated value, so check the length first if the ACL allows it.
-  -- Redis 6 cannot check the ACL, so there the command is tried.
-  local known, allowed = pcall(redis.acl_check_cmd, 'STRLEN', key)
-  local length = (known and allowed or not redis.acl_check_cmd) and redis.pcall('STRLEN', key)
+  -- GET would copy a large unrelated value, so check the length first.
+  local length = call_if_allowed('STRLEN', key)
   if type(length) == 'number' and length > max_length then
     return false
   end
@@ -29,6 +34,20 @@ local function write_mark(key, token, ttl)
     redis.call('SET', key, text)
   else
     redis.call('SET', key, text, 'PX', ttl)
+  end
+end
+
+-- Keeps a mark that is in use from expiring.
+local function keep_mark(key, ttl)
+  if ttl ~= '0' then
+    redis.call('PEXPIRE', key, ttl)
+    return
+  end
+  -- Another client may have set an expiry, which this one would never renew. PERSIST counts as a write, after which a
+  -- full server accepts any command of the script, so it runs only when needed.
+  local remaining = call_if_allowed('PTTL', key)
+  if type(remaining) == 'number' and remaining >= 0 then
+    call_if_allowed('PERSIST', key)
   end
 end
 
@@ -65,8 +84,6 @@ local function check_token(key, token, may_claim, ttl)
     write_mark(key, token, ttl)
     return token.claim_id
   end
-  if ttl ~= '0' then
-    redis.call('PEXPIRE', key, ttl)
-  end
+  keep_mark(key, ttl)
   return mark.claim_id
 end

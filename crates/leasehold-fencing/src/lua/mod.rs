@@ -7,6 +7,9 @@
 ///
 /// With [`CALL`], it fences data in Redis from any client. The marks are those of `RedisFence`, and never expire.
 ///
+/// **Do not delete or overwrite the mark,** even when you delete the data: a stale holder could then claim again. The
+/// scripts do not warn about a command that does. The section *Maintenance* of `RedisFence` applies to them too.
+///
 /// | Input | Meaning |
 /// |---|---|
 /// | First key | The mark. In a cluster, it needs the same hash tag as the command's keys. |

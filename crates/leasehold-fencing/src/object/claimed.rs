@@ -78,7 +78,7 @@ impl FencedObject {
     }
 
     /// Returns the content as of the claim or the last put, or `None` if the object has never been
-    /// written.
+    /// written or its content was [deleted](Self::delete).
     #[must_use]
     pub fn content(&self) -> Option<&Bytes> {
         self.content.as_ref()
@@ -114,7 +114,41 @@ impl FencedObject {
     /// ```
     #[doc(alias = "write")]
     pub async fn put(&mut self, content: impl Into<Bytes>) -> Result<(), FenceError<Error>> {
-        let content = content.into();
+        self.replace(Some(content.into())).await
+    }
+
+    /// Deletes the content, and keeps the mark and the attributes.
+    ///
+    /// The object stays in the store with only its header line. Deleting the object itself would delete the mark, and a
+    /// stale holder could then create it again.
+    ///
+    /// # Errors
+    ///
+    /// See [`put`](Self::put).
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the content may have been deleted.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let fence = ObjectFence::new(std::sync::Arc::new(object_store::memory::InMemory::new()), "reports");
+    /// # let token = Token::new("reports", 7, [1; 16])?;
+    /// let mut report = fence.claim(&token, &"reports/today".into()).await?;
+    /// report.delete().await?;
+    /// assert_eq!(report.content(), None);
+    /// # Ok(()) }
+    /// ```
+    #[doc(alias = "remove")]
+    pub async fn delete(&mut self) -> Result<(), FenceError<Error>> {
+        self.replace(None).await
+    }
+
+    async fn replace(&mut self, content: Option<Bytes>) -> Result<(), FenceError<Error>> {
         self.ensure_probed().await?;
         for _ in 0..MAX_CONFLICTS {
             let generation = self.generation.wrapping_add(1);
@@ -122,7 +156,7 @@ impl FencedObject {
                 let waiting = announcement::read(&*self.backend.store, &self.path, &self.claim_id).await;
                 self.compare(waiting.as_ref())?;
             }
-            let envelope = self.next_envelope(Some(content.clone()), generation);
+            let envelope = self.next_envelope(content.clone(), generation);
             let Err(error) = self.try_put(&envelope).await else { return Ok(()) };
             // The error does not show whether the put was applied, so read the object.
             let Ok(snapshot) = self.backend.get(&self.path).await else {

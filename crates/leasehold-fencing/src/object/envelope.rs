@@ -22,7 +22,7 @@ pub(super) struct Envelope {
     pub(super) token: Token,
     /// `<claim ID>-<handle ID>-<attempt>-<generation>`. Version 0.1.0 omits the generation.
     pub(super) put_id: String,
-    /// `None` if the object was created by a claim and never written.
+    /// `None` if the object was created by a claim and never written, or its content was deleted.
     pub(super) content: Option<Bytes>,
 }
 
@@ -47,7 +47,9 @@ impl Envelope {
     pub(super) fn parse(body: &Bytes) -> Option<Self> {
         let line = body.strip_prefix(MAGIC)?;
         let end = line.iter().take(MAX_LINE).position(|byte| *byte == b'\n')?;
-        let mut fields = std::str::from_utf8(&line[..end]).ok()?.split(' ');
+        // An editor or a transfer in text mode may have changed the line ending, which must not remove the mark.
+        let header = std::str::from_utf8(&line[..end]).ok()?.trim_end_matches('\r');
+        let mut fields = header.split(' ');
         let token = fields.next()?.parse().ok()?;
         let put_id = fields.next()?.to_owned();
         let content = match fields.next()? {
@@ -61,8 +63,8 @@ impl Envelope {
 
 /// Strips the header line from the body of a fenced object, for clients that only read.
 ///
-/// Returns `None` if the object was claimed but never written. Returns the whole body if the object is not
-/// fenced.
+/// Returns `None` if the object was claimed but never written, or if its content was
+/// [deleted](crate::FencedObject::delete). Returns the whole body if the object is not fenced.
 ///
 /// # Examples
 ///

@@ -62,6 +62,17 @@ use crate::token::Token;
 /// reads that object before every eighth put, and fails with `Stale` if a newer token is waiting. Holders on an older
 /// release of this crate do not read it. If nothing stops the stale holder, the claim fails after 64 conflicts.
 ///
+/// # Maintenance
+///
+/// The mark is part of the object, so whatever removes, replaces or copies the object does the same to the mark.
+///
+/// | Event | Effect | Remedy |
+/// |---|---|---|
+/// | The object is deleted, overwritten without the fence, or restored from before the claim | A stale holder can claim. The valid holder's put fails with [`NoClaim`](FenceError::NoClaim). | Use [`FencedObject::delete`] and [`FencedObject::put`], which keep the mark. |
+/// | A lifecycle rule expires the object | The same | Expire objects only when they are older than any holder can be paused. |
+/// | The object is copied to a path of another lock, or its lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Copy only the [content](crate::content_of). After a change of name, stop all holders of the old lock and remove the first line. |
+/// | The first claim fails or is cancelled | An object without content may remain. | None is needed. The next claim uses it. |
+///
 /// # Stores that ignore conditions
 ///
 /// Some S3-compatible stores and proxies accept a put whatever its condition. The fence detects them by

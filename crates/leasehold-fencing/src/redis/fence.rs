@@ -1,7 +1,7 @@
 //! Claims and fenced commands.
 
 use std::fmt;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Once};
 use std::time::Duration;
 
 use fred::clients::Client;
@@ -12,7 +12,7 @@ use super::command::FencedCommand;
 use crate::claim_id::random_id;
 use crate::error::FenceError;
 use crate::scope::Scope;
-use crate::script::Script;
+use crate::script::{MAX_EXPIRY, Script};
 use crate::send::{Repeat, Sender};
 use crate::text::{EncodedHolder, EncodedResource, parse_holder};
 use crate::token::Token;
@@ -49,6 +49,21 @@ static FENCED: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("fen
 /// If a call exceeds the [`timeout`](Self::timeout) or its reply is lost, the command may or may not have
 /// run. The fence never runs it twice.
 ///
+/// # Maintenance
+///
+/// The mark is a key of its own, so it still rejects stale holders after the data is deleted, expires or is recreated.
+///
+/// **Do not delete a mark together with its data.** A stale holder could claim again and bring the data back. To remove
+/// unused marks, let them expire with [`keep_marks`](Self::keep_marks). With the feature `tracing`, the fence logs a
+/// warning for the first command that names the key of its own mark.
+///
+/// | Event | Effect | Remedy |
+/// |---|---|---|
+/// | The mark is deleted, flushed or restored from a backup, or it expires | A stale holder can claim. The valid holder gets [`NoClaim`](FenceError::NoClaim). | Claim and read again. Stop all holders before a flush or a restore. |
+/// | The server evicts keys | The same. The `volatile-*` policies evict marks with an expiry, and keep data without one. | Set `maxmemory-policy noeviction`. |
+/// | The lock gets another name or prefix | Claims fail with [`WrongResource`](FenceError::WrongResource). | Stop all holders of the old lock, and delete the mark. |
+/// | Other data overwrites the mark | Claims fail with [`Store`](FenceError::Store). | Choose another key for the mark or the data. |
+///
 /// # Clusters
 ///
 /// Give the fence a clustered client of its own, with `max_redirections = 0` in its connection configuration.
@@ -75,6 +90,8 @@ pub struct RedisFence {
     scope: Scope,
     timeout: Duration,
     keep: Option<Duration>,
+    /// Limits the warning about a command on its own mark to one for the fence and its clones.
+    own_mark_warning: Arc<Once>,
 }
 
 impl RedisFence {
@@ -82,7 +99,13 @@ impl RedisFence {
     /// because a replica's marks can be out of date.
     #[must_use]
     pub fn new(client: Client, scope: impl Into<Arc<str>>) -> Self {
-        Self { client, scope: Scope::new(scope), timeout: Duration::from_secs(1), keep: None }
+        Self {
+            client,
+            scope: Scope::new(scope),
+            timeout: Duration::from_secs(1),
+            keep: None,
+            own_mark_warning: Arc::new(Once::new()),
+        }
     }
 
     /// Sets the timeout for each call. The default is 1 second.
@@ -95,7 +118,10 @@ impl RedisFence {
     /// Makes a mark expire `keep` after its last use. By default, marks never expire.
     ///
     /// `keep` must be longer than any holder can be paused, because an expired mark no longer rejects
-    /// stale tokens.
+    /// stale tokens. The maximum is a century.
+    ///
+    /// Give all clients of a mark the same setting. One without it, such as [`lua::CALL`](crate::lua::CALL), removes the
+    /// expiry of each mark that it uses, if its ACL allows `PTTL` and `PERSIST`.
     ///
     /// # Examples
     ///
@@ -111,7 +137,7 @@ impl RedisFence {
     #[doc(alias = "ttl")]
     #[must_use]
     pub fn keep_marks(mut self, keep: Duration) -> Self {
-        self.keep = Some(keep);
+        self.keep = Some(keep.min(MAX_EXPIRY));
         self
     }
 
@@ -256,6 +282,10 @@ impl RedisClaim {
         let repeat = if command.is_some() { Repeat::Never } else { Repeat::Harmless };
         let sender = Sender { client: &self.fence.client, timeout: self.fence.timeout, repeat };
         let command = command.unwrap_or(FencedCommand { keys: Vec::new(), arguments: Vec::new() });
+        if command.keys.iter().any(|key| **key == *self.mark) {
+            // This is not refused, because a program may delete a mark when it knows that no stale holder is left.
+            self.fence.own_mark_warning.call_once(|| log_command_on_mark(&self.mark));
+        }
         let mut keys: Vec<&[u8]> = vec![&self.mark];
         keys.extend(command.keys.iter().map(Vec::as_slice));
         let mut arguments: Vec<&[u8]> =
@@ -291,6 +321,18 @@ impl RedisClaim {
         }
     }
 }
+
+#[cfg(feature = "tracing")]
+fn log_command_on_mark(mark: &[u8]) {
+    tracing::warn!(
+        mark = ?String::from_utf8_lossy(mark),
+        "a fenced command names the key of its own mark; a mark that is deleted no longer rejects stale holders, \
+         so let it expire with `keep_marks` instead"
+    );
+}
+
+#[cfg(not(feature = "tracing"))]
+fn log_command_on_mark(_: &[u8]) {}
 
 fn invalid_mark() -> FenceError<Error> {
     FenceError::Store(Error::new(ErrorKind::Parse, "the mark's key holds a value that is not a fencing mark"))

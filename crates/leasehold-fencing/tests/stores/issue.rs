@@ -314,3 +314,12 @@ async fn works_without_strlen_and_pttl_permission() {
     assert_eq!(issuer.clone().plain().issue("job", [1; 16]).await.unwrap().sequence(), first + 6);
     assert_eq!(issuer.current("job").await.unwrap(), Some(first + 6));
 }
+
+#[tokio::test]
+async fn counters_can_be_kept_for_the_longest_duration() {
+    let server = Server::dedicated().await;
+    let issuer = Issuer::new(client(&server).await).keep_counters(Duration::MAX);
+    let first = issuer.issue("job", [1; 16]).await.unwrap().sequence();
+    let raised = issuer.raise("job", first + HOUR_MICROS).await.unwrap();
+    assert_eq!(issuer.issue("job", [2; 16]).await.unwrap().sequence(), raised + 1);
+}

@@ -272,3 +272,86 @@ async fn announced_claim_stops_a_busy_holder() {
         }
     }
 }
+
+async fn body_of(store: &Unreliable, path: &Path) -> bytes::Bytes {
+    store.get(path).await.unwrap().bytes().await.unwrap()
+}
+
+#[tokio::test]
+async fn deleted_content_cannot_be_recreated_by_a_stale_holder() {
+    let (store, fence) = store();
+    let path = Path::from("today");
+    let mut old = fence.claim(&token("reports", 7, 1), &path).await.unwrap();
+    old.put("draft").await.unwrap();
+    let mut new = fence.claim(&token("reports", 8, 2), &path).await.unwrap();
+    assert!(old.delete().await.unwrap_err().is_refused());
+
+    store.faults.lose_reply.store(true, Ordering::SeqCst);
+    new.delete().await.unwrap();
+    assert_eq!(new.content(), None);
+    assert_eq!(content_of(&body_of(&store, &path).await), None);
+    assert!(old.put("late").await.unwrap_err().is_refused());
+    assert!(fence.claim(old.token(), &path).await.unwrap_err().is_refused());
+
+    new.put("again").await.unwrap();
+    assert_eq!(content_of(&body_of(&store, &path).await).unwrap(), "again");
+}
+
+#[tokio::test]
+async fn first_claim_that_fails_at_any_put_can_be_repeated() {
+    let path = Path::from("today");
+    let ours = token("reports", 8, 2);
+    // The first claim creates the object, and then sends two probes.
+    for puts_before_fault in 0..3 {
+        for is_applied in [false, true] {
+            let (store, fence) = store();
+            let mut claim = Box::pin(fence.claim(&ours, &path));
+            while store.faults.puts.load(Ordering::SeqCst) < puts_before_fault {
+                assert!((&mut claim).now_or_never().is_none());
+            }
+            if is_applied {
+                // The caller gives up after the store has handled the put.
+                while store.faults.puts.load(Ordering::SeqCst) == puts_before_fault {
+                    (&mut claim).now_or_never();
+                }
+                drop(claim);
+            } else {
+                store.faults.lose_put.store(true, Ordering::SeqCst);
+                assert!(matches!(claim.await, Err(FenceError::Store(_))));
+            }
+            let mut object = fence.claim(&ours, &path).await.unwrap();
+            assert_eq!(object.content(), None);
+            object.put("value").await.unwrap();
+            assert!(fence.claim(&token("reports", 7, 1), &path).await.unwrap_err().is_refused());
+        }
+    }
+}
+
+#[tokio::test]
+async fn mark_survives_a_conversion_to_windows_line_endings() {
+    let (store, fence) = store();
+    let path = Path::from("today");
+    fence.claim(&token("reports", 8, 2), &path).await.unwrap().put("line\n").await.unwrap();
+    let text = String::from_utf8(body_of(&store, &path).await.into()).unwrap();
+    store.put(&path, text.replace('\n', "\r\n").into()).await.unwrap();
+
+    assert!(fence.claim(&token("reports", 7, 1), &path).await.unwrap_err().is_refused());
+    let next = fence.claim(&token("reports", 9, 3), &path).await.unwrap();
+    assert_eq!(next.content().unwrap(), "line\r\n");
+}
+
+#[tokio::test]
+async fn copy_belongs_to_the_original_lock_until_its_header_is_removed() {
+    let (store, fence) = store();
+    let original = Path::from("draft");
+    let copy = Path::from("final");
+    fence.claim(&token("reports/draft", 8, 2), &original).await.unwrap().put("text").await.unwrap();
+    let body = body_of(&store, &original).await;
+    store.put(&copy, body.clone().into()).await.unwrap();
+
+    let ours = token("reports/final", 9, 3);
+    let refused = fence.claim(&ours, &copy).await.unwrap_err();
+    assert!(matches!(&refused, FenceError::WrongResource { scope, .. } if &**scope == "reports/draft"));
+    store.put(&copy, content_of(&body).unwrap().into()).await.unwrap();
+    assert_eq!(fence.claim(&ours, &copy).await.unwrap().content().unwrap(), "text");
+}

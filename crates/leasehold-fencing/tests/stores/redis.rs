@@ -152,3 +152,54 @@ async fn large_value_at_the_mark_key_is_not_read() {
     assert!(matches!(outcome, Err(FenceError::Store(_))), "{outcome:?}");
     assert_eq!(stats(&mut admin).await.of("get"), 0);
 }
+
+#[tokio::test]
+async fn mark_outlives_deleted_and_expired_data() {
+    let server = Server::dedicated().await;
+    let fence = RedisFence::new(client(&server).await, "stock");
+    let claim = fence.claim(&token("stock", 8, 2), "mark").await.unwrap();
+    let delete = FencedCommand::new("DEL").key("value");
+    let expire = FencedCommand::new("PEXPIREAT").key("value").arg("1");
+    for removal in [delete, expire] {
+        claim.call(set("value", "1")).await.unwrap();
+        claim.call(removal).await.unwrap();
+        let stale = fence.claim_and_call(&token("stock", 7, 1), "mark", set("value", "stale")).await;
+        assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
+        assert!(claim.call(get("value")).await.unwrap().is_null());
+    }
+}
+
+#[tokio::test]
+async fn first_claim_with_a_failing_command_can_be_repeated() {
+    let server = Server::dedicated().await;
+    let fence = RedisFence::new(client(&server).await, "stock");
+    let ours = token("stock", 8, 2);
+    let failed = fence.claim_and_call(&ours, "mark", FencedCommand::new("NONSENSE")).await;
+    assert!(matches!(failed, Err(FenceError::Store(_))), "{failed:?}");
+    assert!(fence.claim(&token("stock", 7, 1), "mark").await.unwrap_err().is_refused());
+    fence.claim(&ours, "mark").await.unwrap().call(set("value", "1")).await.unwrap();
+}
+
+#[tokio::test]
+async fn holder_whose_mark_has_expired_can_claim_again() {
+    let server = Server::dedicated().await;
+    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
+    let ours = token("stock", 8, 2);
+    let claim = fence.claim(&ours, "mark").await.unwrap();
+    server.admin().await.call(&["PEXPIREAT", "mark", "1"]).await;
+
+    // Nothing rejects a stale holder now, so the valid one must learn that its reads are out of date.
+    let stale = fence.claim(&token("stock", 7, 1), "mark").await.unwrap();
+    let lost = claim.call(set("value", "1")).await;
+    assert!(matches!(lost, Err(FenceError::NoClaim { .. })), "{lost:?}");
+    fence.claim(&ours, "mark").await.unwrap().call(set("value", "1")).await.unwrap();
+    assert!(stale.call(set("value", "stale")).await.unwrap_err().is_refused());
+}
+
+#[tokio::test]
+async fn marks_can_be_kept_for_the_longest_duration() {
+    let server = Server::dedicated().await;
+    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::MAX);
+    fence.claim(&token("stock", 8, 2), "mark").await.unwrap().call(set("value", "1")).await.unwrap();
+    assert!(fence.claim(&token("stock", 7, 1), "mark").await.unwrap_err().is_refused());
+}

@@ -1,5 +1,7 @@
 //! Fenced commands from redis-rs, through the scripts in `lua`.
 
+use std::time::Duration;
+
 use leasehold_fencing::lua::{CALL, CLAIM};
 use leasehold_fencing::{FenceError, FencedCommand, RedisFence, Token};
 use leasehold_testkit::Server;
@@ -80,4 +82,19 @@ async fn redis_rs_and_the_redis_fence_share_their_marks() {
     fence.claim(&second, "mark").await.unwrap().call(write()).await.unwrap();
     fence.claim(&third, "mark").await.unwrap();
     assert_eq!(stock.set(&second, "1").await.unwrap_err(), "STALE");
+}
+
+/// The scripts do not renew an expiry, so the mark would otherwise disappear while its holder is writing.
+#[tokio::test]
+async fn a_mark_in_use_loses_the_expiry_that_another_client_has_set() {
+    let server = Server::dedicated().await;
+    let mut stock = Stock::on(&server).await;
+    let fence = RedisFence::new(client(&server).await, "stock").keep_marks(Duration::from_secs(60));
+    let ours = token("stock", 7, 1);
+    for script in [CLAIM, CALL] {
+        let claim = fence.claim(&ours, "mark").await.unwrap();
+        stock.run(script, &ours, &["SET", "stock", "1"]).await.unwrap();
+        assert_eq!(server.admin().await.call(&["PTTL", "mark"]).await.int(), -1);
+        claim.call(FencedCommand::new("GET").key("stock")).await.unwrap();
+    }
 }
