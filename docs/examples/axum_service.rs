@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 
 /// Call this from `main`.
 #[cfg(unix)]
-async fn start() -> Result<(), Box<dyn Error>> {
+async fn start() -> Result<(), Box<dyn Error + Send + Sync>> {
     use tokio::signal::unix::{SignalKind, signal};
 
     let client = Client::builder(&std::env::var("REDIS_URL")?).connect_lazy()?;
@@ -28,7 +28,7 @@ async fn serve(
     listener: TcpListener,
     address: &str,
     shutdown: impl Future<Output = ()> + Send + 'static,
-) -> Result<(), Box<dyn Error>> {
+) -> Result<(), Box<dyn Error + Send + Sync>> {
     let app = Router::new()
         .route("/orders/{id}/ship", post(ship))
         .route("/readyz", get(ready))

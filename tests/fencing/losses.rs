@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use leasehold::{Client, Outcome, Token};
-use leasehold_fencing::{FenceError, Memory, claim_repairing};
+use leasehold_fencing::{FenceError, Memory, claim_or_repair};
 use leasehold_testkit::Server;
 use leasehold_tests::{client, client_builder, inspector::Inspector};
 
@@ -173,7 +173,7 @@ async fn lower_tokens_are_rejected_until_repaired() {
             };
             assert_eq!(verdict, expected, "{name}, {attempt}");
             if attempt == 2 {
-                let repair = claim_repairing(&guard, guard.token(), async |token| stock.claim(&token));
+                let repair = claim_or_repair(&guard, guard.token(), async |token| stock.claim(&token));
                 let (repaired, _) = repair.await.unwrap();
                 assert!(repaired > last, "{repaired}");
             }

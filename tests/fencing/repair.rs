@@ -1,4 +1,4 @@
-//! Tests `claim_repairing` with a lock guard: when the store is ahead of a valid hold, the counter is
+//! Tests `claim_or_repair` with a lock guard: when the store is ahead of a valid hold, the counter is
 //! raised and the hold continues with a new token.
 
 use std::cell::Cell;
@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use leasehold::{Error, ErrorKind, Guard, Outcome, Token};
-use leasehold_fencing::{FenceError, Memory, RepairError, claim_repairing};
+use leasehold_fencing::{FenceError, Memory, RepairError, claim_or_repair};
 use leasehold_testkit::{Direction, Relay, Server, eventually};
 use leasehold_tests::{acquire_free, client, client_builder, inspector::Inspector, log::Log};
 
@@ -15,7 +15,7 @@ const HOUR: u64 = 3_600_000_000;
 /// Claims with the guard's token. Returns the number of attempts and the result.
 async fn claim(guard: &Guard, stock: &Memory<u32>) -> (u32, Result<Token, RepairError<Infallible, Error>>) {
     let attempts = Cell::new(0);
-    let claimed = claim_repairing(guard, guard.token(), async |token| {
+    let claimed = claim_or_repair(guard, guard.token(), async |token| {
         attempts.set(attempts.get() + 1);
         stock.claim(&token)
     });
@@ -55,6 +55,22 @@ async fn valid_hold_gets_a_new_token() {
     assert!(acquire_free(&lock).await.token() > repaired, "the next holder needs no repair");
 }
 
+/// Released programs can spawn the deprecated function if the closure owns its variables.
+#[tokio::test]
+async fn claim_repairing_can_be_spawned_with_a_closure_that_cannot_be_cloned() {
+    let server = Server::start().await;
+    let guard = acquire_free(&client(&server).await.lock("stock").unwrap()).await;
+    let stock = Memory::new();
+    let ahead = advance_mark(&stock, &guard);
+    let stock = std::sync::Mutex::new(stock);
+    let repair = tokio::spawn(async move {
+        let claim = async move |token| stock.lock().unwrap().claim(&token);
+        #[expect(deprecated)]
+        leasehold_fencing::claim_repairing(&guard, guard.token(), claim).await.unwrap().0
+    });
+    assert!(repair.await.unwrap() > ahead);
+}
+
 /// The second task still has the old token and finds the first task's mark. It must reuse that token
 /// instead of replacing it.
 #[tokio::test]
@@ -65,7 +81,7 @@ async fn tasks_of_a_hold_share_the_new_token() {
     let old = guard.token();
     advance_mark(&stock, &guard);
     let repaired = claim(&guard, &stock).await.1.unwrap();
-    let second = claim_repairing(&guard, old, async |token| stock.claim(&token)).await.unwrap().0;
+    let second = claim_or_repair(&guard, old, async |token| stock.claim(&token)).await.unwrap().0;
     assert_eq!((&second, &guard.token()), (&repaired, &repaired));
     assert!(stock.claim(&repaired).is_ok());
 }
@@ -106,7 +122,7 @@ async fn stale_holder_gets_no_new_token() {
 
     // The token of another lock is rejected without sending a command.
     let other = acquire_free(&client.lock("other").unwrap()).await;
-    let mixed = claim_repairing(&other, stale.token(), async |token| stock.claim(&token)).await;
+    let mixed = claim_or_repair(&other, stale.token(), async |token| stock.claim(&token)).await;
     let Err(RepairError::Reissue(error)) = mixed else { panic!("{mixed:?}") };
     assert_eq!((error.kind(), error.phase()), (ErrorKind::Invalid, None), "{error}");
 }

@@ -10,7 +10,7 @@ async fn request(address: &str, line: &str) -> std::io::Result<String> {
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     let (store, listener) = (leasehold::memory::Store::new(), TcpListener::bind("127.0.0.1:0").await?);
     let (address, (stop, stopped)) = (listener.local_addr()?.to_string(), tokio::sync::oneshot::channel::<()>());
     let check = async {

@@ -117,7 +117,8 @@ pub use memory::{Memory, MemoryClaim};
 pub use object::{FencedObject, ObjectFence, content_of};
 #[cfg(feature = "redis")]
 pub use redis::{FencedCommand, RedisClaim, RedisFence};
-pub use repair::{Reissue, RepairError, claim_repairing};
+#[allow(deprecated, reason = "released programs import it")]
+pub use repair::{Reissue, RepairError, claim_or_repair, claim_repairing};
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 pub use sql::{Dialect, FencedTx, Isolation, RowClaim, RowFence, RowUpdate, SqlClaim, SqlFence};
 #[cfg(feature = "mysql")]

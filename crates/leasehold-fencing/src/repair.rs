@@ -4,7 +4,7 @@ use crate::error::FenceError;
 use crate::token::Token;
 use crate::verdict::Mark;
 
-/// The maximum number of repairs in [`claim_repairing`]. A lost counter needs one, and a concurrent repair
+/// The maximum number of repairs in [`claim_or_repair`]. A lost counter needs one, and a concurrent repair
 /// by another holder needs a second. If three are not enough, the cause is something else.
 const MAX_ROUNDS: u32 = 3;
 
@@ -44,7 +44,7 @@ pub trait Reissue {
     -> impl Future<Output = Result<Token, Self::Error>> + Send;
 }
 
-/// The error returned by [`claim_repairing`].
+/// The error returned by [`claim_or_repair`].
 ///
 /// # Examples
 ///
@@ -75,7 +75,8 @@ pub enum RepairError<E, R> {
 /// counter is raised. Each repair raises it above the store's mark and, with the `tracing` feature, logs
 /// an error.
 ///
-/// `claim` can run several times, so it should only claim and read. Discard anything read under the rejected token.
+/// `claim` can run several times, so it should only claim and read. Discard anything read under the rejected token. Each
+/// attempt calls a clone of `claim`, and a closure that only borrows its variables can always be cloned.
 ///
 /// With a lock guard, the hold and its lease are unchanged, and the guard returns the new token from then on. A stale
 /// holder cannot get a new token, because the script that issues it checks the lock's owner. An `Issuer` has no owner
@@ -96,18 +97,18 @@ pub enum RepairError<E, R> {
 /// # async fn run(guard: impl Reissue<Error = std::io::Error> + Holding, stock: Memory<u32>)
 /// # -> Result<(), Box<dyn std::error::Error>> {
 /// let (token, claim) =
-///     claim_repairing(&guard, guard.token(), async |token| stock.claim(&token)).await?;
+///     claim_or_repair(&guard, guard.token(), async |token| stock.claim(&token)).await?;
 /// claim.update(|quantity| *quantity = Some(9))?;
 /// # Ok(()) }
 /// ```
-pub async fn claim_repairing<R: Reissue, C, E>(
+pub async fn claim_or_repair<R: Reissue, C, E>(
     issuer: &R,
     mut token: Token,
-    claim: impl AsyncFn(Token) -> Result<C, FenceError<E>>,
+    claim: impl AsyncFnOnce(Token) -> Result<C, FenceError<E>> + Clone,
 ) -> Result<(Token, C), RepairError<E, R::Error>> {
     let mut rounds = 0;
     loop {
-        let error = match claim(token.clone()).await {
+        let error = match claim.clone()(token.clone()).await {
             Ok(claimed) => return Ok((token, claimed)),
             Err(error) => error,
         };
@@ -118,6 +119,22 @@ pub async fn claim_repairing<R: Reissue, C, E>(
         log_repair(&token, stored, rounds);
         token = issuer.reissue(&token, stored).await.map_err(RepairError::Reissue)?;
     }
+}
+
+/// Like [`claim_or_repair`], for a closure that cannot be cloned.
+///
+/// If `claim` borrows a variable, the compiler cannot prove that the future is `Send`, so it cannot be spawned.
+///
+/// # Errors
+///
+/// See [`RepairError`].
+#[deprecated(since = "0.5.0", note = "use `claim_or_repair`, which also compiles inside `tokio::spawn`")]
+pub async fn claim_repairing<R: Reissue, C, E>(
+    issuer: &R,
+    token: Token,
+    claim: impl AsyncFn(Token) -> Result<C, FenceError<E>>,
+) -> Result<(Token, C), RepairError<E, R::Error>> {
+    claim_or_repair(issuer, token, &claim).await
 }
 
 #[cfg(feature = "tracing")]

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use leasehold_fencing::{FenceError, IssueError, Issuer, Memory, RepairError, Token, claim_repairing};
+use leasehold_fencing::{FenceError, IssueError, Issuer, Memory, RepairError, Token, claim_or_repair};
 use leasehold_testkit::{Admin, Server, eventually, stats};
 
 use crate::support::redis::{client, client_at};
@@ -122,7 +122,7 @@ async fn plain_duplicate_is_rejected_and_repaired() {
     assert_eq!(second.sequence(), 1);
     assert!(matches!(stock.claim(&second), Err(FenceError::Duplicate { .. })));
     let rounds = std::cell::Cell::new(0);
-    let (repaired, claim) = claim_repairing(&issuer, second, async |token| {
+    let (repaired, claim) = claim_or_repair(&issuer, second, async |token| {
         rounds.set(rounds.get() + 1);
         stock.claim(&token)
     })
@@ -146,7 +146,7 @@ async fn stale_token_after_clock_step_is_repaired() {
     let late = issuer.issue("job", [2; 16]).await.unwrap();
     assert!(matches!(stock.claim(&late), Err(FenceError::Stale { .. })));
     let rounds = std::cell::Cell::new(0);
-    let (repaired, _) = claim_repairing(&issuer, late, async |token| {
+    let (repaired, _) = claim_or_repair(&issuer, late, async |token| {
         rounds.set(rounds.get() + 1);
         // Another holder repairs concurrently, once.
         if rounds.get() == 2 {
@@ -163,7 +163,7 @@ async fn stale_token_after_clock_step_is_repaired() {
 
     // Repairs stop if the store rejects every token.
     let calls = std::cell::Cell::new(0);
-    let outcome = claim_repairing(&issuer, next, async |token| {
+    let outcome = claim_or_repair(&issuer, next, async |token| {
         calls.set(calls.get() + 1);
         Err::<(), _>(FenceError::<std::convert::Infallible>::Stale { stored: token.mark(), ours: token })
     })

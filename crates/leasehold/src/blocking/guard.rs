@@ -199,7 +199,7 @@ impl Held {
     }
 
     /// Returns the async view of this hold, for example to repair its token with
-    /// [`claim_repairing`](leasehold_fencing::claim_repairing).
+    /// [`claim_or_repair`](leasehold_fencing::claim_or_repair).
     #[must_use]
     pub fn as_async(&self) -> &crate::Held {
         &self.0

@@ -232,7 +232,7 @@ impl<C> ClientBuilder<C> {
     /// Numbers each lock's tokens 1, 2, 3 and so on, for stores that need small numbers.
     ///
     /// The counters never expire. If the server loses one, it restarts at 1, and stores reject its tokens until
-    /// [`claim_repairing`](leasehold_fencing::claim_repairing) raises it. All clients of a lock should use the same
+    /// [`claim_or_repair`](leasehold_fencing::claim_or_repair) raises it. All clients of a lock should use the same
     /// setting. By default a token is the server's clock in microseconds, or the last token plus one if that is larger.
     pub fn plain_tokens(mut self) -> Self {
         self.options.keep_counters = None;

@@ -28,7 +28,7 @@ pub(crate) use impl_holding;
 
 impl_holding!(Held: Held, Guard, Leadership, Permit);
 
-/// Used by [`claim_repairing`](leasehold_fencing::claim_repairing) when a store rejects the current holder's token,
+/// Used by [`claim_or_repair`](leasehold_fencing::claim_or_repair) when a store rejects the current holder's token,
 /// which means that the server has lost its fence counter (after a flush, a failover or a clock step).
 ///
 /// One script checks the owner, raises the counter above the store's mark and issues a new [`Held::token`]. It fails

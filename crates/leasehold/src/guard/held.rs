@@ -65,7 +65,7 @@ impl Held {
     /// Returns the fencing token, which is larger than that of every earlier holder.
     ///
     /// Send it with each write to a store that rejects smaller tokens. It stays the same for the whole hold, unless
-    /// [`claim_repairing`](leasehold_fencing::claim_repairing) replaces it.
+    /// [`claim_or_repair`](leasehold_fencing::claim_or_repair) replaces it.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

@@ -1,0 +1,70 @@
+//! Finds the Rust examples in a file.
+
+use std::fs;
+use std::path::Path;
+
+use crate::Result;
+use crate::spawn::WRAPPER;
+
+/// The pages whose `ignore` examples need other dependencies. A project outside the workspace compiles them:
+/// `tests/libraries` and `tests/switching`.
+const PAGES_WITH_OWN_PROJECT: [&str; 2] = ["docs/fencing.md", "docs/switching.md"];
+
+pub(crate) struct Example {
+    pub(crate) line: usize,
+    pub(crate) code: String,
+}
+
+/// Returns the examples in the file `source`, which is relative to `root`.
+pub(crate) fn examples(root: &Path, source: &str) -> Result<Vec<Example>> {
+    let path = root.join(source);
+    match path.extension().and_then(|extension| extension.to_str()) {
+        Some("md") => code_blocks(source, fs::read_to_string(&path)?.lines()),
+        Some("rs") if source.starts_with("docs/") => {
+            Ok(vec![Example { line: 1, code: fs::read_to_string(&path)? }])
+        }
+        Some("rs") => {
+            // The examples include a file of their own package.
+            let package = format!("{:?}", root.join("crates/leasehold-fencing").display().to_string());
+            let text = fs::read_to_string(&path)?.replace("env!(\"CARGO_MANIFEST_DIR\")", &package);
+            code_blocks(source, text.lines().map(doc_comment))
+        }
+        _ => Ok(Vec::new()),
+    }
+}
+
+/// Returns the text of a doc comment, or an empty string for any other line.
+fn doc_comment(line: &str) -> &str {
+    let line = line.trim_start();
+    line.strip_prefix("///").or_else(|| line.strip_prefix("//!")).unwrap_or_default()
+}
+
+fn code_blocks<'a>(source: &str, lines: impl Iterator<Item = &'a str>) -> Result<Vec<Example>> {
+    let mut lines = lines.map(str::trim_start).zip(1..);
+    let mut examples = Vec::new();
+    while let Some((text, line)) = lines.next() {
+        let Some(tags) = text.strip_prefix("```") else { continue };
+        let block = lines.by_ref().map(|(text, _)| text).take_while(|text| !text.starts_with("```"));
+        let code = block.map(reveal).collect::<Vec<_>>().join("\n");
+
+        let tags: Vec<_> = tags.split(',').map(str::trim).collect();
+        if tags.contains(&"ignore") && !PAGES_WITH_OWN_PROJECT.contains(&source) {
+            return Err(format!("{source}:{line}: nothing compiles this `ignore` example").into());
+        }
+        // As in rustdoc, a block without a language is Rust.
+        if tags.iter().all(|tag| matches!(*tag, "" | "rust" | "no_run" | "should_panic")) {
+            examples.push(Example { line, code });
+        }
+    }
+    Ok(examples)
+}
+
+/// Turns a line that rustdoc hides into code, and marks the async function that it starts as a wrapper.
+fn reveal(line: &str) -> String {
+    match line.strip_prefix("# ") {
+        Some(hidden) if hidden.starts_with("async fn ") => format!("#[{WRAPPER}] {hidden}"),
+        Some(hidden) => hidden.to_owned(),
+        None if line == "#" => String::new(),
+        None => line.to_owned(),
+    }
+}
