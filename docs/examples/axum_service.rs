@@ -7,7 +7,7 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use leasehold::{Client, ErrorKind, Held, Token};
+use leasehold::{Client, ErrorKind, Held};
 use tokio::net::TcpListener;
 
 /// Call this from `main`.
@@ -54,7 +54,7 @@ async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<Statu
     // Keep `max_wait` below any timeout around this handler.
     let lock = client.lock(&format!("orders:{id}")).map_err(status)?.max_wait(Duration::from_secs(2));
     // If the caller disconnects, axum drops this future. Work that has started still finishes under the lock.
-    let shipped = lock.run_spawned(move |held| mark_shipped(id, held.token())).await;
+    let shipped = lock.run_spawned(move |_held| mark_shipped(id)).await;
     shipped.map_err(status)?.into_output().map_err(status)?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -75,12 +75,12 @@ fn status(error: leasehold::Error) -> StatusCode {
 /// Runs on the leader until it loses its term.
 async fn send_outbox(held: Held) {
     loop {
-        println!("sending the outbox with token {}", held.token());
+        println!("sending the outbox in term {}", held.token().sequence());
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }
 
 /// Log errors here, because the handler may have been dropped.
-async fn mark_shipped(id: u64, token: Token) {
-    println!("shipping order {id} with token {token}");
+async fn mark_shipped(id: u64) {
+    println!("shipping order {id}");
 }
