@@ -40,7 +40,9 @@
 //! # Features
 //!
 //! The default features do no I/O and depend on neither an async runtime nor a Redis client. They provide
-//! tokens, the in-memory [`Gate`] and [`Memory`], and [`conformance()`] for testing your own store.
+//! tokens, the in-memory [`Gate`] and [`Memory`], and [`conformance()`] for testing your own store. With any
+//! library for PostgreSQL, MySQL or MariaDB, install the SQL function `fence_check` from [`migration`], and convert its
+//! errors with [`FenceError::from_sql`].
 //!
 //! | Feature | Provides |
 //! |---|---|
@@ -70,6 +72,7 @@ pub mod layout;
 pub mod lua;
 mod malformed;
 mod memory;
+pub mod migration;
 #[cfg(feature = "object-store")]
 mod object;
 #[cfg(feature = "redis")]
@@ -92,9 +95,12 @@ mod send;
 mod serde;
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 mod sql;
+mod sql_error;
+mod sql_text;
 mod store;
 mod text;
 mod token;
+mod tokens;
 mod verdict;
 
 // The crates whose types appear in signatures. `http` is missing because a module has its name.
@@ -128,6 +134,7 @@ pub use sql::{PgFence, PgRowFence};
 pub use sql::{SqliteFence, SqliteRowFence};
 pub use store::FencedStore;
 pub use token::Token;
+pub use tokens::Tokens;
 pub use verdict::{Mark, Verdict};
 
 /// Runs the README's examples as doctests.

@@ -96,7 +96,7 @@ pub use fred;
 pub use futures_util::Stream;
 pub use guard::{Guard, Held};
 pub use leasehold_fencing;
-pub use leasehold_fencing::Token;
+pub use leasehold_fencing::{Token, Tokens};
 pub use primitives::Lock;
 pub use tokio_util::sync::CancellationToken;
 pub use types::{Busy, Done, Error, ErrorKind};

@@ -7,12 +7,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
-use sqlx::{AssertSqlSafe, Error, Pool, SqlSafeStr};
+use sqlx::{Error, Pool};
 
 use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
 use super::mark_table::MarkTable;
+use super::migrate::{create_table, install_function};
 use super::prune::prune;
 use super::transaction::{FenceContext, FencedTx, MAX_ATTEMPTS, SqlClaim};
 use crate::error::FenceError;
@@ -177,20 +178,24 @@ impl<DB: Dialect> SqlFence<DB> {
         self
     }
 
-    /// Returns [`Dialect::MIGRATION`] for this fence's [`schema`](Self::schema).
+    /// Returns [`Dialect::MIGRATION`] for this fence's [`schema`](Self::schema). It creates only the table; the
+    /// [`migration`](crate::migration) module also has the statement that installs `fence_check`.
     #[must_use]
     pub fn migration(&self) -> String {
         self.context.table.qualify(DB::MIGRATION)
     }
 
-    /// Creates the `fence_mark` table if it does not exist.
+    /// Creates the `fence_mark` table and, except in SQLite, `fence_check`, if they do not exist.
     ///
     /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
-    /// call needs no right to create tables and waits for no transaction.
+    /// call needs no right to create anything and waits for no transaction.
+    ///
+    /// If the database refuses to install `fence_check`, this logs a warning and succeeds. If your service depends on
+    /// the function, call [`migrate_strict`](Self::migrate_strict) instead.
     ///
     /// # Errors
     ///
-    /// Returns the database's error.
+    /// Returns the database's error if the table cannot be created or the connection fails.
     ///
     /// # Examples
     ///
@@ -204,23 +209,55 @@ impl<DB: Dialect> SqlFence<DB> {
     /// ```
     #[doc(alias = "create_table")]
     pub async fn migrate(&self, pool: &Pool<DB>) -> Result<(), Error> {
-        let (mut connection, fence) = (pool.acquire().await?, self.clone());
-        let migrate = FinishOnDrop::new(async move {
-            let table = &fence.context.table;
-            if !DB::table_exists(&mut connection, table).await? {
-                let created =
-                    DB::execute_text(&mut connection, AssertSqlSafe(fence.migration()).into_sql_str());
-                // Despite IF NOT EXISTS, PostgreSQL fails if another session creates the table meanwhile.
-                if let Err(error) = created.await
-                    && !DB::table_exists(&mut connection, table).await.unwrap_or(false)
-                {
-                    return Err(error);
-                }
+        self.migrate_table(pool).await?;
+        match self.migrate_function(pool).await {
+            Err(Error::Database(error)) => {
+                tracing::warn!(
+                    %error,
+                    "cannot install fence_check, which SqlFence::check and calls from SQL need; run the migration \
+                     with a role that may create it, and let this role execute it"
+                );
+                Ok(())
             }
+            result => result,
+        }
+    }
+
+    /// Like [`migrate`](Self::migrate), but also fails if `fence_check` is missing and cannot be installed.
+    ///
+    /// # Errors
+    ///
+    /// Returns the database's error. In MySQL and MariaDB, a procedure that the user may not execute counts as missing.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")]
+    /// # async fn run(pool: sqlx::PgPool) -> Result<(), Box<dyn std::error::Error>> {
+    /// PgFence::new("orders").migrate_strict(&pool).await?;
+    /// # Ok(()) }
+    /// ```
+    pub async fn migrate_strict(&self, pool: &Pool<DB>) -> Result<(), Error> {
+        self.migrate_table(pool).await?;
+        self.migrate_function(pool).await
+    }
+
+    async fn migrate_table(&self, pool: &Pool<DB>) -> Result<(), Error> {
+        let mut connection = pool.acquire().await?;
+        let fence = self.clone();
+        let migrate = FinishOnDrop::new(async move {
+            create_table::<DB>(&mut connection, &fence.context.table).await?;
             fence.check_table(&mut connection).await;
             Ok(())
         });
         migrate.await
+    }
+
+    async fn migrate_function(&self, pool: &Pool<DB>) -> Result<(), Error> {
+        let mut connection = pool.acquire().await?;
+        let table = self.context.table.clone();
+        FinishOnDrop::new(async move { install_function::<DB>(&mut connection, &table).await }).await
     }
 
     /// Deletes the marks of all tokens that were issued more than `age` ago, and returns their number.

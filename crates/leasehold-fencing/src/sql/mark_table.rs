@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-const NAME: &str = "fence_mark";
+use crate::migration;
 
 /// The lowest sequence that counts as clock-based: September 2001, in microseconds. Marks below it belong to
 /// plain tokens and are never pruned.
@@ -15,22 +15,28 @@ pub(super) const MIN_CLOCK_SEQUENCE: u64 = 1_000_000_000_000_000;
 /// that of every pruned mark, and clock-based tokens below it cannot claim.
 #[derive(Debug, Clone, Default)]
 pub struct MarkTable {
-    quoted_schema: Option<Arc<str>>,
+    /// The quoted schema and a dot, or nothing for the default schema.
+    prefix: Arc<str>,
 }
 
 impl MarkTable {
     pub(super) fn in_schema(schema: &str, quote: &str) -> Self {
-        let escaped = schema.replace(quote, &quote.repeat(2));
-        Self { quoted_schema: Some(format!("{quote}{escaped}{quote}").into()) }
+        Self { prefix: migration::prefix(Some(schema), quote).into() }
     }
 
     pub(super) fn has_schema(&self) -> bool {
-        self.quoted_schema.is_some()
+        !self.prefix.is_empty()
     }
 
-    /// Inserts this table's name into `migration`, which creates the table in the default schema.
-    pub(super) fn qualify(&self, migration: &str) -> String {
-        migration.replacen(&format!("EXISTS {NAME}"), &format!("EXISTS {self}"), 1)
+    /// Returns the text that qualifies a name with the table's schema.
+    #[cfg(any(feature = "postgres", feature = "mysql"))]
+    pub(super) fn prefix(&self) -> &str {
+        &self.prefix
+    }
+
+    /// Inserts this table's name into `create`, which creates the table in the default schema.
+    pub(super) fn qualify(&self, create: &str) -> String {
+        migration::qualify(create, &self.prefix)
     }
 
     /// Returns a condition that matches the floor if it rejects `sequence`, an SQL expression.
@@ -51,9 +57,6 @@ impl MarkTable {
 
 impl fmt::Display for MarkTable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.quoted_schema {
-            Some(schema) => write!(f, "{schema}.{NAME}"),
-            None => f.write_str(NAME),
-        }
+        write!(f, "{}fence_mark", self.prefix)
     }
 }

@@ -20,6 +20,7 @@ mod fence;
 mod finish_on_drop;
 mod isolation;
 mod mark_table;
+mod migrate;
 mod prune;
 mod rows;
 mod statement;

@@ -11,7 +11,7 @@ use crate::base::background::block_on;
 use crate::engine::IfAbandoned;
 use crate::guard::scope::{SCOPE, scope_with};
 use crate::guard::work::Executing;
-use crate::{Done, Error, HoldEnd, HoldState, LostReason, Token};
+use crate::{Done, Error, HoldEnd, HoldState, LostReason, Token, Tokens};
 
 /// Several locks that are held together or not at all. Cheap to clone. See [`AllLocks`](crate::AllLocks).
 #[derive(Debug, Clone)]
@@ -70,6 +70,8 @@ impl AllHeld {
     forward! { AllHeld:
         /// Returns the fencing token of the lock with this key.
         get fn token(lock: &str) -> Option<Token>;
+        /// Returns the fencing tokens of all of the locks.
+        get fn tokens() -> Tokens;
         /// Returns `true` while all of the locks are certain to be held.
         get fn is_held() -> bool;
         /// Reports progress for all of the holds.

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_all};
-use leasehold_fencing::Token;
+use leasehold_fencing::{Token, Tokens};
 use tracing::{Span, field, info_span};
 
 use super::held::{Held, SPAN_TARGET};
@@ -37,6 +37,12 @@ impl AllHeld {
     #[must_use]
     pub fn token(&self, lock: &str) -> Option<Token> {
         self.holds().find(|held| held.lock() == lock).map(Held::token)
+    }
+
+    /// Returns the fencing tokens of all of the locks. Their string form is the argument of `fence_check` in SQL.
+    #[must_use]
+    pub fn tokens(&self) -> Tokens {
+        self.holds().map(Held::token).collect()
     }
 
     /// Returns `true` while all of the locks are certain to be held. Once it is `false`, it stays `false`.

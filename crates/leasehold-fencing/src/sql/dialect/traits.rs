@@ -28,7 +28,8 @@ use crate::verdict::Mark;
 /// ```
 pub trait Dialect: Database + Statements {
     /// The statement that creates the `fence_mark` table if it does not exist. Add it to your migrations,
-    /// or call [`SqlFence::migrate`](crate::SqlFence::migrate).
+    /// or call [`SqlFence::migrate`](crate::SqlFence::migrate). It does not install `fence_check`, for which
+    /// [`migration`](crate::migration) has a second statement.
     const MIGRATION: &'static str;
 }
 
@@ -45,6 +46,14 @@ pub trait Statements: Driver {
         connection: &mut Self::Connection,
         table: &MarkTable,
     ) -> impl Future<Output = Result<bool, Error>> + Send;
+
+    /// Installs `fence_check` next to the table. Needs no right to create it if it is installed.
+    fn install_function(
+        _: &mut Self::Connection,
+        _: &MarkTable,
+    ) -> impl Future<Output = Result<(), Error>> + Send {
+        async { Ok(()) }
+    }
 
     /// Logs a warning if another role could resolve the unqualified table name to another table.
     fn warn_if_table_is_ambiguous(_: &mut Self::Connection) -> impl Future<Output = ()> + Send {
@@ -173,8 +182,8 @@ impl<DB: Statements> Begun<DB> {
     }
 }
 
-/// Interprets a query that tests whether a table exists. If the database has another reason to reject it, the
-/// attempt to create the table reports that reason.
+/// Interprets a query that tests whether a table or procedure exists. If the database has another reason to reject it,
+/// the attempt to create the object reports that reason.
 #[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub(super) fn probe_succeeded<T>(result: Result<T, Error>) -> Result<bool, Error> {
     match result {

@@ -212,7 +212,7 @@ async fn the_documented_sql_fails_on_a_node_that_lags(cluster: &Cluster) {
         (":holder", format!("X'{}'", "01".repeat(16))),
     ];
     let mut stale = cluster.far.acquire().await.unwrap().detach();
-    for heading in ["MySQL and MariaDB", "Check the mark", "Galera"] {
+    for heading in ["MySQL and MariaDB", "Galera"] {
         for statement in plain_sql::statements(heading, &values) {
             raw_sql(statement).execute(&mut stale).await.unwrap();
         }

@@ -34,8 +34,11 @@ where
         let mut statements = statements(heading, &values).into_iter();
         let mut tx = pool.begin_with(statements.next().unwrap()).await.unwrap();
         let mut accepted = false;
-        for statement in statements.chain(self::statements("Check the mark", &values)) {
+        for statement in statements {
             accepted = !raw_sql(statement).fetch_all(&mut *tx).await.unwrap().is_empty();
+        }
+        for statement in self::statements("After pruning", &values) {
+            accepted &= raw_sql(statement).fetch_all(&mut *tx).await.unwrap().is_empty();
         }
         accepted.then_some::<Transaction<'static, DB>>(tx)
     };

@@ -9,6 +9,7 @@ use sqlx::pool::PoolConnection;
 use sqlx::{AssertSqlSafe, Either, Error, MySql, MySqlConnection, SqlSafeStr, Transaction, query, raw_sql};
 
 use super::cluster::Cluster;
+use crate::migration;
 use crate::sql::dialect::driver::Driver as _;
 use crate::sql::dialect::traits::{
     Begun, Dialect, Request, Statements, Syntax, ended_early, probe_succeeded,
@@ -70,7 +71,7 @@ async fn run_and_commit(connection: &mut MySqlConnection, sql: &str) -> Result<(
 }
 
 impl Dialect for MySql {
-    const MIGRATION: &'static str = include_str!("../../../../migrations/mysql.sql");
+    const MIGRATION: &'static str = migration::MYSQL_TABLE;
 }
 
 impl Statements for MySql {
@@ -89,6 +90,16 @@ impl Statements for MySql {
 
     async fn table_exists(connection: &mut MySqlConnection, table: &MarkTable) -> Result<bool, Error> {
         probe_succeeded(run_and_commit(connection, &format!("SELECT 1 FROM {table} LIMIT 0")).await)
+    }
+
+    /// Looks first, because `IF NOT EXISTS` needs the right to create the procedure even if it exists.
+    async fn install_function(connection: &mut MySqlConnection, table: &MarkTable) -> Result<(), Error> {
+        let show = format!("SHOW CREATE PROCEDURE {}fence_check", table.prefix());
+        if probe_succeeded(raw_sql(AssertSqlSafe(show)).execute(&mut *connection).await)? {
+            return Ok(());
+        }
+        let create = migration::mysql_procedure(table.prefix());
+        raw_sql(AssertSqlSafe(create)).execute(connection).await.map(drop)
     }
 
     /// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`

@@ -14,6 +14,7 @@ use sqlx::error::DatabaseError;
 
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
+use crate::sql_text::postgres_literal as literal;
 use crate::token::Token;
 
 /// Selects the schema of `fence_mark` if another role could find a different table under that name: the
@@ -49,12 +50,6 @@ impl Values {
                 .map_or_else(|| "NULL".into(), |limit| format!("'{}'", milliseconds(limit))),
         }
     }
-}
-
-/// An `E` string has the same meaning with any `standard_conforming_strings`. The server rejects an escaped
-/// NUL as it does one in a parameter, whereas a raw NUL would end the message.
-pub(super) fn literal(text: &str) -> String {
-    format!("E'{}'", text.replace('\\', r"\\").replace('\'', "''").replace('\0', r"\000"))
 }
 
 /// Includes the table's ID, so that the same name in another schema has another lock.

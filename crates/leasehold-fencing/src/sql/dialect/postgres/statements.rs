@@ -11,10 +11,12 @@ use sqlx::{
 
 use super::sequential::{self, uses_prepared_statements};
 use super::sql::{self, Values, has_code};
+use crate::migration;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
 use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
+use crate::sql_text::postgres_literal;
 use crate::verdict::Mark;
 
 /// After a failed statement, PostgreSQL turns `COMMIT` into a rollback without an error, but rejects any
@@ -53,7 +55,7 @@ pub(in crate::sql) async fn set_timeouts(
 }
 
 impl Dialect for Postgres {
-    const MIGRATION: &'static str = include_str!("../../../../migrations/postgres.sql");
+    const MIGRATION: &'static str = migration::POSTGRES_TABLE;
 }
 
 impl Statements for Postgres {
@@ -70,8 +72,13 @@ impl Statements for Postgres {
     };
 
     async fn table_exists(connection: &mut PgConnection, table: &MarkTable) -> Result<bool, Error> {
-        let exists = format!("SELECT to_regclass({}) IS NOT NULL", sql::literal(&table.to_string()));
+        let exists = format!("SELECT to_regclass({}) IS NOT NULL", postgres_literal(&table.to_string()));
         raw_sql(AssertSqlSafe(exists)).fetch_one(connection).await?.try_get(0)
+    }
+
+    async fn install_function(connection: &mut PgConnection, table: &MarkTable) -> Result<(), Error> {
+        let install = migration::postgres_function(table.prefix());
+        raw_sql(AssertSqlSafe(install)).execute(connection).await.map(drop)
     }
 
     async fn warn_if_table_is_ambiguous(connection: &mut PgConnection) {

@@ -6,6 +6,7 @@ use sqlx::pool::PoolConnection;
 use sqlx::{AssertSqlSafe, Connection, Error, SqlSafeStr, Sqlite, SqliteConnection, Transaction, query};
 
 use super::claim_file::ClaimFile;
+use crate::migration;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
 use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early, probe_succeeded};
 use crate::sql::isolation::Isolation;
@@ -13,7 +14,7 @@ use crate::sql::mark_table::MarkTable;
 use crate::verdict::Mark;
 
 impl Dialect for Sqlite {
-    const MIGRATION: &'static str = include_str!("../../../../migrations/sqlite.sql");
+    const MIGRATION: &'static str = migration::SQLITE_TABLE;
 }
 
 impl Statements for Sqlite {
