@@ -25,6 +25,7 @@ SKIPPED = [
     r"hyperfine ",
     r"cargo install ",  # .ci/consumers
     r"crates/leasehold-cli/dist/build|docker build ",  # .ci/run and .ci/image
+    r"leasehold run .*psql ",  # tests/libraries/run
     r"sudo ",  # These would change the machine.
     r"export REDIS_URL=",  # The test has its own server.
 ]
