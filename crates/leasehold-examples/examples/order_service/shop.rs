@@ -20,13 +20,15 @@ pub(crate) async fn connect(url: &str, label: &str) -> Result<Client> {
     Ok(Client::builder(url).label(label).lease(LEASE).connect().await?)
 }
 
-/// The shop's stock, in SQLite or PostgreSQL. Fencing works the same way in both.
+/// The shop's stock. PostgreSQL checks tokens with the function `fence_check`, and SQLite needs a [`SqliteFence`].
 #[derive(Clone)]
 pub(crate) enum Stock {
     Sqlite(SqlitePool, SqliteFence),
-    Postgres(PgPool, PgFence),
+    Postgres(PgPool),
 }
 
+/// Fails if a later holder has run it. It must be the first statement of the transaction.
+const FENCE_CHECK: &str = "SELECT fence_check($1)";
 const READ: &str = "SELECT in_stock FROM article WHERE id = 42";
 /// Records a sale and the new stock level.
 const SELL: &str = "UPDATE article SET in_stock = $1, sold = sold + 1 WHERE id = 42";
@@ -35,7 +37,7 @@ impl Stock {
     pub(crate) async fn open(database: &str) -> Result<Self> {
         if database.starts_with("postgres") {
             let pool = PgPoolOptions::new().max_connections(4).connect(database).await?;
-            return Ok(Self::Postgres(pool, PgFence::new("orders")));
+            return Ok(Self::Postgres(pool));
         }
         let file = SqliteConnectOptions::new().filename(database).create_if_missing(true);
         let pool = SqlitePoolOptions::new().max_connections(4).connect_with(file).await?;
@@ -47,7 +49,7 @@ impl Stock {
         const COUNT: &str = "SELECT in_stock, sold FROM article WHERE id = 42";
         Ok(match self {
             Self::Sqlite(pool, _) => sqlx::query_as(COUNT).fetch_one(pool).await?,
-            Self::Postgres(pool, _) => sqlx::query_as(COUNT).fetch_one(pool).await?,
+            Self::Postgres(pool) => sqlx::query_as(COUNT).fetch_one(pool).await?,
         })
     }
 
@@ -65,8 +67,8 @@ impl Stock {
                 }
                 query(FILL).bind(items).execute(pool).await?;
             }
-            Self::Postgres(pool, fence) => {
-                fence.migrate(pool).await?;
+            Self::Postgres(pool) => {
+                PgFence::new("orders").migrate(pool).await?; // installs `fence_check`
                 for statement in [DROP, TABLE] {
                     query(statement).execute(pool).await?;
                 }
@@ -79,48 +81,53 @@ impl Stock {
     async fn read(&self) -> Result<i64> {
         Ok(match self {
             Self::Sqlite(pool, _) => query_scalar(READ).fetch_one(pool).await?,
-            Self::Postgres(pool, _) => query_scalar(READ).fetch_one(pool).await?,
+            Self::Postgres(pool) => query_scalar(READ).fetch_one(pool).await?,
         })
     }
 
     async fn write(&self, left: i64) -> Result<()> {
         match self {
             Self::Sqlite(pool, _) => query(SELL).bind(left).execute(pool).await?.rows_affected(),
-            Self::Postgres(pool, _) => query(SELL).bind(left).execute(pool).await?.rows_affected(),
+            Self::Postgres(pool) => query(SELL).bind(left).execute(pool).await?.rows_affected(),
         };
         Ok(())
     }
 
     /// Like `read`, but claims the token first. From then on, the database rejects writes from earlier holders.
     async fn read_fenced(&self, token: &Token) -> Result<i64, FenceError<sqlx::Error>> {
+        let convert = |error| FenceError::from_sql(error, token);
         match self {
             Self::Sqlite(pool, fence) => {
                 let mut tx = fence.begin(pool, token).await?;
-                query_scalar(READ).fetch_one(&mut *tx).await
+                query_scalar(READ).fetch_one(&mut *tx).await.map_err(convert)
             }
-            Self::Postgres(pool, fence) => {
-                let mut tx = fence.begin(pool, token).await?;
-                query_scalar(READ).fetch_one(&mut *tx).await
+            Self::Postgres(pool) => {
+                let mut tx = pool.begin().await.map_err(convert)?;
+                query(FENCE_CHECK).bind(token.to_string()).execute(&mut *tx).await.map_err(convert)?;
+                let left = query_scalar(READ).fetch_one(&mut *tx).await.map_err(convert)?;
+                // A rollback would undo the claim, and an earlier holder could still write.
+                tx.commit().await.map_err(convert)?;
+                Ok(left)
             }
         }
-        .map_err(FenceError::Store)
     }
 
     /// Like `write`, but fails if a later holder has claimed its token.
     async fn write_fenced(&self, token: &Token, left: i64) -> Result<(), FenceError<sqlx::Error>> {
+        let convert = |error| FenceError::from_sql(error, token);
         match self {
             Self::Sqlite(pool, fence) => {
                 let mut tx = fence.begin(pool, token).await?;
-                query(SELL).bind(left).execute(&mut *tx).await.map_err(FenceError::Store)?;
-                tx.commit().await
+                query(SELL).bind(left).execute(&mut *tx).await.map_err(convert)?;
+                tx.commit().await.map_err(convert)
             }
-            Self::Postgres(pool, fence) => {
-                let mut tx = fence.begin(pool, token).await?;
-                query(SELL).bind(left).execute(&mut *tx).await.map_err(FenceError::Store)?;
-                tx.commit().await
+            Self::Postgres(pool) => {
+                let mut tx = pool.begin().await.map_err(convert)?;
+                query(FENCE_CHECK).bind(token.to_string()).execute(&mut *tx).await.map_err(convert)?;
+                query(SELL).bind(left).execute(&mut *tx).await.map_err(convert)?;
+                tx.commit().await.map_err(convert)
             }
         }
-        .map_err(FenceError::Store)
     }
 }
 

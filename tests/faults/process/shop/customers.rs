@@ -52,6 +52,11 @@ impl Customers {
         addresses.push(new.address);
     }
 
+    /// Sends later orders to `instance` too.
+    pub(super) async fn add(&self, instance: &Instance) {
+        self.addresses.write().await.push(instance.address);
+    }
+
     /// Waits for the open requests, and returns the answers to all orders.
     pub(super) async fn stop(self) -> Vec<Answer> {
         self.addresses.write().await.clear();

@@ -49,8 +49,17 @@ impl Database {
 
     /// Locks the product's row, and waits until a write waits for it. Reads are not blocked.
     pub(super) async fn block_next_write(&self) -> BlockedWrite {
+        self.wait_for_write(self.lock_row().await).await
+    }
+
+    pub(super) async fn lock_row(&self) -> Transaction<'static, Postgres> {
         let mut row_lock = self.pool.begin().await.unwrap();
         query("SELECT FROM product FOR UPDATE").execute(&mut *row_lock).await.unwrap();
+        row_lock
+    }
+
+    /// Waits until a write waits for the result of [`Self::lock_row`].
+    pub(super) async fn wait_for_write(&self, row_lock: Transaction<'static, Postgres>) -> BlockedWrite {
         let mut instance = None;
         eventually("a write is blocked", TIMEOUT, async || {
             instance = self.blocked_writers().await.pop();
@@ -58,6 +67,13 @@ impl Database {
         })
         .await;
         BlockedWrite { instance: instance.unwrap(), _row_lock: row_lock }
+    }
+
+    /// Returns whether `instance` has an open transaction that waits for its next statement.
+    pub(super) async fn is_idle_in_transaction(&self, instance: &str) -> bool {
+        let idle = "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() \
+                    AND application_name = $1 AND state = 'idle in transaction')";
+        query_scalar(idle).bind(instance).fetch_one(&self.pool).await.unwrap()
     }
 
     /// Returns the instance's name for each write that waits for the row.

@@ -9,6 +9,7 @@ mod instance;
 
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::{client, ms};
+use tokio::net::TcpStream;
 
 use self::customers::{Answer, Customers};
 use self::database::Database;
@@ -31,13 +32,19 @@ struct Shop {
 impl Shop {
     /// Returns `None` if PostgreSQL is not installed.
     async fn open(mode: &'static str) -> Option<Self> {
+        let mut shop = Self::open_without_customers(mode).await?;
+        shop.customers = Customers::start(&shop.instances);
+        Some(shop)
+    }
+
+    async fn open_without_customers(mode: &'static str) -> Option<Self> {
         let database = Database::create().await?;
         let redis = Server::start().await;
         let mut instances = Vec::new();
         for name in ["first", "second"] {
             instances.push(Instance::start(mode, name, &redis, &database).await);
         }
-        Some(Self { mode, customers: Customers::start(&instances), instances, database, redis })
+        Some(Self { mode, customers: Customers::start(&[]), instances, database, redis })
     }
 
     /// Waits until both timeouts and disconnects have dropped further handlers during their writes.
@@ -113,7 +120,41 @@ async fn no_sale_is_lost_through_disconnects_timeouts_and_sigterm() {
     shop.close_and_check().await;
 }
 
-/// Shows that nothing but `run_spawned` protects the stock in the test above.
+#[tokio::test]
+async fn no_sale_is_lost_with_run_and_a_fence_while_a_process_is_frozen() {
+    let Some(mut shop) = Shop::open_without_customers("run_fenced").await else { return };
+    let frozen = &shop.instances[0];
+
+    // This order has no time limit. A dropped handler would send its rollback before the process is frozen.
+    let row_lock = shop.database.lock_row().await;
+    let connection = TcpStream::connect(frozen.address).await.unwrap();
+    let order = tokio::spawn(http::request(connection, "POST /orders", &[]));
+    let write = shop.database.wait_for_write(row_lock).await;
+    assert_eq!(write.instance, frozen.name);
+    frozen.process.suspend().await;
+    drop(write);
+    eventually("the frozen process has an open transaction", TIMEOUT, async || {
+        shop.database.is_idle_in_transaction(frozen.name).await
+    })
+    .await;
+
+    // That transaction has locked the product's row, and its process cannot end it.
+    shop.customers = Customers::start(&shop.instances[1..]);
+    eventually("the other process sells", TIMEOUT, async || shop.database.totals().await.sales >= 10).await;
+
+    frozen.process.resume();
+    assert_eq!(order.await.unwrap().unwrap().status, 503);
+    shop.assert_no_sale_is_missing().await;
+
+    // The resumed process works without a restart, first alone and then with the other one.
+    shop.customers.redirect(&shop.instances[1], frozen).await;
+    shop.wait_for_interruptions().await;
+    shop.customers.add(&shop.instances[1]).await;
+    shop.wait_for_interruptions().await;
+    shop.close_and_check().await;
+}
+
+/// Shows that nothing but `run_spawned` or the fence protects the stock in the tests above.
 #[tokio::test]
 async fn sales_are_lost_if_the_handler_uses_run_without_a_fence() {
     let Some(shop) = Shop::open("run").await else { return };

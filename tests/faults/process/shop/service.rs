@@ -9,6 +9,7 @@
 //! | `GET /interruptions` | How many orders a timeout and a disconnect have dropped during their write, as in `3 5` |
 #![allow(clippy::unwrap_used, reason = "this test program fails by panicking")]
 
+use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -19,7 +20,8 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
-use leasehold::{Client, ErrorKind, Lock};
+use leasehold::{Client, ErrorKind, Lock, Token};
+use leasehold_fencing::PgFence;
 use sqlx::PgPool;
 use sqlx::postgres::PgConnectOptions;
 use tokio::net::TcpListener;
@@ -28,17 +30,26 @@ use tokio::signal::unix::{SignalKind, signal};
 /// Much longer than any step takes. Unlike in a real service, a wait therefore outlasts the request's timeout.
 const LIMIT: Duration = Duration::from_secs(30);
 
+/// The lease in the mode `RunFenced`, in which the test waits for a frozen holder's lease to expire.
+const SHORT_LEASE: Duration = Duration::from_secs(2);
+
+const READ: &str = "SELECT stock FROM product";
+const WRITE: &str = "UPDATE product SET stock = $1, sales = sales + 1 FROM pg_sleep(0.005)";
+
 /// How the handler runs a sale under the lock.
 #[derive(Clone, Copy)]
 enum Mode {
     RunSpawned,
     Run,
+    /// Like `Run`, with a short lease and a fenced transaction.
+    RunFenced,
 }
 
 struct Shop {
     mode: Mode,
     product: Lock,
     database: PgPool,
+    fence: PgFence,
     timeouts_during_write: AtomicU64,
     disconnects_during_write: AtomicU64,
 }
@@ -50,15 +61,21 @@ async fn main() {
     let mode = match mode.as_str() {
         "run_spawned" => Mode::RunSpawned,
         "run" => Mode::Run,
+        "run_fenced" => Mode::RunFenced,
         _ => panic!("unknown mode {mode}"),
     };
     std::thread::spawn(exit_with_parent);
 
     let client = Client::builder(redis_url).prefix(prefix).label(name).connect().await.unwrap();
     let database = database_url.parse::<PgConnectOptions>().unwrap().application_name(name);
+    let mut product = client.lock("product").unwrap().max_wait(LIMIT);
+    if matches!(mode, Mode::RunFenced) {
+        product = product.renewed(SHORT_LEASE).unwrap();
+    }
     let shop = Arc::new(Shop {
         mode,
-        product: client.lock("product").unwrap().max_wait(LIMIT),
+        product,
+        fence: PgFence::new(format!("{prefix}product")),
         database: PgPool::connect_with(database).await.unwrap(),
         timeouts_during_write: AtomicU64::new(0),
         disconnects_during_write: AtomicU64::new(0),
@@ -88,10 +105,11 @@ async fn order(
     State(shop): State<Arc<Shop>>,
     Extension(is_writing): Extension<Arc<AtomicBool>>,
 ) -> Result<StatusCode, StatusCode> {
-    let sale = sell(shop.database.clone(), is_writing);
+    let database = shop.database.clone();
     let done = match shop.mode {
-        Mode::RunSpawned => shop.product.run_spawned(|_| sale).await,
-        Mode::Run => shop.product.run(|_| sale).await,
+        Mode::RunSpawned => shop.product.run_spawned(|_| sell(database, is_writing)).await,
+        Mode::Run => shop.product.run(|_| sell(database, is_writing)).await,
+        Mode::RunFenced => return fenced_order(&shop, &is_writing).await,
     };
     let sold = done.map_err(|error| status(&error))?.into_output().map_err(|error| status(&error))?;
     sold.unwrap_or_else(|error| panic!("a sale failed: {error}"));
@@ -100,10 +118,34 @@ async fn order(
 
 /// Reads the stock and writes it back. Only the lock keeps two sales from reading the same stock.
 async fn sell(database: PgPool, is_writing: Arc<AtomicBool>) -> sqlx::Result<()> {
-    let stock: i64 = sqlx::query_scalar("SELECT stock FROM product").fetch_one(&database).await?;
-    let write = "UPDATE product SET stock = $1, sales = sales + 1 FROM pg_sleep(0.005)";
+    let stock: i64 = sqlx::query_scalar(READ).fetch_one(&database).await?;
     is_writing.store(true, Relaxed);
-    sqlx::query(write).bind(stock - 1).execute(&database).await?;
+    sqlx::query(WRITE).bind(stock - 1).execute(&database).await?;
+    is_writing.store(false, Relaxed);
+    Ok(())
+}
+
+/// A holder that has been frozen fails with a lost lock, a stale token or a closed session, whichever it notices first.
+async fn fenced_order(shop: &Shop, is_writing: &AtomicBool) -> Result<StatusCode, StatusCode> {
+    let done = shop.product.run(|held| sell_fenced(shop, held.token(), is_writing)).await;
+    let sold = done.map_err(|error| status(&error))?.into_result();
+    sold.map(|()| StatusCode::NO_CONTENT).map_err(|error| {
+        eprintln!("{error}");
+        StatusCode::SERVICE_UNAVAILABLE
+    })
+}
+
+/// Like `sell`, in a transaction that starts as in the guide.
+async fn sell_fenced(
+    shop: &Shop,
+    token: Token,
+    is_writing: &AtomicBool,
+) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let mut tx = shop.fence.begin(&shop.database, &token).await?;
+    let stock: i64 = sqlx::query_scalar(READ).fetch_one(&mut *tx).await?;
+    is_writing.store(true, Relaxed);
+    sqlx::query(WRITE).bind(stock - 1).execute(&mut *tx).await?;
+    tx.commit().await?;
     is_writing.store(false, Relaxed);
     Ok(())
 }
