@@ -3,23 +3,22 @@
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use sqlx::pool::PoolConnection;
-use sqlx::{Error, Pool};
+use sqlx::{Error, Pool, Transaction};
 
+use super::context::FenceContext;
 use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
 use super::mark_table::MarkTable;
-use super::migrate::{create_table, install_function};
 use super::prune::prune;
-use super::transaction::{FenceContext, FencedTx, MAX_ATTEMPTS, SqlClaim};
+use super::raise::raise_mark;
+use super::transaction::{FencedTx, SqlClaim};
 use crate::error::FenceError;
 use crate::scope::Scope;
 use crate::token::Token;
-use crate::verdict::Verdict;
+use crate::tokens::Tokens;
 
 /// The maximum length of a resource name, set by the `resource` column in MySQL.
 const MAX_NAME_BYTES: usize = 1024;
@@ -79,7 +78,7 @@ const MAX_NAME_BYTES: usize = 1024;
 /// | Database | Mechanism |
 /// |---|---|
 /// | PostgreSQL | A shared row lock overtakes a waiting update, so each transaction also takes a shared advisory lock, and a claim the exclusive one. The key is `hashtextextended(resource, <the table's OID>)`, which needs PostgreSQL 11. |
-/// | MySQL, MariaDB | The server grants row locks in order. |
+/// | MySQL, MariaDB | The server grants row locks in order. A transaction that is still queued when an attempt of the claim ends does overtake it. |
 /// | SQLite | Writers poll for the write lock. A claim therefore locks a temporary file, `<database>-claim-<hash>`, and transactions for that resource wait for it, at most 5 s. |
 ///
 /// In PostgreSQL, a transaction waits behind a claim for at most 5 s, and then fails with SQLSTATE 55P03 instead. This
@@ -89,6 +88,23 @@ const MAX_NAME_BYTES: usize = 1024;
 ///
 /// Services on older releases of this crate and upgraded ones fence each other, but this ordering applies only between
 /// upgraded services.
+///
+/// # A frozen holder
+///
+/// A claim that has to wait does so in attempts, and returns its connection to the pool after each. The claims that a
+/// fence and its clones make for one resource take turns, so they use one connection at a time. If the first attempt
+/// times out, the fence logs a warning with the blocking sessions.
+///
+/// | | PostgreSQL | MySQL, MariaDB |
+/// |---|---|---|
+/// | An attempt lasts | 250 ms, then 500 ms, then 1 s each | 1 s, and each one twice as long as the last |
+/// | The claim fails after | `lock_timeout`, or 30 s if none is set; at most `statement_timeout` | `innodb_lock_wait_timeout` |
+/// | The error is | SQLSTATE 55P03, with the blocking sessions | 1205, with the possible ones if the user has `PROCESS` |
+///
+/// In PostgreSQL, a claim also ends a blocking session if its token is older and it has been waiting for its client for
+/// 5 s. The role must be allowed to see and end that session: it is the same role, or the claim's role has
+/// `pg_read_all_stats` and `pg_signal_backend`. A statement that the server is still executing is never interrupted. An
+/// uncommitted claim of release 0.4 or earlier, or of plain statements, does not show its token and is not ended.
 ///
 /// # Lost claims
 ///
@@ -131,8 +147,8 @@ const MAX_NAME_BYTES: usize = 1024;
 /// up, and is not tested.
 #[doc(alias = "DatabaseFence")]
 pub struct SqlFence<DB: Dialect> {
-    scope: Scope,
-    context: FenceContext,
+    pub(super) scope: Scope,
+    pub(super) context: FenceContext,
     database: PhantomData<fn() -> DB>,
 }
 
@@ -175,89 +191,8 @@ impl<DB: Dialect> SqlFence<DB> {
         self.context.table = MarkTable::in_schema(schema, DB::SYNTAX.quote);
         // The claims that a clone has made are in another table.
         self.context.cache = Arc::default();
+        self.context.turns = Arc::default();
         self
-    }
-
-    /// Returns [`Dialect::MIGRATION`] for this fence's [`schema`](Self::schema). It creates only the table; the
-    /// [`migration`](crate::migration) module also has the statement that installs `fence_check`.
-    #[must_use]
-    pub fn migration(&self) -> String {
-        self.context.table.qualify(DB::MIGRATION)
-    }
-
-    /// Creates the `fence_mark` table and, except in SQLite, `fence_check`, if they do not exist.
-    ///
-    /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
-    /// call needs no right to create anything and waits for no transaction.
-    ///
-    /// If the database refuses to install `fence_check`, this logs a warning and succeeds. If your service depends on
-    /// the function, call [`migrate_strict`](Self::migrate_strict) instead.
-    ///
-    /// # Errors
-    ///
-    /// Returns the database's error if the table cannot be created or the connection fails.
-    ///
-    /// # Examples
-    ///
-    /// ```
-    /// # use leasehold_fencing::*;
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
-    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
-    /// SqliteFence::new("orders").migrate(&pool).await?;
-    /// # } Ok(()) }
-    /// ```
-    #[doc(alias = "create_table")]
-    pub async fn migrate(&self, pool: &Pool<DB>) -> Result<(), Error> {
-        self.migrate_table(pool).await?;
-        match self.migrate_function(pool).await {
-            Err(Error::Database(error)) => {
-                tracing::warn!(
-                    %error,
-                    "cannot install fence_check, which SqlFence::check and calls from SQL need; run the migration \
-                     with a role that may create it, and let this role execute it"
-                );
-                Ok(())
-            }
-            result => result,
-        }
-    }
-
-    /// Like [`migrate`](Self::migrate), but also fails if `fence_check` is missing and cannot be installed.
-    ///
-    /// # Errors
-    ///
-    /// Returns the database's error. In MySQL and MariaDB, a procedure that the user may not execute counts as missing.
-    ///
-    /// # Examples
-    ///
-    /// ```no_run
-    /// # use leasehold_fencing::*;
-    /// # #[cfg(feature = "postgres")]
-    /// # async fn run(pool: sqlx::PgPool) -> Result<(), Box<dyn std::error::Error>> {
-    /// PgFence::new("orders").migrate_strict(&pool).await?;
-    /// # Ok(()) }
-    /// ```
-    pub async fn migrate_strict(&self, pool: &Pool<DB>) -> Result<(), Error> {
-        self.migrate_table(pool).await?;
-        self.migrate_function(pool).await
-    }
-
-    async fn migrate_table(&self, pool: &Pool<DB>) -> Result<(), Error> {
-        let mut connection = pool.acquire().await?;
-        let fence = self.clone();
-        let migrate = FinishOnDrop::new(async move {
-            create_table::<DB>(&mut connection, &fence.context.table).await?;
-            fence.check_table(&mut connection).await;
-            Ok(())
-        });
-        migrate.await
-    }
-
-    async fn migrate_function(&self, pool: &Pool<DB>) -> Result<(), Error> {
-        let mut connection = pool.acquire().await?;
-        let table = self.context.table.clone();
-        FinishOnDrop::new(async move { install_function::<DB>(&mut connection, &table).await }).await
     }
 
     /// Deletes the marks of all tokens that were issued more than `age` ago, and returns their number.
@@ -316,7 +251,7 @@ impl<DB: Dialect> SqlFence<DB> {
     ///   share a hold and depend on earlier reads should use [`SqlClaim::begin`].
     /// - [`WrongResource`](FenceError::WrongResource) if the token is outside the scope.
     /// - [`NameTooLong`](FenceError::NameTooLong) if the resource name exceeds 1,024 bytes.
-    /// - [`Store`](FenceError::Store) if the database fails.
+    /// - [`Store`](FenceError::Store) if the database fails, or if the claim [gives up waiting](Self#a-frozen-holder).
     ///
     /// # Cancel safety
     ///
@@ -340,8 +275,104 @@ impl<DB: Dialect> SqlFence<DB> {
         self.begin_with_timeout(pool, token, None).await
     }
 
+    /// Like [`begin`](Self::begin), for a transaction that is protected by several locks, such as those of a multi-lock.
+    ///
+    /// The marks are locked in a fixed order, so transactions with several tokens do not deadlock on them. At least one
+    /// token must be in the fence's scope. Each resource is claimed in a transaction of its own, even by a `sequential`
+    /// fence.
+    ///
+    /// # Errors
+    ///
+    /// See [`begin`](Self::begin). If one token is rejected, others may have been claimed. An empty list, or two
+    /// different tokens for one resource, is a [`Store`](FenceError::Store) error with
+    /// [`InvalidArgument`](Error::InvalidArgument).
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, some marks may have been raised, but no transaction stays open.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// # let tokens = Tokens::from_iter([token, Token::new("orders:43", 7, [1; 16])?]);
+    /// // With a multi-lock, `tokens` is `guard.tokens()`.
+    /// let mut tx = SqliteFence::new("orders").begin_all(&pool, &tokens).await?;
+    /// sqlx::query("UPDATE stock SET quantity = 0 WHERE id IN (42, 43)").execute(&mut *tx).await?;
+    /// tx.commit().await?;
+    /// # } Ok(()) }
+    /// ```
+    pub async fn begin_all(
+        &self,
+        pool: &Pool<DB>,
+        tokens: impl AsRef<[Token]>,
+    ) -> Result<FencedTx<DB>, FenceError<Error>> {
+        let tokens = self.validate_all(tokens.as_ref())?;
+        let mut claims = Vec::new();
+        for token in tokens.iter() {
+            raise_mark(&self.context, &self.context.request(pool, token, None)).await?;
+            claims.push(SqlClaim::new(&self.context, token));
+        }
+        let connection = pool.acquire().await.map_err(FenceError::Store)?;
+        SqlClaim::begin_on(&claims, pool, connection, None).await
+    }
+
+    /// Fences a transaction that you have opened, with one token or several. Call it before any other statement.
+    ///
+    /// It claims each resource and locks its mark until the transaction ends. At least one token must be in the fence's
+    /// scope. In PostgreSQL, MySQL and MariaDB it calls `fence_check`, which [`migrate`](Self::migrate) installs.
+    ///
+    /// Unlike with [`begin`](Self::begin), the claim is part of the transaction:
+    ///
+    /// - It needs no transaction of its own, so this is the fastest way to fence a hold with one transaction.
+    /// - The hold's other transactions wait until the claim is committed. On Galera, they never overlap.
+    /// - A rollback undoes the claim, so discard what the transaction has read. A lost claim is not reported.
+    /// - It waits for the previous holder on the transaction's connection.
+    ///
+    /// # Errors
+    ///
+    /// See [`begin`](Self::begin) and [`begin_all`](Self::begin_all). Drop the transaction after any error.
+    ///
+    /// A check that has to claim fails with SQLSTATE `LH004` if the transaction's snapshot could miss the previous
+    /// holder's last commit: in PostgreSQL at REPEATABLE READ and above, and in MySQL and MariaDB after another
+    /// statement. To avoid that, call [`claim`](Self::claim) before you open the transaction.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, drop the transaction too. As with any query, the database finishes the statement
+    /// before the connection can be used again.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// let mut tx = pool.begin().await?;
+    /// SqliteFence::new("orders").check(&mut tx, &token).await?;
+    /// sqlx::query("UPDATE stock SET quantity = quantity - 1 WHERE id = 42").execute(&mut *tx).await?;
+    /// tx.commit().await?;
+    /// # } Ok(()) }
+    /// ```
+    #[doc(alias = "fence_check")]
+    pub async fn check(
+        &self,
+        tx: &mut Transaction<'_, DB>,
+        tokens: impl AsRef<[Token]>,
+    ) -> Result<(), FenceError<Error>> {
+        let tokens = self.validate_all(tokens.as_ref())?;
+        DB::check(tx, &self.context.table, &tokens).await
+    }
+
     /// Claims the token's resource without opening a transaction. Use it to shut out earlier holders
     /// before there is anything to read.
+    ///
+    /// It asks the database each time, but does not keep the mark locked. To fence a transaction with a second token,
+    /// use [`begin_all`](Self::begin_all).
     ///
     /// # Errors
     ///
@@ -364,11 +395,13 @@ impl<DB: Dialect> SqlFence<DB> {
     /// ```
     pub async fn claim(&self, pool: &Pool<DB>, token: &Token) -> Result<SqlClaim<DB>, FenceError<Error>> {
         self.validate(token)?;
-        if !self.is_confirmed(token) {
-            let connection = pool.acquire().await.map_err(FenceError::Store)?;
-            self.claim_on(connection, &self.context.request(pool, token, None)).await?;
+        let raised = raise_mark(&self.context, &self.context.request(pool, token, None)).await?;
+        let claim = SqlClaim::new(&self.context, token);
+        if raised.is_none() {
+            // The cache cannot know whether another process has claimed since.
+            claim.confirm(pool).await?;
         }
-        Ok(SqlClaim::new(&self.context, token))
+        Ok(claim)
     }
 
     async fn begin_with_timeout(
@@ -379,92 +412,61 @@ impl<DB: Dialect> SqlFence<DB> {
     ) -> Result<FencedTx<DB>, FenceError<Error>> {
         self.validate(token)?;
         let request = self.context.request(pool, token, timeout);
-        if self.context.sequential && !self.is_confirmed(token) {
-            if self.needs_table_check() {
-                let (mut connection, fence) =
-                    (pool.acquire().await.map_err(FenceError::Store)?, self.clone());
-                FinishOnDrop::new(async move { fence.check_table(&mut connection).await }).await;
-            }
-            let tx = DB::begin_with_claim(&request).await.map_err(FenceError::Store)?;
-            if let Some(tx) = tx {
-                // The claim is not committed yet. If it never is, the next mark check reports it as lost.
-                self.context.cache.record(token);
-                return Ok(FencedTx::new(tx, SqlClaim::new(&self.context, token), true, None));
-            }
+        if self.context.sequential
+            && !self.context.is_confirmed(token)
+            && let Some(tx) = self.begin_with_claim(&request).await.map_err(FenceError::Store)?
+        {
+            return Ok(tx);
         }
         // Use one connection for the claim and the transaction, because the pool spends a round trip on
         // testing each connection that it hands out or takes back.
-        let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        let connection = self.claim_on(connection, &request).await?;
-        SqlClaim::new(&self.context, token).begin_on(connection, &request).await
+        let connection = match raise_mark(&self.context, &request).await? {
+            Some(connection) => connection,
+            None => pool.acquire().await.map_err(FenceError::Store)?,
+        };
+        SqlClaim::begin_on(&[SqlClaim::new(&self.context, token)], pool, connection, timeout).await
     }
 
-    /// Raises the mark, unless this fence already has, and returns the connection.
-    async fn claim_on(
-        &self,
-        mut connection: PoolConnection<DB>,
-        request: &Request<DB>,
-    ) -> Result<PoolConnection<DB>, FenceError<Error>> {
-        if self.is_confirmed(&request.token) {
-            return Ok(connection);
+    /// Returns `None` if the claim needs a transaction of its own.
+    async fn begin_with_claim(&self, request: &Request<DB>) -> Result<Option<FencedTx<DB>>, Error> {
+        if self.context.needs_table_check() {
+            let mut connection = request.pool.acquire().await?;
+            let context = self.context.clone();
+            FinishOnDrop::new(async move { context.check_table::<DB>(&mut connection).await }).await;
         }
-        let (fence, request) = (self.clone(), request.clone());
-        let claim = FinishOnDrop::new(async move {
-            fence.check_table(&mut connection).await;
-            fence.raise_mark(&mut connection, &request).await?;
-            Ok(connection)
-        });
-        claim.await
-    }
-
-    fn needs_table_check(&self) -> bool {
-        !self.context.table.has_schema() && !self.context.table_checked.load(Ordering::Relaxed)
-    }
-
-    async fn check_table(&self, connection: &mut DB::Connection) {
-        if self.needs_table_check() && !self.context.table_checked.swap(true, Ordering::Relaxed) {
-            DB::warn_if_table_is_ambiguous(connection).await;
-        }
+        let Some(tx) = DB::begin_with_claim(request).await? else { return Ok(None) };
+        // The claim is not committed yet. If it never is, the next mark check reports it as lost.
+        self.context.cache.record(&request.token);
+        Ok(Some(FencedTx::new(tx, SqlClaim::new(&self.context, &request.token), true, Vec::new())))
     }
 
     fn validate(&self, token: &Token) -> Result<(), FenceError<Error>> {
         self.scope.check(token)?;
-        let length = token.resource().len();
-        if length > MAX_NAME_BYTES {
-            return Err(FenceError::NameTooLong { length, limit: MAX_NAME_BYTES });
-        }
-        Ok(())
+        check_length(token)
     }
 
-    /// A token that is stale according to the cache is still sent to the database, so that the error
-    /// contains the current mark.
-    fn is_confirmed(&self, token: &Token) -> bool {
-        self.context.cache.check(token) == Verdict::Same
-    }
-
-    /// At REPEATABLE READ and above, concurrent claims can conflict. Each conflict means that another
-    /// claim succeeded, so this retries until the token is accepted or rejected.
-    async fn raise_mark(
-        &self,
-        connection: &mut DB::Connection,
-        request: &Request<DB>,
-    ) -> Result<(), FenceError<Error>> {
-        let token = &request.token;
-        for attempt in 1.. {
-            match DB::claim(connection, request).await {
-                Ok(true) => break,
-                Ok(false) => {
-                    let mark = DB::read_mark(connection, request).await;
-                    FenceError::unless_claimed(token, mark.map_err(FenceError::Store)?)?;
-                    break;
-                }
-                Err(error) if DB::is_conflict(&error) && attempt < MAX_ATTEMPTS => {}
-                Err(error) => return Err(FenceError::Store(error)),
-            }
+    /// Returns the tokens in the order in which their marks are locked.
+    fn validate_all(&self, tokens: &[Token]) -> Result<Tokens, FenceError<Error>> {
+        let invalid = |message: &str| FenceError::Store(Error::InvalidArgument(message.to_owned()));
+        let tokens: Tokens = tokens.iter().cloned().collect();
+        let first = tokens.first().ok_or_else(|| invalid("a fenced transaction needs at least one token"))?;
+        // A multi-lock can span scopes, and a further token only adds protection.
+        let in_scope = tokens.iter().find(|token| self.scope.check::<Error>(token).is_ok());
+        self.scope.check(in_scope.unwrap_or(first))?;
+        tokens.iter().try_for_each(check_length)?;
+        if tokens.windows(2).any(|pair| pair[0].resource() == pair[1].resource()) {
+            return Err(invalid("two different tokens have the same resource"));
         }
-        self.context.cache.record(token);
-        Ok(())
+        Ok(tokens)
     }
+}
+
+fn check_length(token: &Token) -> Result<(), FenceError<Error>> {
+    let length = token.resource().len();
+    if length > MAX_NAME_BYTES {
+        return Err(FenceError::NameTooLong { length, limit: MAX_NAME_BYTES });
+    }
+    Ok(())
 }
 
 #[cfg(feature = "postgres")]
@@ -486,8 +488,8 @@ impl SqlFence<sqlx::Postgres> {
     /// stays locked. The claim is usually a prepared statement, and a session that lacks it logs one error on the
     /// server before it is prepared.
     ///
-    /// At REPEATABLE READ and SERIALIZABLE, the claim still uses a separate transaction, because a snapshot taken
-    /// before the claim's wait would miss the previous holder's last commit. The other databases have no such option: a
+    /// The claim still uses a separate transaction if it has to wait. It also does at REPEATABLE READ and SERIALIZABLE,
+    /// because the snapshot could miss the previous holder's last commit. The other databases have no such option: a
     /// claim takes several statements in MySQL and MariaDB, and needs no round trip in SQLite.
     ///
     /// # Examples
@@ -508,10 +510,12 @@ impl SqlFence<sqlx::Postgres> {
         self
     }
 
-    /// Like [`begin`](Self::begin), but limits each statement, lock wait and idle period to `remaining`.
+    /// Like [`begin`](Self::begin), but limits each statement, lock wait and idle period to `remaining`. A
+    /// shorter timeout of the session stays in effect.
     ///
-    /// Pass the remaining lease. If the holder freezes, the database then ends its transaction, which
-    /// bounds the next holder's wait. This takes no extra round trip.
+    /// Pass the remaining lease. If the holder freezes, the database then ends its transaction, even if the next holder
+    /// [may not](Self#a-frozen-holder). The limits also apply to a live holder, whose lease is renewed meanwhile. This
+    /// takes no extra round trip.
     ///
     /// # Errors
     ///

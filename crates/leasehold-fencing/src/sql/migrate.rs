@@ -1,15 +1,98 @@
 //! Creates the `fence_mark` table and `fence_check`.
 
-use sqlx::{AssertSqlSafe, Error, SqlSafeStr};
+use sqlx::{AssertSqlSafe, Error, Pool, SqlSafeStr};
 
 use super::dialect::Dialect;
+use super::fence::SqlFence;
+use super::finish_on_drop::FinishOnDrop;
 use super::mark_table::MarkTable;
 
+impl<DB: Dialect> SqlFence<DB> {
+    /// Returns [`Dialect::MIGRATION`] for this fence's [`schema`](Self::schema). It creates only the table; the
+    /// [`migration`](crate::migration) module also has the statement that installs `fence_check`.
+    #[must_use]
+    pub fn migration(&self) -> String {
+        self.context.table.qualify(DB::MIGRATION)
+    }
+
+    /// Creates the `fence_mark` table and, except in SQLite, `fence_check`, if they do not exist.
+    ///
+    /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
+    /// call needs no right to create anything and waits for no transaction.
+    ///
+    /// If the database refuses to install `fence_check`, this logs a warning and succeeds. If your service depends on
+    /// the function, call [`migrate_strict`](Self::migrate_strict) instead.
+    ///
+    /// # Errors
+    ///
+    /// Returns the database's error if the table cannot be created or the connection fails.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
+    /// # let (pool, token) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
+    /// SqliteFence::new("orders").migrate(&pool).await?;
+    /// # } Ok(()) }
+    /// ```
+    #[doc(alias = "create_table")]
+    pub async fn migrate(&self, pool: &Pool<DB>) -> Result<(), Error> {
+        self.migrate_table(pool).await?;
+        match self.migrate_function(pool).await {
+            Err(Error::Database(error)) => {
+                tracing::warn!(
+                    %error,
+                    "cannot install fence_check, which SqlFence::check and calls from SQL need; run the migration \
+                     with a role that may create it, and let this role execute it"
+                );
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Like [`migrate`](Self::migrate), but also fails if `fence_check` is missing and cannot be installed.
+    ///
+    /// # Errors
+    ///
+    /// Returns the database's error. In MySQL and MariaDB, a procedure that the user may not execute counts as missing.
+    ///
+    /// # Examples
+    ///
+    /// ```no_run
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")]
+    /// # async fn run(pool: sqlx::PgPool) -> Result<(), Box<dyn std::error::Error>> {
+    /// PgFence::new("orders").migrate_strict(&pool).await?;
+    /// # Ok(()) }
+    /// ```
+    pub async fn migrate_strict(&self, pool: &Pool<DB>) -> Result<(), Error> {
+        self.migrate_table(pool).await?;
+        self.migrate_function(pool).await
+    }
+
+    async fn migrate_table(&self, pool: &Pool<DB>) -> Result<(), Error> {
+        let mut connection = pool.acquire().await?;
+        let fence = self.clone();
+        let migrate = FinishOnDrop::new(async move {
+            create_table::<DB>(&mut connection, &fence.context.table).await?;
+            fence.context.check_table::<DB>(&mut connection).await;
+            Ok(())
+        });
+        migrate.await
+    }
+
+    async fn migrate_function(&self, pool: &Pool<DB>) -> Result<(), Error> {
+        let mut connection = pool.acquire().await?;
+        let table = self.context.table.clone();
+        FinishOnDrop::new(async move { install_function::<DB>(&mut connection, &table).await }).await
+    }
+}
+
 /// Does nothing if the table exists, so it then needs no right to create one.
-pub(super) async fn create_table<DB: Dialect>(
-    connection: &mut DB::Connection,
-    table: &MarkTable,
-) -> Result<(), Error> {
+async fn create_table<DB: Dialect>(connection: &mut DB::Connection, table: &MarkTable) -> Result<(), Error> {
     if DB::table_exists(connection, table).await? {
         return Ok(());
     }
@@ -21,7 +104,7 @@ pub(super) async fn create_table<DB: Dialect>(
     }
 }
 
-pub(super) async fn install_function<DB: Dialect>(
+async fn install_function<DB: Dialect>(
     connection: &mut DB::Connection,
     table: &MarkTable,
 ) -> Result<(), Error> {

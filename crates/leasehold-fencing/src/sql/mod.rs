@@ -14,7 +14,9 @@
 //! `fence_mark` has no `CHECK` constraint, because PostgreSQL would parse it again for every insert.
 
 mod aliases;
+mod blocked;
 mod claim_cache;
+mod context;
 mod dialect;
 mod fence;
 mod finish_on_drop;
@@ -22,9 +24,11 @@ mod isolation;
 mod mark_table;
 mod migrate;
 mod prune;
+mod raise;
 mod rows;
 mod statement;
 mod transaction;
+mod turns;
 
 #[cfg(feature = "mysql")]
 pub use aliases::{MySqlFence, MySqlRowFence};

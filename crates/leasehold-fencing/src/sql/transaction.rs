@@ -3,54 +3,27 @@
 use std::fmt;
 use std::io;
 use std::marker::PhantomData;
+use std::mem;
 use std::ops::{Deref, DerefMut};
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::time::Duration;
+use std::slice;
+use std::time::{Duration, Instant};
 
+use futures_timer::Delay;
 use sqlx::pool::PoolConnection;
 use sqlx::{Error, Pool, Transaction};
 
-use super::claim_cache::{ClaimCache, LostFlag};
+use super::claim_cache::LostFlag;
+use super::context::FenceContext;
 use super::dialect::{Begun, Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
-use super::isolation::Isolation;
-use super::mark_table::MarkTable;
+use super::raise::MAX_CONFLICTS;
 use crate::error::FenceError;
 use crate::token::Token;
+use crate::verdict::Mark;
 
-/// How often a claim or a mark check is repeated after a conflict with another claim.
-pub(super) const MAX_ATTEMPTS: u32 = 16;
-
-/// The settings and state that a fence shares with its claims.
-#[derive(Clone, Default)]
-pub(super) struct FenceContext {
-    pub(super) isolation: Isolation,
-    /// Whether the first transaction of a hold may contain the claim.
-    pub(super) sequential: bool,
-    pub(super) table: MarkTable,
-    /// Whether the fence has checked that all roles find the same table.
-    pub(super) table_checked: Arc<AtomicBool>,
-    pub(super) cache: Arc<ClaimCache>,
-}
-
-impl FenceContext {
-    pub(super) fn request<DB: Dialect>(
-        &self,
-        pool: &Pool<DB>,
-        token: &Token,
-        timeout: Option<Duration>,
-    ) -> Request<DB> {
-        Request {
-            pool: pool.clone(),
-            table: self.table.clone(),
-            token: token.clone(),
-            isolation: self.isolation,
-            sequential: self.sequential,
-            timeout,
-        }
-    }
-}
+/// The longest pause of a transaction that has waited for a claim and finds the mark unchanged. The claim may be
+/// between two attempts, and the pause lets it queue again first.
+const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 /// A claim on a resource in a SQL database, used to open fenced transactions. It is cheap to clone.
 ///
@@ -114,66 +87,97 @@ impl<DB: Dialect> SqlClaim<DB> {
     /// ```
     pub async fn begin(&self, pool: &Pool<DB>) -> Result<FencedTx<DB>, FenceError<Error>> {
         let connection = pool.acquire().await.map_err(FenceError::Store)?;
-        self.begin_on(connection, &self.context.request(pool, &self.token, None)).await
+        Self::begin_on(slice::from_ref(self), pool, connection, None).await
     }
 
-    pub(super) async fn begin_on(
-        &self,
-        connection: PoolConnection<DB>,
-        request: &Request<DB>,
-    ) -> Result<FencedTx<DB>, FenceError<Error>> {
-        let result = self.begin_and_check_mark(connection, request).await;
-        if matches!(result, Err(FenceError::NoClaim { .. })) {
-            // This must follow the last await. A caller that drops the future never sees the error, so its
-            // next call has to report the loss again.
-            self.context.cache.forget(&self.token, &self.lost);
+    /// Checks that the database still accepts the token, without locking the mark.
+    pub(super) async fn confirm(&self, pool: &Pool<DB>) -> Result<(), FenceError<Error>> {
+        let mut connection = pool.acquire().await.map_err(FenceError::Store)?;
+        let request = self.context.request(pool, &self.token, None);
+        let read = FinishOnDrop::new(async move { DB::read_mark(&mut connection, &request).await });
+        let mark = read.await.map_err(FenceError::Store)?;
+        if self.context.sequential {
+            // A lower mark is no sign of a loss, because the hold's first transaction may still be open.
+            return FenceError::unless_accepted(&self.token, mark).map(drop);
         }
-        result
+        Self::compare(slice::from_ref(self), &[mark])
     }
 
-    async fn begin_and_check_mark(
-        &self,
+    /// Begins a transaction that locks the marks of `claims`, in their order. There must be at least one.
+    pub(super) async fn begin_on(
+        claims: &[Self],
+        pool: &Pool<DB>,
         mut connection: PoolConnection<DB>,
-        request: &Request<DB>,
+        timeout: Option<Duration>,
     ) -> Result<FencedTx<DB>, FenceError<Error>> {
+        let requests = || -> Vec<_> {
+            claims.iter().map(|claim| claim.context.request(pool, &claim.token, timeout)).collect()
+        };
+        let started = Instant::now();
         let mut conflict = None;
-        for _ in 0..MAX_ATTEMPTS {
-            DB::yield_to_claims(request).await;
-            let owned = request.clone();
+        for _ in 0..MAX_CONFLICTS {
+            let owned = requests();
+            for request in &owned {
+                DB::yield_to_claims(request).await;
+            }
             let begin = FinishOnDrop::new(async move { DB::begin_fenced(connection, &owned).await });
-            let Begun { tx, mark, commit_check } = begin.await.map_err(FenceError::Store)?;
-            match mark {
-                Ok(Some(mark)) => {
-                    FenceError::unless_claimed(&self.token, Some(mark))?;
-                    // Check this after locking the mark: it may match only because another task noticed the
-                    // loss and claimed again.
-                    return if self.lost.is_set() {
-                        Err(FenceError::NoClaim { ours: self.token.clone() })
-                    } else {
-                        Ok(FencedTx::new(tx, self.clone(), false, commit_check))
-                    };
+            let Begun { tx, marks, commit_checks } = begin.await.map_err(FenceError::Store)?;
+            match marks {
+                Ok(marks) if marks.iter().all(Option::is_some) => {
+                    Self::compare(claims, &marks)?;
+                    return Ok(FencedTx::new(tx, claims[0].clone(), false, commit_checks));
                 }
-                Ok(None) => {}
-                // The mark changed after the snapshot was taken.
+                Ok(_) => {}
+                // A mark changed after the snapshot was taken.
                 Err(error) if DB::is_conflict(&error) => conflict = Some(error),
                 Err(error) => return Err(FenceError::Store(error)),
             }
-            // The mark is missing, or another claim interfered. That claim may yet fail, or may be this hold's
-            // own, so try again if the mark turns out to be the token's.
+            // A mark is missing, or another claim interfered. That claim may yet fail, or may be this hold's
+            // own, so try again if the marks turn out to be the tokens'.
             drop(tx);
-            let (mut next, owned) =
-                (request.pool.acquire().await.map_err(FenceError::Store)?, request.clone());
-            let read = FinishOnDrop::new(async move {
-                DB::wait_for_claims(&mut next, &owned).await?;
-                Ok((DB::read_mark(&mut next, &owned).await?, next))
-            });
-            let (mark, next) = read.await.map_err(FenceError::Store)?;
-            FenceError::unless_claimed(&self.token, mark)?;
-            connection = next;
+            let wait_started = Instant::now();
+            let waiting = pool.acquire().await.map_err(FenceError::Store)?;
+            let read = FinishOnDrop::new(read_after_claims(waiting, requests(), started));
+            Self::compare(claims, &read.await.map_err(FenceError::Store)?)?;
+            Delay::new(wait_started.elapsed().min(MAX_PAUSE)).await;
+            connection = pool.acquire().await.map_err(FenceError::Store)?;
         }
         let interrupted = || io::Error::other("other claims kept interrupting the check of the mark").into();
         Err(FenceError::Store(conflict.unwrap_or_else(interrupted)))
     }
+
+    /// Requires each claim's mark to equal its token, and forgets the claims that were lost.
+    ///
+    /// The caller must return an error without another await. If its future were dropped first, no call would report
+    /// the loss.
+    fn compare(claims: &[Self], marks: &[Option<Mark>]) -> Result<(), FenceError<Error>> {
+        for (claim, mark) in claims.iter().zip(marks) {
+            FenceError::unless_accepted(&claim.token, *mark)?;
+        }
+        let mut result = Ok(());
+        for (claim, mark) in claims.iter().zip(marks) {
+            // A lost claim's mark can match, if another task has noticed the loss and claimed again.
+            if *mark != Some(claim.token.mark()) || claim.lost.is_set() {
+                claim.context.cache.forget(&claim.token, &claim.lost);
+                result = Err(FenceError::NoClaim { ours: claim.token.clone() });
+            }
+        }
+        result
+    }
+}
+
+/// Reads each mark once no claim is waiting for it. The wait is limited from `started`.
+async fn read_after_claims<DB: Dialect>(
+    mut connection: PoolConnection<DB>,
+    requests: Vec<Request<DB>>,
+    started: Instant,
+) -> Result<Vec<Option<Mark>>, Error> {
+    let mut marks = Vec::new();
+    for request in &requests {
+        DB::wait_for_claims(&mut connection, request, started.elapsed()).await?;
+        marks.push(DB::read_mark(&mut connection, request).await?);
+    }
+    Ok(marks)
 }
 
 impl<DB: Dialect> Clone for SqlClaim<DB> {
@@ -214,8 +218,9 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 /// # Stale holders
 ///
 /// A holder that is paused or disconnected inside a transaction cannot corrupt the data. It has the mark
-/// locked, so the next holder's claim waits and then sees whatever it committed. Limit that wait in the
-/// database, which works even if the client is frozen:
+/// locked, so the next holder's claim waits and then sees whatever it committed. In PostgreSQL, that claim
+/// [ends a frozen holder's session](crate::SqlFence#a-frozen-holder) if it may. These settings of the database also limit
+/// the wait, but those that end a transaction apply to a live holder too:
 ///
 /// | Database | Setting | Effect |
 /// |---|---|---|
@@ -230,7 +235,7 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 /// | SQLite | `busy_timeout` | Limits the next holder's wait; a frozen transaction ends with its process |
 ///
 /// The lease is a good value for the idle and statement timeouts. On PostgreSQL, `PgFence::begin_within`
-/// sets them to the remaining lease.
+/// lowers them to the remaining lease.
 ///
 /// On Galera, and on Group Replication in multi-primary mode, the claim does not wait. The stale holder's
 /// [`commit`](Self::commit) fails instead, and only a successful commit confirms what it has read.
@@ -259,8 +264,8 @@ pub struct FencedTx<DB: Dialect> {
     claim: SqlClaim<DB>,
     /// Whether this transaction raised the mark itself.
     contains_claim: bool,
-    /// See [`Begun::commit_check`].
-    commit_check: Option<String>,
+    /// See [`Begun::commit_checks`].
+    commit_checks: Vec<String>,
     /// Whether the caller may have run a statement.
     #[cfg_attr(not(feature = "postgres"), allow(dead_code, reason = "only `limit` reads it"))]
     used: bool,
@@ -271,12 +276,15 @@ impl<DB: Dialect> FencedTx<DB> {
         tx: Transaction<'static, DB>,
         claim: SqlClaim<DB>,
         contains_claim: bool,
-        commit_check: Option<String>,
+        commit_checks: Vec<String>,
     ) -> Self {
-        Self { tx: Some(tx), claim, contains_claim, commit_check, used: false }
+        Self { tx: Some(tx), claim, contains_claim, commit_checks, used: false }
     }
 
     /// Returns the claim of this transaction. Clone it to open further transactions of the same hold.
+    ///
+    /// After [`begin_all`](crate::SqlFence::begin_all), this is the claim of only the first token. Call `begin_all`
+    /// again instead.
     #[must_use]
     pub fn claim(&self) -> &SqlClaim<DB> {
         &self.claim
@@ -316,10 +324,10 @@ impl<DB: Dialect> FencedTx<DB> {
     /// # } Ok(()) }
     /// ```
     pub async fn commit(mut self) -> Result<(), Error> {
-        match (self.tx.take(), self.commit_check.take()) {
-            (Some(tx), None) => DB::commit(tx).await,
-            (Some(tx), Some(check)) => DB::check_and_commit(tx, check).await,
-            (None, _) => Ok(()),
+        match self.tx.take() {
+            Some(tx) if self.commit_checks.is_empty() => DB::commit(tx).await,
+            Some(tx) => DB::check_and_commit(tx, mem::take(&mut self.commit_checks)).await,
+            None => Ok(()),
         }
     }
 
@@ -362,7 +370,8 @@ impl<DB: Dialect> FencedTx<DB> {
 
 #[cfg(feature = "postgres")]
 impl FencedTx<sqlx::Postgres> {
-    /// Sets the timeouts of [`begin_within`](crate::SqlFence::begin_within) to `remaining`.
+    /// Sets the timeouts of [`begin_within`](crate::SqlFence::begin_within) to `remaining`. A shorter timeout of
+    /// the session stays in effect.
     ///
     /// They count from the start of each statement and idle period, so call this again before a long
     /// statement in a long transaction.

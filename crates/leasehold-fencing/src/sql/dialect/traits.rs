@@ -1,14 +1,17 @@
 //! What a fence needs from each database.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use sqlx::pool::PoolConnection;
 use sqlx::{Database, Encode, Error, Pool, Transaction, Type};
 
 use super::driver::Driver;
+use crate::error::FenceError;
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::token::Token;
+use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
 /// A database that this crate supports: PostgreSQL, MySQL and MariaDB, or SQLite.
@@ -41,6 +44,10 @@ pub trait Statements: Driver {
     /// The syntax of the statements that all databases share.
     const SYNTAX: Syntax;
 
+    /// How long the first attempt of a claim waits for the mark, and the most that later ones wait. Each waits twice
+    /// as long as the previous one.
+    const CLAIM_WAITS: RangeInclusive<Duration> = Duration::MAX..=Duration::MAX;
+
     /// Returns whether the table exists, without needing the right to create it.
     fn table_exists(
         connection: &mut Self::Connection,
@@ -66,10 +73,41 @@ pub trait Statements: Driver {
     /// Waits for the transactions that have locked the mark, but not for those that begin later. Must not
     /// wait if the mark already equals the token. Another transaction of the same hold may have locked the
     /// mark, and may be waiting for this call.
+    ///
+    /// After `max_wait`, it fails with an error for which [`is_lock_timeout`](Self::is_lock_timeout) is true.
     fn claim(
         connection: &mut Self::Connection,
         request: &Request<Self>,
+        max_wait: Duration,
     ) -> impl Future<Output = Result<bool, Error>> + Send;
+
+    /// Returns whether `error` ended an attempt to claim, which may then be repeated.
+    fn is_lock_timeout(_: &Error) -> bool {
+        false
+    }
+
+    /// Describes the sessions that block the claim. Ends those of frozen holders, if the database allows that.
+    fn handle_blockers(
+        _: &mut Self::Connection,
+        _: &Request<Self>,
+    ) -> impl Future<Output = Result<String, Error>> + Send {
+        async { Ok(String::new()) }
+    }
+
+    /// Returns how long all attempts of a claim may wait together.
+    fn claim_limit(
+        _: &mut Self::Connection,
+        _: &Request<Self>,
+    ) -> impl Future<Output = Result<Duration, Error>> + Send {
+        async { Ok(Duration::ZERO) }
+    }
+
+    /// Claims, checks and locks the marks in the caller's open transaction.
+    fn check(
+        connection: &mut Self::Connection,
+        table: &MarkTable,
+        tokens: &Tokens,
+    ) -> impl Future<Output = Result<(), FenceError<Error>>> + Send;
 
     /// Runs [`MarkTable::read_mark`] in a transaction of its own.
     fn read_mark(
@@ -84,16 +122,17 @@ pub trait Statements: Driver {
         timeout: Option<Duration>,
     ) -> impl Future<Output = Result<Transaction<'static, Self>, Error>> + Send + 'static;
 
-    /// Begins a fenced transaction and reads the mark.
+    /// Begins a fenced transaction and reads the marks. There is at least one request, and they differ only in
+    /// their tokens.
     fn begin_fenced(
         connection: PoolConnection<Self>,
-        request: &Request<Self>,
+        requests: &[Request<Self>],
     ) -> impl Future<Output = Result<Begun<Self>, Error>> + Send {
-        Begun::with_locked_mark(connection, request)
+        Begun::with_locked_marks(connection, requests)
     }
 
-    /// Begins a transaction that contains the claim. Returns `None` if that would be unsafe or the token
-    /// is not newer than the mark. The caller then claims in a separate transaction.
+    /// Begins a transaction that contains the claim. Returns `None` if that would be unsafe or have to wait,
+    /// or if the token is not newer than the mark. The caller then claims in a separate transaction.
     fn begin_with_claim(
         _: &Request<Self>,
     ) -> impl Future<Output = Result<Option<Transaction<'static, Self>>, Error>> + Send {
@@ -115,10 +154,12 @@ pub trait Statements: Driver {
         request: &Request<Self>,
     ) -> impl Future<Output = Result<Option<Mark>, Error>> + Send;
 
-    /// Waits, outside a transaction, for the claims that made `lock_mark` return `None`.
+    /// Waits, outside a transaction, for the claims that made `lock_mark` return `None`. The time that
+    /// the caller has already waited counts against the limit.
     fn wait_for_claims(
         _: &mut Self::Connection,
         _: &Request<Self>,
+        _waited: Duration,
     ) -> impl Future<Output = Result<(), Error>> + Send {
         async { Ok(()) }
     }
@@ -127,10 +168,10 @@ pub trait Statements: Driver {
     /// report success in that case.
     fn commit(tx: Transaction<'static, Self>) -> impl Future<Output = Result<(), Error>> + Send + 'static;
 
-    /// Like `commit`, for a transaction that has a [`Begun::commit_check`].
+    /// Like `commit`, for a transaction that has [`Begun::commit_checks`].
     fn check_and_commit(
         tx: Transaction<'static, Self>,
-        _check: String,
+        _checks: Vec<String>,
     ) -> impl Future<Output = Result<(), Error>> + Send + 'static {
         Self::commit(tx)
     }
@@ -163,22 +204,34 @@ pub trait Statements: Driver {
     }
 }
 
-/// A transaction whose mark has been read, but not yet compared with the token.
+/// A transaction whose marks have been read, but not yet compared with the tokens.
 pub struct Begun<DB: Database> {
     pub(in crate::sql) tx: Transaction<'static, DB>,
-    pub(in crate::sql) mark: Result<Option<Mark>, Error>,
-    /// If the mark is not locked, the statements that must check it again at the commit.
-    pub(in crate::sql) commit_check: Option<String>,
+    /// One for each request.
+    pub(in crate::sql) marks: Result<Vec<Option<Mark>>, Error>,
+    /// For each mark that is not locked, the statements that must check it again at the commit.
+    pub(in crate::sql) commit_checks: Vec<String>,
 }
 
 impl<DB: Statements> Begun<DB> {
-    pub(super) async fn with_locked_mark(
+    pub(super) async fn with_locked_marks(
         connection: PoolConnection<DB>,
-        request: &Request<DB>,
+        requests: &[Request<DB>],
     ) -> Result<Self, Error> {
-        let mut tx = DB::begin(connection, request.isolation, request.timeout).await?;
-        let mark = DB::lock_mark(&mut tx, request).await;
-        Ok(Self { tx, mark, commit_check: None })
+        let mut tx = DB::begin(connection, requests[0].isolation, requests[0].timeout).await?;
+        let marks = Self::lock_marks(&mut tx, requests).await;
+        Ok(Self { tx, marks, commit_checks: Vec::new() })
+    }
+
+    async fn lock_marks(
+        connection: &mut DB::Connection,
+        requests: &[Request<DB>],
+    ) -> Result<Vec<Option<Mark>>, Error> {
+        let mut marks = Vec::new();
+        for request in requests {
+            marks.push(DB::lock_mark(connection, request).await?);
+        }
+        Ok(marks)
     }
 }
 

@@ -123,15 +123,23 @@ async fn stale_writers_do_not_starve_a_row_claim_in_postgres() {
 async fn nested_stale_transaction_fails_instead_of_deadlocking() {
     let Some((pool, _database)) = databases::postgres().await else { return };
     let (fence, old) = (PgFence::new("orders"), token("orders/1", 7, 1));
-    let first = fence.begin(&pool, &old).await.unwrap();
+    let mut first = fence.begin(&pool, &old).await.unwrap();
     let successor = {
         let pool = pool.clone();
         tokio::spawn(async move { PgFence::new("orders").claim(&pool, &token("orders/1", 8, 2)).await })
     };
     databases::wait_until_blocked(&pool).await;
-    let Err(FenceError::Store(error)) = fence.begin(&pool, &old).await else {
-        panic!("it overtook the claim")
+    // The claim would end the first transaction if it stayed idle.
+    let keep_busy = async {
+        loop {
+            sqlx::raw_sql("SELECT pg_sleep(0.05)").execute(&mut *first).await.unwrap();
+        }
     };
+    let second = tokio::select! {
+        second = fence.begin(&pool, &old) => second,
+        () = keep_busy => unreachable!(),
+    };
+    let Err(FenceError::Store(error)) = second else { panic!("it overtook the claim") };
     assert_eq!(error.as_database_error().and_then(DatabaseError::code).as_deref(), Some("55P03"));
     drop(first);
     successor.await.unwrap().unwrap();

@@ -1,6 +1,7 @@
 //! The statements for MySQL and MariaDB.
 
 use std::fmt::Write as _;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
@@ -9,6 +10,8 @@ use sqlx::pool::PoolConnection;
 use sqlx::{AssertSqlSafe, Either, Error, MySql, MySqlConnection, SqlSafeStr, Transaction, query, raw_sql};
 
 use super::cluster::Cluster;
+use super::waits;
+use crate::error::FenceError;
 use crate::migration;
 use crate::sql::dialect::driver::Driver as _;
 use crate::sql::dialect::traits::{
@@ -16,6 +19,7 @@ use crate::sql::dialect::traits::{
 };
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
+use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
 /// Some errors roll back the whole transaction, and the session then continues without the lock on the
@@ -32,6 +36,7 @@ const COMMIT: &str = "RELEASE SAVEPOINT leasehold_guard; COMMIT";
 /// Fails if the transaction has ended, and so keeps the server from running the rest of the message.
 const ASSERT_OPEN: &str = "RELEASE SAVEPOINT leasehold_guard";
 
+const LOCK_WAIT_TIMEOUT: u16 = 1205;
 const SAVEPOINT_NOT_FOUND: u16 = 1305;
 
 fn error_number(error: &Error) -> Option<u16> {
@@ -88,6 +93,10 @@ impl Statements for MySql {
         column_types: ["BIGINT NOT NULL DEFAULT -1", "BINARY(16) NOT NULL DEFAULT ''"],
     };
 
+    /// The server grants the mark to the stale transactions behind a claim as soon as an attempt ends. The waits
+    /// therefore keep growing, until one outlasts those transactions.
+    const CLAIM_WAITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::MAX;
+
     async fn table_exists(connection: &mut MySqlConnection, table: &MarkTable) -> Result<bool, Error> {
         probe_succeeded(run_and_commit(connection, &format!("SELECT 1 FROM {table} LIMIT 0")).await)
     }
@@ -105,7 +114,11 @@ impl Statements for MySql {
     /// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`
     /// clause, and `IF()` in its assignments depends on their order. `InnoDB` grants row locks in order, so
     /// later transactions wait behind the `UPDATE`.
-    async fn claim(connection: &mut MySqlConnection, request: &Request<Self>) -> Result<bool, Error> {
+    async fn claim(
+        connection: &mut MySqlConnection,
+        request: &Request<Self>,
+        max_wait: Duration,
+    ) -> Result<bool, Error> {
         let Request { table, token, .. } = request;
         let (resource, holder) = (literal(token.resource().as_bytes()), literal(&token.holder()));
         let sequence = token.sequence();
@@ -130,12 +143,39 @@ impl Statements for MySql {
                     MarkTable::floor_rejects(&sequence.to_string())
                 ),
             };
+            let result = run_and_commit(connection, &waits::limit(&write, max_wait)).await;
+            if result.is_err() {
+                waits::restore(connection).await;
+            }
             // `SELECT … INTO` counts as one changed row.
-            if run_and_commit(connection, &write).await?.1 > u64::from(mark.is_none()) {
+            if result?.1 > u64::from(mark.is_none()) {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    fn is_lock_timeout(error: &Error) -> bool {
+        error_number(error) == Some(LOCK_WAIT_TIMEOUT)
+    }
+
+    async fn handle_blockers(connection: &mut MySqlConnection, _: &Request<Self>) -> Result<String, Error> {
+        waits::describe_possible_blockers(connection).await
+    }
+
+    async fn claim_limit(connection: &mut MySqlConnection, _: &Request<Self>) -> Result<Duration, Error> {
+        waits::session_timeout(connection).await
+    }
+
+    async fn check(
+        connection: &mut MySqlConnection,
+        table: &MarkTable,
+        tokens: &Tokens,
+    ) -> Result<(), FenceError<Error>> {
+        // The text of a token has no quotes or backslashes.
+        let call = format!("CALL {}fence_check('{tokens}')", table.prefix());
+        let result = raw_sql(AssertSqlSafe(call)).execute(connection).await;
+        result.map(drop).map_err(|error| FenceError::from_sql(error, tokens))
     }
 
     async fn read_mark(
@@ -170,17 +210,24 @@ impl Statements for MySql {
 
     async fn begin_fenced(
         mut connection: PoolConnection<Self>,
-        request: &Request<Self>,
+        requests: &[Request<Self>],
     ) -> Result<Begun<Self>, Error> {
-        let Request { pool, table, token, isolation, timeout, .. } = request;
+        let Request { pool, table, isolation, timeout, .. } = &requests[0];
         let Some(cluster) = Cluster::of(pool, &mut connection).await? else {
-            return Begun::with_locked_mark(connection, request).await;
+            return Begun::with_locked_marks(connection, requests).await;
         };
         // Not in the transaction, where a read would lock the mark at SERIALIZABLE.
-        let mark = Self::read_mark(&mut connection, request).await;
-        let (resource, holder) = (literal(token.resource().as_bytes()), literal(&token.holder()));
-        let commit_check = Some(cluster.rewrite_mark(table, &resource, token.sequence(), &holder));
-        Ok(Begun { tx: Self::begin(connection, *isolation, *timeout).await?, mark, commit_check })
+        let mut marks = Vec::new();
+        for request in requests {
+            marks.push(Self::read_mark(&mut connection, request).await);
+        }
+        let commit_checks = requests.iter().map(|Request { token, .. }| {
+            let resource = literal(token.resource().as_bytes());
+            cluster.rewrite_mark(table, &resource, token.sequence(), &literal(&token.holder()))
+        });
+        let commit_checks = commit_checks.collect();
+        let tx = Self::begin(connection, *isolation, *timeout).await?;
+        Ok(Begun { tx, marks: marks.into_iter().collect(), commit_checks })
     }
 
     /// Uses the syntax that both MySQL and MariaDB accept. A locking read sees the latest commit at every
@@ -212,9 +259,10 @@ impl Statements for MySql {
         raw_sql(COMMIT).execute(&mut *tx).await.map(drop).map_err(explain_missing_savepoint)
     }
 
-    async fn check_and_commit(mut tx: Transaction<'static, Self>, check: String) -> Result<(), Error> {
-        let checked = raw_sql(AssertSqlSafe(format!("{ASSERT_OPEN}; {check}"))).execute(&mut *tx).await;
-        if checked.map_err(explain_missing_savepoint)?.rows_affected() != 2 {
+    async fn check_and_commit(mut tx: Transaction<'static, Self>, checks: Vec<String>) -> Result<(), Error> {
+        let sql = format!("{ASSERT_OPEN}; {}", checks.join("; "));
+        let checked = raw_sql(AssertSqlSafe(sql)).execute(&mut *tx).await;
+        if checked.map_err(explain_missing_savepoint)?.rows_affected() != 2 * checks.len() as u64 {
             tx.rollback().await?;
             let message = "the fenced transaction was rolled back, because a newer holder has claimed the \
                            resource or its mark was pruned";

@@ -1,7 +1,9 @@
 //! Fencing for PostgreSQL.
 
+mod blockers;
 mod sequential;
 mod sql;
 mod statements;
+mod timeouts;
 
 pub(in crate::sql) use statements::set_timeouts;

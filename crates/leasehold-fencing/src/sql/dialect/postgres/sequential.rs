@@ -33,7 +33,7 @@ pub(super) async fn begin(
     if matches!(isolation, Isolation::RepeatableRead | Isolation::Serializable) {
         return Ok(None);
     }
-    let values = Values::literals(token, None);
+    let values = Values::literals(token);
     let begin_with = |connection: PoolConnection<Postgres>, claim: String| {
         let begin = format!("{}; {claim}; SAVEPOINT leasehold_claimed", sql::begin(*isolation, *timeout));
         FinishOnDrop::new(Transaction::begin(connection, Some(AssertSqlSafe(begin).into_sql_str())))
@@ -60,7 +60,7 @@ pub(super) async fn begin(
 /// Fences for different tables can share a session. Change the prefix whenever the statement changes,
 /// because behind a pooler so can different versions of this crate.
 fn statement_name(table: &MarkTable) -> String {
-    format!("leasehold_claim_{:.16}", sha1_smol::Sha1::from(table.to_string()).digest().to_string())
+    format!("leasehold_claim2_{:.16}", sha1_smol::Sha1::from(table.to_string()).digest().to_string())
 }
 
 /// Prepares the claim statement after some pooled connection turned out to lack it.

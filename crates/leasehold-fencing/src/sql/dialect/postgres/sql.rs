@@ -12,6 +12,7 @@ use std::time::Duration;
 use sqlx::Error;
 use sqlx::error::DatabaseError;
 
+use super::timeouts;
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::sql_text::postgres_literal as literal;
@@ -26,35 +27,41 @@ pub(super) const AMBIGUOUS_SCHEMA: &str = "
         OR nspname <> 'public' AND source IN ('user', 'database user')
         OR (SELECT count(*) FROM pg_class WHERE relname = 'fence_mark' AND relkind IN ('r', 'p')) > 1)";
 
-/// The SQL expressions for a token and a lock timeout: either placeholders or literals.
+/// The SQL expressions for a token: either placeholders or literals.
 pub(super) struct Values {
     pub(super) resource: String,
     pub(super) sequence: String,
     pub(super) holder: String,
-    lock_timeout: String,
 }
 
 impl Values {
     /// A statement must use a prefix of these, so that it has no gap in its placeholders.
     pub(super) fn placeholders() -> Self {
-        let [resource, sequence, holder, lock_timeout] = ["$1", "$2", "$3", "$4"].map(String::from);
-        Self { resource, sequence, holder, lock_timeout }
+        Self { resource: "$1".into(), sequence: "$2".into(), holder: "$3".into() }
     }
 
-    pub(super) fn literals(token: &Token, lock_timeout: Option<Duration>) -> Self {
+    pub(super) fn literals(token: &Token) -> Self {
         Self {
             resource: literal(token.resource()),
             sequence: token.sequence().to_string(),
             holder: format!(r"E'\\x{:032x}'::bytea", u128::from_be_bytes(token.holder())),
-            lock_timeout: lock_timeout
-                .map_or_else(|| "NULL".into(), |limit| format!("'{}'", milliseconds(limit))),
         }
     }
 }
 
 /// Includes the table's ID, so that the same name in another schema has another lock.
-fn advisory_key(table: &MarkTable, resource: &str) -> String {
+pub(super) fn advisory_key(table: &MarkTable, resource: &str) -> String {
     format!("hashtextextended({resource}, {}::regclass::oid::bigint)", literal(&table.to_string()))
+}
+
+/// Returns an expression that shows the sequence of an uncommitted claim in `pg_locks`, so that other sessions can
+/// tell whether its transaction is stale. Two shared locks each have half of the sequence, and a tag for the resource.
+pub(super) fn announce_claim(table: &MarkTable, Values { resource, sequence, .. }: &Values) -> String {
+    let tag = format!("({} >> 32)::int", advisory_key(table, resource));
+    format!(
+        "(pg_try_advisory_xact_lock_shared({tag}, ({sequence}::bigint >> 31)::int)
+          AND pg_try_advisory_xact_lock_shared(~{tag}, ({sequence}::bigint & 2147483647)::int))"
+    )
 }
 
 /// The condition that the mark or the floor already accepts or rejects the token. Such a claim must not
@@ -74,20 +81,21 @@ fn needs_no_claim(table: &MarkTable, Values { resource, sequence, .. }: &Values)
 /// but only has to be durable once the data is. The WAL is written in order, so any later commit also
 /// flushes the claim, and a crash that loses the claim also loses every write made under it. Reads made
 /// under it are then invalid, which the next transaction's mark check detects.
-pub(super) fn claim(table: &MarkTable, values: &Values) -> String {
-    let Values { resource, sequence, holder, lock_timeout } = values;
+///
+/// `max_wait` is an SQL expression in milliseconds.
+pub(super) fn claim(table: &MarkTable, values: &Values, max_wait: &str) -> String {
+    let Values { resource, sequence, holder } = values;
     format!(
         "INSERT INTO {table} AS mark (resource, seq, holder)
          SELECT {resource}, {sequence}, {holder} WHERE CASE
              WHEN {} THEN false
-             WHEN set_config('synchronous_commit', 'off', true)
-                 || set_config('lock_timeout', COALESCE({lock_timeout}, current_setting('lock_timeout')), true)
-                 IS NOT NULL
+             WHEN set_config('synchronous_commit', 'off', true) || {} IS NOT NULL
              THEN pg_advisory_xact_lock({}) IS NOT NULL END
          ON CONFLICT (resource) DO UPDATE SET seq = excluded.seq, holder = excluded.holder
          WHERE mark.seq < excluded.seq
          RETURNING 1",
         needs_no_claim(table, values),
+        timeouts::limit_attempt(max_wait),
         advisory_key(table, resource),
     )
 }
@@ -95,19 +103,23 @@ pub(super) fn claim(table: &MarkTable, values: &Values) -> String {
 /// The claim for [`SqlFence::sequential`](crate::SqlFence::sequential), which runs inside the data
 /// transaction.
 ///
-/// It writes NULL to violate the table's constraint and abort the transaction in two cases: the token is
-/// not newer, or the isolation level uses one snapshot for the whole transaction. That snapshot would miss
-/// the previous holder's last commit if the claim had to wait for it.
+/// It writes NULL to violate the table's constraint and abort the transaction in three cases:
+///
+/// - The token is not newer.
+/// - The isolation level uses one snapshot for the whole transaction, which could miss the previous holder's last
+///   commit.
+/// - Another transaction has the mark. Only a separate claim can wait in attempts and remove a frozen holder.
 pub(super) fn claim_or_abort(table: &MarkTable, values: &Values) -> String {
     let Values { resource, sequence, holder, .. } = values;
     format!(
         "INSERT INTO {table} AS mark (resource, seq, holder)
          VALUES ({resource}, CASE
              WHEN current_setting('transaction_isolation') <> 'read committed' OR {} THEN NULL
-             WHEN pg_advisory_xact_lock({}) IS NOT NULL THEN {sequence} END, {holder})
+             WHEN {} IS NOT NULL AND pg_try_advisory_xact_lock({}) THEN {sequence} END, {holder})
          ON CONFLICT (resource) DO UPDATE SET holder = excluded.holder,
          seq = CASE WHEN mark.seq < excluded.seq THEN excluded.seq END",
         needs_no_claim(table, values),
+        announce_claim(table, values),
         advisory_key(table, resource),
     )
 }
@@ -125,40 +137,28 @@ pub(super) fn lock_mark(table: &MarkTable, Values { resource, .. }: &Values) -> 
     )
 }
 
-/// Returns a simple query, whose statements form one implicit transaction. `limit` applies unless the
-/// session has a shorter `lock_timeout`.
-pub(super) fn wait_for_claims(table: &MarkTable, resource: &str, limit: Option<Duration>) -> String {
-    let wait = format!("SELECT pg_advisory_xact_lock_shared({})", advisory_key(table, &literal(resource)));
-    let Some(millis) = limit.map(milliseconds) else { return wait };
-    format!(
-        "SELECT set_config('lock_timeout', '{millis}', true)
-         WHERE current_setting('lock_timeout')::interval NOT BETWEEN '1 ms' AND '{millis} ms'; {wait}"
-    )
+/// Returns a simple query, whose statements form one implicit transaction.
+pub(super) fn wait_for_claims(
+    table: &MarkTable,
+    resource: &str,
+    limit: Option<Duration>,
+    waited: Duration,
+) -> String {
+    let key = advisory_key(table, &literal(resource));
+    format!("{}; SELECT pg_advisory_xact_lock_shared({key})", timeouts::limit_rest_of_wait(limit, waited))
 }
 
-/// Returns one simple query. It takes no snapshot, so the next statement does.
+/// Returns one simple query.
+///
+/// Setting the timeouts takes the transaction's snapshot. That is safe, because the mark check requires the claim to
+/// be in that snapshot.
 pub(super) fn begin(isolation: Isolation, timeout: Option<Duration>) -> String {
     let begin =
         isolation.sql().map_or_else(|| "BEGIN".into(), |level| format!("BEGIN ISOLATION LEVEL {level}"));
     match timeout {
-        Some(timeout) => format!("{begin}; {}", timeouts(timeout)),
+        Some(timeout) => format!("{begin}; {}", timeouts::limit_transaction(timeout)),
         None => begin,
     }
-}
-
-/// `SET` takes no parameters. `LOCAL` settings end with the transaction, so the pooled connection is
-/// unaffected.
-pub(super) fn timeouts(timeout: Duration) -> String {
-    let millis = milliseconds(timeout);
-    format!(
-        "SET LOCAL statement_timeout = {millis}; SET LOCAL lock_timeout = {millis}; \
-         SET LOCAL idle_in_transaction_session_timeout = {millis}"
-    )
-}
-
-/// Returns at least 1, because 0 disables a timeout.
-pub(super) fn milliseconds(timeout: Duration) -> u128 {
-    timeout.as_millis().clamp(1, 2_147_483_647)
 }
 
 pub(super) fn has_code(error: &Error, code: &str) -> bool {

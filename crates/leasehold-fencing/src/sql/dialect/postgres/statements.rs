@@ -1,5 +1,6 @@
 //! Runs the statements for PostgreSQL.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -11,12 +12,15 @@ use sqlx::{
 
 use super::sequential::{self, uses_prepared_statements};
 use super::sql::{self, Values, has_code};
+use super::{blockers, timeouts};
+use crate::error::FenceError;
 use crate::migration;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
 use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
 use crate::sql_text::postgres_literal;
+use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
 /// After a failed statement, PostgreSQL turns `COMMIT` into a rollback without an error, but rejects any
@@ -29,6 +33,7 @@ use crate::verdict::Mark;
 const COMMIT: &str = "SAVEPOINT leasehold_end; COMMIT; BEGIN";
 
 const SERIALIZATION_FAILURE: &str = "40001";
+const LOCK_NOT_AVAILABLE: &str = "55P03";
 
 /// How many errors from cancelled statements a rollback skips.
 const MAX_DEFERRED_ERRORS: u32 = 3;
@@ -47,7 +52,7 @@ pub(in crate::sql) async fn set_timeouts(
     timeout: Duration,
     has_only_claim: bool,
 ) -> Result<(), Error> {
-    let mut sql = sql::timeouts(timeout);
+    let mut sql = timeouts::limit_transaction(timeout);
     if has_only_claim {
         sql = format!("RELEASE SAVEPOINT leasehold_claimed; {sql}; SAVEPOINT leasehold_claimed");
     }
@@ -70,6 +75,8 @@ impl Statements for Postgres {
         lock_clause: " FOR SHARE",
         column_types: ["BIGINT NOT NULL DEFAULT -1", "BYTEA NOT NULL DEFAULT ''"],
     };
+
+    const CLAIM_WAITS: RangeInclusive<Duration> = Duration::from_millis(250)..=Duration::from_secs(1);
 
     async fn table_exists(connection: &mut PgConnection, table: &MarkTable) -> Result<bool, Error> {
         let exists = format!("SELECT to_regclass({}) IS NOT NULL", postgres_literal(&table.to_string()));
@@ -96,26 +103,62 @@ impl Statements for Postgres {
         }
     }
 
-    async fn claim(connection: &mut PgConnection, request: &Request<Self>) -> Result<bool, Error> {
-        let Request { table, token, timeout, .. } = request;
+    async fn claim(
+        connection: &mut PgConnection,
+        request: &Request<Self>,
+        max_wait: Duration,
+    ) -> Result<bool, Error> {
+        let Request { table, token, .. } = request;
+        let max_wait = timeouts::milliseconds(max_wait);
         let rows = if uses_prepared_statements(connection) {
             let holder = token.holder();
-            let claim = query(AssertSqlSafe(sql::claim(table, &Values::placeholders())));
+            let claim = query(AssertSqlSafe(sql::claim(table, &Values::placeholders(), "$4")));
             let claim = claim.bind(token.resource()).bind(signed_sequence(token)).bind(holder.as_slice());
-            let lock_timeout = timeout.map(|timeout| sql::milliseconds(timeout).to_string());
-            claim.bind(lock_timeout).fetch_all(connection).await?
+            claim.bind(max_wait).fetch_all(connection).await?
         } else {
-            let claim = sql::claim(table, &Values::literals(token, *timeout));
+            let claim = sql::claim(table, &Values::literals(token), &max_wait.to_string());
             raw_sql(AssertSqlSafe(claim)).fetch_all(connection).await?
         };
         Ok(!rows.is_empty())
+    }
+
+    fn is_lock_timeout(error: &Error) -> bool {
+        has_code(error, LOCK_NOT_AVAILABLE)
+    }
+
+    async fn handle_blockers(
+        connection: &mut PgConnection,
+        request: &Request<Self>,
+    ) -> Result<String, Error> {
+        blockers::describe_and_end_frozen(connection, request).await
+    }
+
+    async fn claim_limit(connection: &mut PgConnection, request: &Request<Self>) -> Result<Duration, Error> {
+        let row =
+            raw_sql(AssertSqlSafe(timeouts::claim_limit(request.timeout))).fetch_one(connection).await?;
+        Ok(Duration::from_millis(row.try_get::<i32, _>(0)?.unsigned_abs().into()))
+    }
+
+    async fn check(
+        connection: &mut PgConnection,
+        table: &MarkTable,
+        tokens: &Tokens,
+    ) -> Result<(), FenceError<Error>> {
+        let call =
+            |argument: &str| AssertSqlSafe(format!("SELECT {}fence_check({argument})", table.prefix()));
+        let result = if uses_prepared_statements(connection) {
+            query(call("$1")).bind(tokens.to_string()).execute(connection).await
+        } else {
+            raw_sql(call(&postgres_literal(&tokens.to_string()))).execute(connection).await
+        };
+        result.map(drop).map_err(|error| FenceError::from_sql(error, tokens))
     }
 
     async fn read_mark(
         connection: &mut PgConnection,
         request: &Request<Self>,
     ) -> Result<Option<Mark>, Error> {
-        let values = Values::literals(&request.token, None);
+        let values = Values::literals(&request.token);
         let read = request.table.read_mark(&values.resource, &values.sequence);
         raw_sql(AssertSqlSafe(read)).fetch_all(connection).await?.first().map_or(Ok(None), Self::decode_mark)
     }
@@ -142,17 +185,21 @@ impl Statements for Postgres {
             let lock = query(AssertSqlSafe(sql::lock_mark(table, &Values::placeholders())));
             lock.bind(token.resource()).fetch_all(connection).await?
         } else {
-            let lock = sql::lock_mark(table, &Values::literals(token, None));
+            let lock = sql::lock_mark(table, &Values::literals(token));
             raw_sql(AssertSqlSafe(lock)).fetch_all(connection).await?
         };
         rows.first().map_or(Ok(None), Self::decode_mark)
     }
 
-    async fn wait_for_claims(connection: &mut PgConnection, request: &Request<Self>) -> Result<(), Error> {
+    async fn wait_for_claims(
+        connection: &mut PgConnection,
+        request: &Request<Self>,
+        waited: Duration,
+    ) -> Result<(), Error> {
         // The claim of a sequential fence may be this hold's first transaction, which can take any time.
         let max_wait = (!request.sequential).then_some(MAX_WAIT_FOR_CLAIM);
         let limit = max_wait.into_iter().chain(request.timeout).min();
-        let wait = sql::wait_for_claims(&request.table, request.token.resource(), limit);
+        let wait = sql::wait_for_claims(&request.table, request.token.resource(), limit, waited);
         raw_sql(AssertSqlSafe(wait)).execute(connection).await.map(drop)
     }
 

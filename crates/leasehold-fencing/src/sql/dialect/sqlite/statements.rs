@@ -6,11 +6,14 @@ use sqlx::pool::PoolConnection;
 use sqlx::{AssertSqlSafe, Connection, Error, SqlSafeStr, Sqlite, SqliteConnection, Transaction, query};
 
 use super::claim_file::ClaimFile;
+use crate::error::FenceError;
 use crate::migration;
 use crate::sql::dialect::driver::{Driver as _, signed_sequence};
 use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early, probe_succeeded};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
+use crate::token::Token;
+use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
 impl Dialect for Sqlite {
@@ -37,29 +40,38 @@ impl Statements for Sqlite {
         probe_succeeded(probe.execute(connection).await)
     }
 
-    /// Has no `RETURNING` clause: sqlx would stop at the first row, but SQLite commits only after the last.
-    async fn claim(connection: &mut SqliteConnection, request: &Request<Self>) -> Result<bool, Error> {
+    /// Waits in one attempt, for the connection's busy timeout.
+    async fn claim(
+        connection: &mut SqliteConnection,
+        request: &Request<Self>,
+        _: Duration,
+    ) -> Result<bool, Error> {
         let Request { pool, table, token, .. } = request;
-        let (holder, floor_rejects) = (token.holder(), MarkTable::floor_rejects("$2"));
-        let claim = query(AssertSqlSafe(format!(
-            "INSERT INTO {table} AS mark (resource, seq, holder)
-             SELECT $1, $2, $3 WHERE NOT EXISTS (SELECT 1 FROM {table} WHERE {floor_rejects})
-             ON CONFLICT (resource) DO UPDATE SET seq = excluded.seq, holder = excluded.holder
-             WHERE mark.seq < excluded.seq"
-        )));
-        let claim = claim.bind(token.resource()).bind(signed_sequence(token)).bind(holder.as_slice());
         let _priority = ClaimFile::lock(pool.connect_options().get_filename(), token.resource()).await;
-        Ok(claim.execute(connection).await?.rows_affected() > 0)
+        raise_mark(connection, table, token).await
+    }
+
+    /// The first statement takes the write lock, even if it changes nothing. It fails if the transaction has an
+    /// outdated snapshot.
+    async fn check(
+        connection: &mut SqliteConnection,
+        table: &MarkTable,
+        tokens: &Tokens,
+    ) -> Result<(), FenceError<Error>> {
+        for token in tokens.iter() {
+            if !raise_mark(connection, table, token).await.map_err(FenceError::Store)? {
+                let mark = read_mark(connection, table, token).await.map_err(FenceError::Store)?;
+                FenceError::unless_claimed(token, mark)?;
+            }
+        }
+        Ok(())
     }
 
     async fn read_mark(
         connection: &mut SqliteConnection,
         request: &Request<Self>,
     ) -> Result<Option<Mark>, Error> {
-        let Request { table, token, .. } = request;
-        let read = query(AssertSqlSafe(table.read_mark("$1", "$2")));
-        let row = read.bind(token.resource()).bind(signed_sequence(token)).fetch_optional(connection).await?;
-        row.map_or(Ok(None), |row| Self::decode_mark(&row))
+        read_mark(connection, &request.table, &request.token).await
     }
 
     /// Takes the write lock immediately. A transaction that reads first and upgrades later fails with
@@ -110,4 +122,32 @@ impl Statements for Sqlite {
     fn is_conflict(_: &Error) -> bool {
         false
     }
+}
+
+/// Has no `RETURNING` clause: sqlx would stop at the first row, but SQLite commits only after the last.
+async fn raise_mark(
+    connection: &mut SqliteConnection,
+    table: &MarkTable,
+    token: &Token,
+) -> Result<bool, Error> {
+    let floor_rejects = MarkTable::floor_rejects("$2");
+    let claim = query(AssertSqlSafe(format!(
+        "INSERT INTO {table} AS mark (resource, seq, holder)
+         SELECT $1, $2, $3 WHERE NOT EXISTS (SELECT 1 FROM {table} WHERE {floor_rejects})
+         ON CONFLICT (resource) DO UPDATE SET seq = excluded.seq, holder = excluded.holder
+         WHERE mark.seq < excluded.seq"
+    )));
+    let holder = token.holder();
+    let claim = claim.bind(token.resource()).bind(signed_sequence(token)).bind(holder.as_slice());
+    Ok(claim.execute(connection).await?.rows_affected() > 0)
+}
+
+async fn read_mark(
+    connection: &mut SqliteConnection,
+    table: &MarkTable,
+    token: &Token,
+) -> Result<Option<Mark>, Error> {
+    let read = query(AssertSqlSafe(table.read_mark("$1", "$2")));
+    let row = read.bind(token.resource()).bind(signed_sequence(token)).fetch_optional(connection).await?;
+    row.map_or(Ok(None), |row| Sqlite::decode_mark(&row))
 }

@@ -1,0 +1,74 @@
+//! Finds the sessions that block a claim, and ends those of frozen holders.
+//!
+//! `fence_check` applies the same rule, in `migrations/postgres_fence_check.sql`. A session is ended only if:
+//!
+//! 1. It holds the mark's advisory lock. That lock ends with the transaction, so behind a pooler the session is still
+//!    serving the same client.
+//! 2. Its token is older than the claim's. A shared lock belongs to the committed mark. The exclusive lock belongs to
+//!    an uncommitted claim, which must have [announced](super::sql::announce_claim) its sequence.
+//! 3. It is waiting for its client, and its state has not changed for 5 s. This also proves that the transaction is
+//!    older than the query's snapshot, so the mark in that snapshot is the one that it has checked.
+
+use sqlx::{AssertSqlSafe, Error, PgConnection, Postgres, Row as _, raw_sql};
+
+use super::sql::{Values, advisory_key};
+use crate::sql::dialect::traits::Request;
+
+/// Returns a description of the sessions that hold the mark's advisory lock.
+pub(super) async fn describe_and_end_frozen(
+    connection: &mut PgConnection,
+    request: &Request<Postgres>,
+) -> Result<String, Error> {
+    let resource = request.token.resource();
+    let blockers = blockers(request);
+    let mut descriptions = Vec::new();
+    for row in raw_sql(AssertSqlSafe(blockers.as_str())).fetch_all(&mut *connection).await? {
+        let session: String = row.try_get("description")?;
+        if row.try_get("is_frozen")? {
+            // The session may have moved on since the first query, so this statement tests it again.
+            let pid: i32 = row.try_get("pid")?;
+            let end = format!(
+                "SELECT pg_terminate_backend(pid) FROM ({blockers}) AS blockers WHERE pid = {pid} AND is_frozen"
+            );
+            match raw_sql(AssertSqlSafe(end)).fetch_all(&mut *connection).await {
+                Ok(ended) if ended.is_empty() => {}
+                Ok(_) => tracing::warn!(resource, session, "ended the database session of a frozen holder"),
+                // The role may not end this session. The caller names it in its warning and its error.
+                Err(error) => tracing::debug!(resource, session, %error, "cannot end the session"),
+            }
+        }
+        descriptions.push(session);
+    }
+    if descriptions.is_empty() {
+        // The transaction has just ended, or has locked only the row, as release 0.1 does.
+        return Ok("an unknown session".to_owned());
+    }
+    Ok(descriptions.join(", "))
+}
+
+fn blockers(Request { table, token, .. }: &Request<Postgres>) -> String {
+    let Values { resource, sequence, .. } = Values::literals(token);
+    let key = advisory_key(table, &resource);
+    format!(
+        "SELECT pid,
+             format('pid %s (role %s, application %L, %s)',
+                 pid, usename, application_name, COALESCE(state, 'state not visible')) AS description,
+             (wait_event_type = 'Client' AND state_change < statement_timestamp() - interval '5 s'
+                 AND CASE WHEN is_claim THEN claimed_seq
+                     ELSE (SELECT seq FROM {table} WHERE resource = {resource}) END < {sequence}) IS TRUE AS is_frozen
+         FROM (
+             SELECT pid,
+                 bool_or(granted) FILTER (WHERE is_mark_lock) AS has_lock,
+                 bool_or(mode = 'ExclusiveLock') FILTER (WHERE is_mark_lock) AS is_claim,
+                 max(objid::bigint) FILTER (WHERE objsubid = 2 AND classid = ({key} >> 32)::int::oid) << 31
+                     | max(objid::bigint) FILTER (WHERE objsubid = 2 AND classid = (~({key} >> 32))::int::oid)
+                     AS claimed_seq
+             FROM pg_locks,
+                 LATERAL (SELECT objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = {key}) AS test (is_mark_lock)
+             WHERE locktype = 'advisory'
+                 AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+             GROUP BY pid
+         ) AS locks JOIN pg_stat_activity USING (pid)
+         WHERE has_lock"
+    )
+}
