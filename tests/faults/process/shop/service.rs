@@ -9,7 +9,6 @@
 //! | `GET /interruptions` | How many orders a timeout and a disconnect have dropped during their write, as in `3 5` |
 #![allow(clippy::unwrap_used, reason = "this test program fails by panicking")]
 
-use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -19,8 +18,8 @@ use axum::http::StatusCode;
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
-use axum::{Extension, Router};
-use leasehold::{Client, ErrorKind, Lock, Token};
+use axum::{BoxError, Extension, Router};
+use leasehold::{Client, Done, ErrorKind, Lock, Token};
 use leasehold_fencing::PgFence;
 use sqlx::PgPool;
 use sqlx::postgres::PgConnectOptions;
@@ -128,19 +127,15 @@ async fn sell(database: PgPool, is_writing: Arc<AtomicBool>) -> sqlx::Result<()>
 /// A holder that has been frozen fails with a lost lock, a stale token or a closed session, whichever it notices first.
 async fn fenced_order(shop: &Shop, is_writing: &AtomicBool) -> Result<StatusCode, StatusCode> {
     let done = shop.product.run(|held| sell_fenced(shop, held.token(), is_writing)).await;
-    let sold = done.map_err(|error| status(&error))?.into_result();
-    sold.map(|()| StatusCode::NO_CONTENT).map_err(|error| {
+    if let Err(error) = done.map_err(BoxError::from).and_then(Done::into_result) {
         eprintln!("{error}");
-        StatusCode::SERVICE_UNAVAILABLE
-    })
+        return Err(StatusCode::SERVICE_UNAVAILABLE);
+    }
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Like `sell`, in a transaction that starts as in the guide.
-async fn sell_fenced(
-    shop: &Shop,
-    token: Token,
-    is_writing: &AtomicBool,
-) -> Result<(), Box<dyn Error + Send + Sync>> {
+async fn sell_fenced(shop: &Shop, token: Token, is_writing: &AtomicBool) -> Result<(), BoxError> {
     let mut tx = shop.fence.begin(&shop.database, &token).await?;
     let stock: i64 = sqlx::query_scalar(READ).fetch_one(&mut *tx).await?;
     is_writing.store(true, Relaxed);
