@@ -6,3 +6,4 @@ mod paused_holder;
 mod repair;
 #[allow(dead_code)]
 mod support;
+mod transfers;

@@ -2,6 +2,8 @@
 
 #[path = "../../crates/leasehold-fencing/tests/stores/support/databases.rs"]
 pub(crate) mod databases;
+#[path = "../../crates/leasehold-fencing/tests/stores/support/fence_check.rs"]
+pub(crate) mod fence_check;
 #[path = "../../crates/leasehold-fencing/tests/stores/support/http_store.rs"]
 pub(crate) mod http_store;
 #[path = "../../crates/leasehold-fencing/tests/stores/support/object_store.rs"]
@@ -10,6 +12,8 @@ pub(crate) mod object_store;
 pub(crate) mod redis;
 #[path = "../../crates/leasehold-fencing/tests/stores/support/redis_store.rs"]
 pub(crate) mod redis_store;
+#[path = "../../crates/leasehold-fencing/tests/stores/support/released.rs"]
+pub(crate) mod released;
 #[path = "../../crates/leasehold-fencing/tests/stores/support/server.rs"]
 pub(crate) mod server;
 #[path = "../../crates/leasehold-fencing/tests/stores/support/sql_store.rs"]

@@ -15,7 +15,7 @@ BEGIN
     -- The numbers of the tokens that have to claim, separated by commas.
     DECLARE to_claim MEDIUMTEXT CHARACTER SET utf8mb4 COLLATE utf8mb4_bin DEFAULT '';
     DECLARE is_autocommit, is_locking_pass, is_cluster, has_earlier_statement BOOLEAN DEFAULT FALSE;
-    DECLARE savepoints_before BIGINT;
+    DECLARE rollbacks_before BIGINT;
     DECLARE message VARCHAR(128) CHARACTER SET utf8mb4;
 
     -- An error does not abort a transaction in MySQL. A read-only transaction takes the place of the caller's,
@@ -173,21 +173,22 @@ BEGIN
 
         -- The first pass has taken a snapshot, which would miss a commit that a claim waits for. If InnoDB joined
         -- the transaction after the savepoint, this ends InnoDB's part of it, including the snapshot.
-        ROLLBACK TO SAVEPOINT leasehold_check;
-        IF to_claim <> '' AND NOT is_autocommit THEN
-            -- Otherwise the snapshot remains. Handler_savepoint counts a savepoint only if a storage engine is
-            -- part of the transaction, and is the only sign of that which needs no privilege.
+        IF to_claim = '' OR is_autocommit THEN
+            ROLLBACK TO SAVEPOINT leasehold_check;
+        ELSE
+            -- After an earlier statement, the snapshot remains. Handler_rollback counts the rollback only if it has
+            -- ended an engine's part, and needs no privilege. The counter's table depends on the server.
             SET @leasehold_query = CONCAT(
-                'SELECT variable_value INTO @leasehold_savepoints FROM ',
+                'SELECT variable_value INTO @leasehold_rollbacks FROM ',
                 IF(VERSION() LIKE '%MariaDB%', 'information_schema', 'performance_schema'),
-                '.session_status WHERE variable_name = ''Handler_savepoint''');
+                '.session_status WHERE variable_name = ''Handler_rollback''');
             PREPARE leasehold_probe FROM @leasehold_query;
             EXECUTE leasehold_probe;
-            SET savepoints_before = @leasehold_savepoints;
-            SAVEPOINT leasehold_check;
+            SET rollbacks_before = @leasehold_rollbacks;
+            ROLLBACK TO SAVEPOINT leasehold_check;
             EXECUTE leasehold_probe;
             DEALLOCATE PREPARE leasehold_probe;
-            SET has_earlier_statement = COALESCE(@leasehold_savepoints <> savepoints_before, TRUE);
+            SET has_earlier_statement = COALESCE(@leasehold_rollbacks = rollbacks_before, TRUE);
         END IF;
         RELEASE SAVEPOINT leasehold_check;
     END LOOP;

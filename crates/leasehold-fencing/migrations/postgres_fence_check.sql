@@ -171,7 +171,7 @@ BEGIN
 
                 -- The call of a cancelled request keeps running. It gives way to the next request's call, so
                 -- that such calls do not use up the client's connections.
-                IF time_left <= '0' OR is_superseded AND waited >= '1 s' THEN
+                IF time_left <= '0' OR must_claim AND is_superseded AND waited >= '1 s' THEN
                     RAISE 'fence_check gave up waiting for the mark of %, which is locked by %', encoded, blockers
                     USING ERRCODE = 'lock_not_available';
                 ELSIF waited >= '1 s' AND wait_logged IS NULL THEN

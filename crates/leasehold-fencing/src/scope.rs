@@ -5,6 +5,8 @@ use std::sync::Arc;
 use crate::error::FenceError;
 use crate::token::Token;
 
+const SEPARATORS: [char; 2] = [':', '/'];
+
 /// A resource name and all names nested under it.
 ///
 /// `orders` covers `orders`, `orders:42` and `orders/42`. Without this check, a fence would accept the
@@ -17,9 +19,15 @@ impl Scope {
         Self(name.into())
     }
 
+    /// Returns the texts with which the nested names start.
+    #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
+    pub(crate) fn prefixes(&self) -> [String; 2] {
+        SEPARATORS.map(|separator| format!("{}{separator}", self.0))
+    }
+
     pub(crate) fn check<E>(&self, token: &Token) -> Result<(), FenceError<E>> {
         let suffix = token.resource().strip_prefix(&*self.0);
-        if suffix.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/'])) {
+        if suffix.is_some_and(|rest| rest.is_empty() || rest.starts_with(SEPARATORS)) {
             return Ok(());
         }
         Err(FenceError::WrongResource { ours: token.clone(), scope: Arc::clone(&self.0) })

@@ -1,5 +1,6 @@
 //! The fence that keeps its marks in the `fence_mark` table.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -12,7 +13,6 @@ use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
 use super::mark_table::MarkTable;
-use super::prune::prune;
 use super::raise::raise_mark;
 use super::transaction::{FencedTx, SqlClaim};
 use crate::error::FenceError;
@@ -149,6 +149,8 @@ const MAX_NAME_BYTES: usize = 1024;
 pub struct SqlFence<DB: Dialect> {
     pub(super) scope: Scope,
     pub(super) context: FenceContext,
+    /// The resources whose marks are never pruned.
+    pub(super) kept: Arc<HashSet<String>>,
     database: PhantomData<fn() -> DB>,
 }
 
@@ -159,7 +161,12 @@ impl<DB: Dialect> SqlFence<DB> {
     /// If the lock client has a key prefix, the scope must start with it.
     #[must_use]
     pub fn new(scope: impl Into<Arc<str>>) -> Self {
-        Self { scope: Scope::new(scope), context: FenceContext::default(), database: PhantomData }
+        Self {
+            scope: Scope::new(scope),
+            context: FenceContext::default(),
+            kept: Arc::default(),
+            database: PhantomData,
+        }
     }
 
     /// Sets the isolation level of the fence's transactions. The default is the database's own.
@@ -193,48 +200,6 @@ impl<DB: Dialect> SqlFence<DB> {
         self.context.cache = Arc::default();
         self.context.turns = Arc::default();
         self
-    }
-
-    /// Deletes the marks of all tokens that were issued more than `age` ago, and returns their number.
-    ///
-    /// It applies to the whole table, not only to this fence's scope. It keeps the marks of plain tokens
-    /// (1, 2, 3, …), which have no age, and marks that an open transaction has locked.
-    ///
-    /// The table records the highest sequence that was deleted, and rejects all clock-based tokens up to it as
-    /// [`Stale`](FenceError::Stale). That includes a hold that is still valid, so choose an `age` well above
-    /// your longest hold. Releases without this method ignore that record, so upgrade every service that uses
-    /// the table first.
-    ///
-    /// The record is a floor above the highest deleted sequence, in the row whose `resource` is empty. It does not
-    /// reject plain tokens (below 10^15), so do not mix both kinds for one lock.
-    ///
-    /// It works in transactions of 500 marks, and needs MySQL 8.0 or MariaDB 10.6 on those databases.
-    ///
-    /// # Errors
-    ///
-    /// Returns the database's error.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, some marks may have been deleted.
-    ///
-    /// # Examples
-    ///
-    /// ```
-    /// # use leasehold_fencing::*;
-    /// # use std::time::Duration;
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> { #[cfg(feature = "sqlite")] {
-    /// # let (pool, _) = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/doctest_setup.rs"));
-    /// let fence = SqliteFence::new("orders");
-    /// let issued_in_2020 = Token::new("orders:42", 1_600_000_000_000_000, [1; 16])?;
-    /// fence.claim(&pool, &issued_in_2020).await?;
-    /// assert_eq!(fence.prune(&pool, Duration::from_secs(30 * 86_400)).await?, 1);
-    /// # } Ok(()) }
-    /// ```
-    #[doc(alias("cleanup", "delete_old_marks"))]
-    pub async fn prune(&self, pool: &Pool<DB>, age: Duration) -> Result<u64, Error> {
-        prune(pool, &self.context.table, age).await
     }
 
     /// Claims the token's resource, unless this fence already has, and begins a transaction.
@@ -549,7 +514,12 @@ impl SqlFence<sqlx::Postgres> {
 
 impl<DB: Dialect> Clone for SqlFence<DB> {
     fn clone(&self) -> Self {
-        Self { scope: self.scope.clone(), context: self.context.clone(), database: PhantomData }
+        Self {
+            scope: self.scope.clone(),
+            context: self.context.clone(),
+            kept: Arc::clone(&self.kept),
+            database: PhantomData,
+        }
     }
 }
 

@@ -7,12 +7,31 @@ use crate::migration;
 
 /// The lowest sequence that counts as clock-based: September 2001, in microseconds. Marks below it belong to
 /// plain tokens and are never pruned.
-pub(super) const MIN_CLOCK_SEQUENCE: u64 = 1_000_000_000_000_000;
+pub(super) const MIN_CLOCK_SEQUENCE: i64 = 1_000_000_000_000_000;
+
+/// The name of the only floor that releases 0.2 to 0.4 know. No token has an empty resource.
+pub(super) const LEGACY_FLOOR: &str = "";
+
+/// The name of the floor of the whole table, and the start of the names of all other floors.
+pub(super) const TABLE_FLOOR: &str = "#floor:";
+
+/// The lowest name above those of the floors.
+pub(super) const FLOORS_END: &str = "#floor;";
 
 /// The table that holds the marks. It displays as its name in SQL.
 ///
-/// The row with the empty resource name, which no token can have, is the *floor*. Its sequence is above
-/// that of every pruned mark, and clock-based tokens below it cannot claim.
+/// Some rows are *floors*, which take the place of pruned marks. A clock-based token below a floor cannot claim, unless
+/// its resource still has a clock-based mark, which then decides.
+///
+/// | Row | Is above the marks pruned by | Applies to |
+/// |---|---|---|
+/// | `#floor:orders:` | `prune` in the scope `orders` | Names that start with `orders:` |
+/// | `#floor:` | A prune of the whole table | All names |
+/// | The empty name | Any prune | All names, in earlier releases or if there is no `#floor:` |
+///
+/// The `prune` of an earlier release deletes marks of every scope, and raises only the last row. It also takes
+/// `#floor:` for a mark. It therefore deletes that row, so that the last one applies again, unless `#floor:` is already
+/// above all marks that it deletes.
 #[derive(Debug, Clone, Default)]
 pub struct MarkTable {
     /// The quoted schema and a dot, or nothing for the default schema.
@@ -39,18 +58,29 @@ impl MarkTable {
         migration::qualify(create, &self.prefix)
     }
 
-    /// Returns a condition that matches the floor if it rejects `sequence`, an SQL expression.
-    pub(super) fn floor_rejects(sequence: &str) -> String {
-        format!("resource = '' AND seq > {sequence} AND {sequence} >= {MIN_CLOCK_SEQUENCE}")
+    /// Returns a query for the floors that reject a token. Both arguments are SQL expressions.
+    pub(super) fn rejecting_floors(&self, resource: &str, sequence: &str) -> String {
+        let length = TABLE_FLOOR.len();
+        // PostgreSQL may evaluate `substr` for a shorter name than a floor's, and rejects a negative length.
+        format!(
+            "SELECT seq, holder FROM (
+                 SELECT seq, holder FROM {self} WHERE resource = '{LEGACY_FLOOR}'
+                     AND NOT EXISTS (SELECT 1 FROM {self} WHERE resource = '{TABLE_FLOOR}')
+                 UNION ALL
+                 SELECT seq, holder FROM {self} WHERE resource >= '{TABLE_FLOOR}' AND resource < '{FLOORS_END}'
+                     AND substr(resource, {length} + 1) = substr({resource}, 1, abs(length(resource) - {length}))
+             ) AS floors
+             WHERE seq > {sequence} AND {sequence} >= {MIN_CLOCK_SEQUENCE}
+                 AND NOT EXISTS (SELECT 1 FROM {self} WHERE resource = {resource} AND seq >= {MIN_CLOCK_SEQUENCE})"
+        )
     }
 
-    /// Returns a query for the resource's mark, or for the floor if that is higher and rejects `sequence`.
-    /// Both arguments are SQL expressions.
+    /// Returns a query for the highest floor that rejects a token, or else for the resource's mark. Both arguments are
+    /// SQL expressions.
     pub(super) fn read_mark(&self, resource: &str, sequence: &str) -> String {
-        let floor_rejects = Self::floor_rejects(sequence);
+        let floors = self.rejecting_floors(resource, sequence);
         format!(
-            "SELECT seq, holder FROM {self} WHERE resource = {resource} OR ({floor_rejects}) \
-             ORDER BY seq DESC LIMIT 1"
+            "SELECT seq, holder FROM {self} WHERE resource = {resource} UNION ALL {floors} ORDER BY seq DESC LIMIT 1"
         )
     }
 }

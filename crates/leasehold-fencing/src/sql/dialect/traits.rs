@@ -183,8 +183,8 @@ pub trait Statements: Driver {
         tx.rollback()
     }
 
-    /// Returns a statement that sets the floor of `table` to at least `sequence`.
-    fn raise_floor(table: &MarkTable, sequence: i64) -> String;
+    /// Returns a statement that sets a floor to at least `sequence`, as the text before and after the floor's name.
+    fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2];
 
     /// Returns the start of a `DELETE` that visits only the rows which its `WHERE` clause names by key.
     fn delete_by_key(table: &MarkTable) -> String {

@@ -48,6 +48,13 @@ use crate::token::Token;
 /// On MySQL and MariaDB with `MySqlConnectOptions::found_rows(false)`, an update that changes nothing also
 /// fails with `NoClaim`.
 ///
+/// # Deleted rows
+///
+/// The mark is deleted with its row, also by `REPLACE`. While the row is missing, every token gets
+/// [`NoSuchRow`](FenceError::NoSuchRow). A new row has no mark and accepts any token, so [`claim`](Self::claim) it in
+/// the transaction that inserts it. Nothing keeps a stale holder from inserting the row itself. If rows are deleted and
+/// inserted again, flag them as deleted instead, or use [`SqlFence`](crate::SqlFence), whose marks outlive the data.
+///
 /// # Deployment
 ///
 /// - The fence takes only the row's exclusive lock. In PostgreSQL, a few later writes can overtake its claim.

@@ -11,7 +11,8 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlPoolOptions};
 use sqlx::{Connection as _, Error, MySql, MySqlConnection, MySqlPool, Row as _};
 use sqlx::{query, query_scalar, raw_sql};
 
-use super::plain_sql;
+use super::{function, plain_sql};
+use crate::support::fence_check::{BeginAt as _, FenceCheck as _, FunctionStore, LEVELS};
 use crate::support::sql_store::MySqlStore;
 use crate::support::tokens::token;
 use crate::support::{databases, galera};
@@ -42,6 +43,9 @@ async fn a_stale_holder_is_fenced_on_every_galera_node() {
         ("ended", a_transaction_that_has_ended_leaves_the_mark_alone(&cluster.near).boxed_local()),
         ("busy", a_busy_stale_holder_does_not_keep_its_successor_out(&cluster).boxed_local()),
         ("row", a_stale_row_update_fails_on_a_node_that_lags(&cluster).boxed_local()),
+        ("function", fence_check_is_safe_on_a_node_that_lags(&cluster).boxed_local()),
+        ("earlier read", function::check_earlier_read(&cluster.near).boxed_local()),
+        ("several", a_commit_checks_every_token(&cluster).boxed_local()),
         ("plain", the_documented_sql_fails_on_a_node_that_lags(&cluster).boxed_local()),
     ];
     let mut failed = Vec::new();
@@ -51,7 +55,8 @@ async fn a_stale_holder_is_fenced_on_every_galera_node() {
         }
     }
     assert!(failed.is_empty(), "{failed:?}");
-    conformance(&MySqlStore::new(cluster.far, "run").await, "run/1").await.unwrap();
+    conformance(&MySqlStore::new(cluster.far.clone(), "run").await, "run/1").await.unwrap();
+    conformance(&FunctionStore { pool: cluster.far, level: "REPEATABLE READ" }, "run/2").await.unwrap();
 }
 
 struct Cluster {
@@ -220,4 +225,51 @@ async fn the_documented_sql_fails_on_a_node_that_lags(cluster: &Cluster) {
     insert(&mut stale, name).await;
     let commit = cluster.with_lag(begin(&cluster.near, name, 8), raw_sql("COMMIT").execute(&mut stale)).await;
     assert!(commit.is_err() && !exists(&cluster.near, name).await, "{commit:?}");
+}
+
+async fn fence_check_is_safe_on_a_node_that_lags(cluster: &Cluster) {
+    for level in LEVELS {
+        let name = &format!("orders/{level}");
+        let check = async |node: &MySqlPool, sequence| {
+            let mut tx = node.begin_at(level).await;
+            tx.fence_check(token(name, sequence, 1)).await.map(|()| tx)
+        };
+        // The stale holder's node has not seen the newer claim.
+        check(&cluster.near, 7).await.unwrap().commit().await.unwrap();
+        let claim = async { check(&cluster.near, 8).await.unwrap().commit().await.unwrap() };
+        let write = async {
+            let mut stale = check(&cluster.far, 7).await.ok()?;
+            query("INSERT INTO register (name) VALUES (?)").bind(name).execute(&mut *stale).await.ok()?;
+            stale.commit().await.ok()
+        };
+        assert!(
+            cluster.with_lag(claim, write).await.is_none() && !exists(&cluster.near, name).await,
+            "{level}"
+        );
+
+        // The next holder's node has not seen the last commit.
+        let last_commit = async {
+            let mut last = check(&cluster.near, 8).await.unwrap();
+            insert(&mut last, name).await;
+            last.commit().await.unwrap();
+        };
+        let read = async {
+            let mut next = check(&cluster.far, 9).await.ok()?;
+            let row = query("SELECT 1 FROM register WHERE name = ?")
+                .bind(name)
+                .fetch_optional(&mut *next)
+                .await
+                .ok()?;
+            next.commit().await.ok().map(|()| row.is_some())
+        };
+        assert_ne!(cluster.with_lag(last_commit, read).await, Some(false), "{level}");
+    }
+}
+
+async fn a_commit_checks_every_token(cluster: &Cluster) {
+    let tokens = ["orders/first", "orders/second"].map(|name| token(name, 7, 1));
+    let fence = MySqlFence::new("orders");
+    fence.begin_all(&cluster.far, &tokens).await.unwrap().commit().await.unwrap();
+    let stale = fence.begin_all(&cluster.far, &tokens).await.unwrap();
+    cluster.with_lag(begin(&cluster.near, "orders/second", 8), stale.commit()).await.unwrap_err();
 }

@@ -29,6 +29,22 @@ async fn works_wherever_plain_transactions_work() {
         prune::check(&pool).await;
         starvation::check(&pool, PgFence::new("orders")).await;
     }
+    let pool = PgPoolOptions::new().connect_with(options).await.unwrap();
+    ends_only_the_frozen_holders_session(&pool).await;
+}
+
+async fn ends_only_the_frozen_holders_session(pool: &PgPool) {
+    let fence = PgFence::new("orders");
+    let old = token("orders/frozen", 7, 1);
+    let frozen = fence.begin(pool, &old).await.unwrap();
+    // Each of the other sessions has served the old hold, and now serves another client.
+    drop(join_all((0..8).map(|_| fence.begin(pool, &old))).await);
+    let bystanders = join_all((0..8).map(|_| pool.begin())).await;
+    fence.claim(pool, &token("orders/frozen", 8, 2)).await.unwrap();
+    frozen.commit().await.unwrap_err();
+    for bystander in bystanders {
+        bystander.unwrap().commit().await.unwrap();
+    }
 }
 
 async fn check(direct: &PgPool, pool: &PgPool) {
@@ -58,6 +74,11 @@ async fn check(direct: &PgPool, pool: &PgPool) {
                     increment().execute(&mut *tx).await.unwrap();
                     tx.commit().await.unwrap();
                 }
+                let mut own = pool.begin().await.unwrap();
+                fence.check(&mut own, &ours).await.unwrap();
+                let stale = fence.check(&mut own, &token(&name, sequence - 1, 1)).await;
+                assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
+                drop(own);
                 let stale = fence.begin(pool, &token(&name, sequence - 1, 1)).await;
                 assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
             }

@@ -109,3 +109,23 @@ async fn documented_sql_fences_writes() {
         check(&pool, "SQLite", |hex| format!("X'{hex}'")).await;
     }
 }
+
+#[tokio::test]
+async fn documented_sql_rejects_a_stale_token_after_an_earlier_read_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        let fence = SqlFence::new("orders");
+        fence.claim(&pool, &token("orders/1", 7, 1)).await.unwrap();
+        let mut tx = pool.begin().await.unwrap();
+        raw_sql("SELECT * FROM register").execute(&mut *tx).await.unwrap();
+        fence.claim(&pool, &token("orders/1", 8, 2)).await.unwrap();
+        let values = [
+            (":resource", "'orders/1'".to_owned()),
+            (":fence", "7".to_owned()),
+            (":holder", format!("X'{}'", "01".repeat(16))),
+        ];
+        // Skips `BEGIN`.
+        for statement in statements("MySQL and MariaDB", &values).into_iter().skip(1) {
+            assert!(raw_sql(statement).fetch_all(&mut *tx).await.unwrap().is_empty());
+        }
+    }
+}

@@ -2,10 +2,12 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use leasehold_fencing::{Dialect, FenceError, PgFence, SqlFence};
+use leasehold_fencing::{Dialect, FenceError, PgFence, SqlFence, Token};
 use sqlx::{AssertSqlSafe, Executor, Pool, raw_sql};
 
 use crate::support::databases;
+use crate::support::fence_check::on_each_server;
+use crate::support::released::Released as _;
 use crate::support::tokens::token;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -30,7 +32,7 @@ where
     let kept = [fence().claim(pool, &recent).await.unwrap(), fence().claim(pool, &plain).await.unwrap()];
     // Enough for several batches.
     let holder = if DB::NAME == "SQLite" { "zeroblob(16)" } else { "'0123456789abcdef'" };
-    let rows = (0..1200).map(|number| format!("('other/{number}', {}, {holder})", days_ago(60)));
+    let rows = (0..1200).map(|number| format!("('orders:{number}', {}, {holder})", days_ago(60)));
     let insert = format!("INSERT INTO fence_mark VALUES {}", rows.collect::<Vec<_>>().join(", "));
     raw_sql(AssertSqlSafe(insert)).execute(pool).await.unwrap();
 
@@ -38,7 +40,7 @@ where
     assert_eq!(fence().prune(pool, 30 * DAY).await.unwrap(), 1201);
     assert_eq!(fence().prune(pool, 30 * DAY).await.unwrap(), 0);
     let remaining = raw_sql("SELECT 1 FROM fence_mark").fetch_all(pool).await.unwrap().len();
-    assert_eq!(remaining, 3, "two marks and the floor");
+    assert_eq!(remaining, 6, "two marks and four floors");
 
     for claim in kept {
         claim.begin(pool).await.unwrap().commit().await.unwrap();
@@ -83,4 +85,77 @@ async fn pruned_marks_still_reject_stale_tokens_in_postgres() {
 async fn pruned_marks_still_reject_stale_tokens_in_sqlite() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
     check(&pool).await;
+}
+
+/// Returns whether the token is accepted, after checking that a new fence and `fence_check` agree.
+async fn accepts<DB: Dialect>(pool: &Pool<DB>, token: &Token) -> bool {
+    let fence = SqlFence::<DB>::new(token.resource());
+    let mut tx = pool.begin().await.unwrap();
+    let checked = fence.check(&mut tx, token).await;
+    tx.rollback().await.unwrap();
+    let begun = fence.begin(pool, token).await.map(drop);
+    match (checked, begun) {
+        (Ok(()), Ok(())) => true,
+        (Err(FenceError::Stale { .. }), Err(FenceError::Stale { .. })) => false,
+        outcomes => panic!("{token}: {outcomes:?}"),
+    }
+}
+
+async fn check_scopes<DB: Dialect>(pool: &Pool<DB>) {
+    let long_term = days_ago(50);
+    let issued = |name: &str| token(name, long_term, 1);
+    let leaders = ["outbox", "outbox:1", "orders2:1", "orders;", "orders", "orders:leader"].map(issued);
+    let fence = SqlFence::<DB>::new("orders").keep_marks(["orders:leader"]);
+    for ours in
+        leaders.iter().chain(&[token("orders:1", days_ago(40), 2), token("orders/1", days_ago(40), 2)])
+    {
+        assert!(accepts(pool, ours).await);
+    }
+    assert_eq!(fence.prune(pool, 30 * DAY).await.unwrap(), 2);
+    // Long holds can continue, pass the lock on, or write for the first time.
+    let successor = token("orders:leader", long_term + 1, 2);
+    for ours in leaders.iter().chain([&successor, &issued("invoices:1"), &issued("orders2:2")]) {
+        assert!(accepts(pool, ours).await, "{ours}");
+    }
+    for stale in ["orders:1", "orders/1"].map(issued) {
+        assert!(!accepts(pool, &stale).await, "{stale}");
+    }
+
+    assert_eq!(fence.prune_whole_table(pool, 30 * DAY).await.unwrap(), 7);
+    for stale in ["outbox", "orders", "orders:1"].map(|name| token(name, long_term - 1, 3)) {
+        assert!(!accepts(pool, &stale).await, "{stale}");
+    }
+    assert!(!accepts(pool, &token("orders:1", days_ago(45), 3)).await, "the scope's floor is higher");
+    assert!(accepts(pool, &token("outbox", days_ago(45), 3)).await);
+    assert!(accepts(pool, &successor).await);
+}
+
+#[tokio::test]
+async fn prune_locks_out_no_holder_in_another_scope_or_with_a_kept_mark() {
+    on_each_server!(|pool| {
+        check_scopes(&pool).await;
+    });
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    check_scopes(&pool).await;
+}
+
+#[tokio::test]
+async fn released_and_current_fences_honour_each_others_floors() {
+    on_each_server!(|pool| {
+        let issued = |name: &str, days| token(name, days_ago(days), 1);
+        pool.released_claim(&issued("invoices:1", 90)).await;
+        pool.released_prune(days_ago(85)).await;
+        assert!(!accepts(&pool, &issued("invoices:1", 95)).await);
+
+        pool.released_claim(&issued("invoices:2", 70)).await;
+        pool.released_claim(&issued("orders:1", 40)).await;
+        assert_eq!(SqlFence::new("orders").prune(&pool, 30 * DAY).await.unwrap(), 1);
+        assert!(pool.released_begin(&[issued("orders:1", 45)]).await.is_none());
+        assert!(!accepts(&pool, &issued("invoices:1", 95)).await, "the released floor still applies");
+
+        // This deletes a mark of another scope without raising the floor that it knows.
+        pool.released_prune(days_ago(60)).await;
+        assert!(!accepts(&pool, &issued("invoices:2", 75)).await);
+        assert!(!accepts(&pool, &issued("orders:1", 45)).await);
+    });
 }

@@ -162,3 +162,24 @@ async fn rejects_a_placeholder_without_a_value() {
         }
     }
 }
+
+#[tokio::test]
+async fn row_that_is_inserted_again_with_a_claim_rejects_the_stale_holder() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    let stock = SqliteRowFence::new("orders", "register", "name");
+    let insert = || query("INSERT INTO register (name, value) VALUES ('42', 10)");
+    let old = token("orders:42", 7, 1);
+    let mut connection = pool.acquire().await.unwrap();
+    insert().execute(&pool).await.unwrap();
+    let stale = stock.claim(&mut connection, &old, "42").await.unwrap();
+    query("DELETE FROM register").execute(&pool).await.unwrap();
+    let late = stale.set("value = 0").execute(&mut connection).await;
+    assert!(matches!(late, Err(FenceError::NoSuchRow { .. })), "{late:?}");
+
+    let mut tx = pool.begin().await.unwrap();
+    insert().execute(&mut *tx).await.unwrap();
+    stock.claim(&mut tx, &token("orders:42", 8, 2), "42").await.unwrap();
+    tx.commit().await.unwrap();
+    let late = stock.set(&old, "42", "value = 0").execute(&mut connection).await;
+    assert!(matches!(late, Err(FenceError::Stale { .. })), "{late:?}");
+}

@@ -1,54 +1,21 @@
 //! Tests which table a fence uses.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use leasehold_fencing::{Dialect, FenceError, MySqlFence, PgFence, SqlFence, SqliteFence};
 use sqlx::{AssertSqlSafe, MySqlPool, PgPool, Pool, raw_sql};
-use tracing::instrument::WithSubscriber as _;
-use tracing::span::{Attributes, Id, Record};
-use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
-use crate::support::databases;
+use crate::support::databases::{self, connect_as_new_role};
 use crate::support::tokens::{token, unique_name};
+use crate::support::warnings::Warnings;
 
 /// Needs quoting in every database.
-const SCHEMA: &str = "Shop's \"`$1\\";
+const SCHEMA: &str = "Shop's \"`$1 $install$ %s MARKS\\";
 
-/// Counts this crate's warnings.
-struct Warnings(Arc<AtomicU32>);
-
-impl Subscriber for Warnings {
-    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        *metadata.level() == Level::WARN && metadata.target().starts_with("leasehold_fencing")
-    }
-    fn event(&self, _: &Event<'_>) {
-        self.0.fetch_add(1, Ordering::SeqCst);
-    }
-    fn new_span(&self, _: &Attributes<'_>) -> Id {
-        Id::from_u64(1)
-    }
-    fn record(&self, _: &Id, _: &Record<'_>) {}
-    fn record_follows_from(&self, _: &Id, _: &Id) {}
-    fn enter(&self, _: &Id) {}
-    fn exit(&self, _: &Id) {}
-}
-
-async fn count_warnings(work: impl Future<Output = ()>) -> u32 {
-    // With only one subscriber, tracing lets a thread that has none disable a call site for all threads.
-    let _second = Dispatch::new(Warnings(Arc::default()));
-    let count = Arc::new(AtomicU32::new(0));
-    work.with_subscriber(Warnings(Arc::clone(&count))).await;
-    count.load(Ordering::SeqCst)
-}
-
-/// Creates a role, runs `setup` with `{role}` replaced by its name, and connects as that role.
-async fn connect_as_new_role(admin: &PgPool, setup: &str) -> PgPool {
-    let role = unique_name("role").replace('-', "_");
-    let setup = format!("CREATE ROLE {role} LOGIN; {}", setup.replace("{role}", &role));
-    raw_sql(AssertSqlSafe(setup)).execute(admin).await.unwrap();
-    PgPool::connect_with((*admin.connect_options()).clone().username(&role)).await.unwrap()
+async fn count_warnings(work: impl Future<Output = ()>) -> usize {
+    let warnings = Warnings::capture();
+    work.await;
+    warnings.containing("").len()
 }
 
 async fn check_shared<DB: Dialect>(fence: impl Fn() -> SqlFence<DB>, first: &Pool<DB>, second: &Pool<DB>) {
@@ -57,6 +24,8 @@ async fn check_shared<DB: Dialect>(fence: impl Fn() -> SqlFence<DB>, first: &Poo
     fence().migrate(second).await.unwrap();
     fence().begin(first, &token(&name, 8, 2)).await.unwrap().commit().await.unwrap();
     let stale = fence().begin(second, &token(&name, 7, 1)).await;
+    assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
+    let stale = fence().check(&mut second.begin().await.unwrap(), &token(&name, 7, 1)).await;
     assert!(matches!(stale, Err(FenceError::Stale { .. })), "{stale:?}");
 }
 
@@ -78,6 +47,16 @@ async fn roles_with_their_own_schemas_fence_each_other() {
         check_shared(|| fence().sequential(), &first, &second).await;
     });
     assert_eq!(warnings.await, 0);
+}
+
+/// The function was installed without a schema, and the caller's `search_path` has another table.
+#[tokio::test]
+async fn fence_check_uses_the_table_of_its_own_schema() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    let setup = "CREATE SCHEMA AUTHORIZATION {role}; GRANT SELECT, INSERT, UPDATE ON fence_mark TO {role}";
+    let pool = connect_as_new_role(&admin, setup).await;
+    raw_sql("CREATE TABLE fence_mark (LIKE public.fence_mark INCLUDING ALL)").execute(&pool).await.unwrap();
+    check_shared(|| PgFence::new("orders").schema("public"), &admin, &pool).await;
 }
 
 #[tokio::test]

@@ -8,9 +8,9 @@ use leasehold_testkit::eventually;
 use sqlx::mysql::MySqlPoolOptions;
 use sqlx::postgres::PgPoolOptions;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
-use sqlx::{AssertSqlSafe, MySqlPool, PgPool, SqlitePool, query, query_scalar};
+use sqlx::{AssertSqlSafe, MySqlPool, PgPool, SqlitePool, query, query_scalar, raw_sql};
 
-use super::server::{MARIADB, POSTGRES, Server};
+use super::server::{MARIADB, MYSQL, POSTGRES, Server};
 use super::tokens::unique_name;
 
 /// Keeps the database's server running, or deletes its file when dropped.
@@ -63,6 +63,14 @@ async fn postgres_on(server: Arc<Server>) -> (PgPool, DatabaseGuard) {
     (pool, DatabaseGuard { _server: Some(server), file: None })
 }
 
+/// Creates a role, runs `setup` with `{role}` replaced by its name, and connects as that role.
+pub(crate) async fn connect_as_new_role(admin: &PgPool, setup: &str) -> PgPool {
+    let role = unique_name("role").replace('-', "_");
+    let setup = format!("CREATE ROLE {role} LOGIN; {}", setup.replace("{role}", &role));
+    raw_sql(AssertSqlSafe(setup)).execute(admin).await.unwrap();
+    PgPool::connect_with((*admin.connect_options()).clone().username(&role)).await.unwrap()
+}
+
 /// Waits until a session of the pool's database waits for a lock.
 pub(crate) async fn wait_until_blocked(pool: &PgPool) {
     let blocked = "SELECT EXISTS (SELECT FROM pg_stat_activity \
@@ -74,6 +82,15 @@ pub(crate) async fn wait_until_blocked(pool: &PgPool) {
 /// Creates a database in MariaDB.
 pub(crate) async fn mysql() -> Option<(MySqlPool, DatabaseGuard)> {
     Some(mysql_on(MARIADB.get()?).await)
+}
+
+/// Creates a database in each of MariaDB and MySQL, if it is installed.
+pub(crate) async fn mariadb_and_mysql() -> Vec<(MySqlPool, DatabaseGuard)> {
+    let mut databases = Vec::new();
+    for server in [MARIADB.get(), MYSQL.get()].into_iter().flatten() {
+        databases.push(mysql_on(server).await);
+    }
+    databases
 }
 
 pub(crate) async fn mysql_on(server: Arc<Server>) -> (MySqlPool, DatabaseGuard) {

@@ -3,6 +3,8 @@
 pub(crate) mod cancel;
 #[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 pub(crate) mod databases;
+#[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
+pub(crate) mod fence_check;
 pub(crate) mod galera;
 #[cfg(feature = "http")]
 pub(crate) mod http_store;
@@ -12,6 +14,8 @@ pub(crate) mod object_store;
 pub(crate) mod redis;
 #[cfg(feature = "redis")]
 pub(crate) mod redis_store;
+#[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
+pub(crate) mod released;
 #[cfg(feature = "object-store")]
 pub(crate) mod s3_client;
 #[cfg(feature = "object-store")]
@@ -21,3 +25,4 @@ pub(crate) mod server;
 pub(crate) mod sql_store;
 pub(crate) mod test_store;
 pub(crate) mod tokens;
+pub(crate) mod warnings;

@@ -137,10 +137,10 @@ impl Statements for MySql {
                 // Check the floor again, because a newer mark may have been written and pruned since the read. A
                 // subquery would lock the floor. IGNORE would truncate a long name, which the fence has rejected.
                 None => format!(
-                    "SELECT COUNT(*) INTO @leasehold_pruned FROM {table} WHERE {}; \
+                    "SELECT COUNT(*) INTO @leasehold_pruned FROM ({}) AS rejecting; \
                      INSERT IGNORE INTO {table} (resource, seq, holder) \
                      SELECT {resource}, {sequence}, {holder} FROM DUAL WHERE @leasehold_pruned = 0",
-                    MarkTable::floor_rejects(&sequence.to_string())
+                    table.rejecting_floors(&resource, &sequence.to_string())
                 ),
             };
             let result = run_and_commit(connection, &waits::limit(&write, max_wait)).await;
@@ -243,11 +243,11 @@ impl Statements for MySql {
         row.map_or(Ok(None), |row| Self::decode_mark(&row))
     }
 
-    fn raise_floor(table: &MarkTable, sequence: i64) -> String {
-        format!(
-            "INSERT INTO {table} (resource, seq, holder) VALUES ('', {sequence}, '') \
-             ON DUPLICATE KEY UPDATE seq = GREATEST(seq, {sequence})"
-        )
+    fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2] {
+        [
+            format!("INSERT INTO {table} (resource, seq, holder) VALUES ("),
+            format!(", {sequence}, '') ON DUPLICATE KEY UPDATE seq = GREATEST(seq, {sequence})"),
+        ]
     }
 
     /// Without the hint, the server may scan the table and wait for each locked row.

@@ -69,8 +69,8 @@ pub(super) fn announce_claim(table: &MarkTable, Values { resource, sequence, .. 
 fn needs_no_claim(table: &MarkTable, Values { resource, sequence, .. }: &Values) -> String {
     format!(
         "EXISTS (SELECT FROM {table} WHERE resource = {resource} AND seq >= {sequence})
-         OR EXISTS (SELECT FROM {table} WHERE {})",
-        MarkTable::floor_rejects(sequence)
+         OR EXISTS ({})",
+        table.rejecting_floors(resource, sequence)
     )
 }
 

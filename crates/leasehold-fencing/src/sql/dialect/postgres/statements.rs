@@ -237,11 +237,14 @@ impl Statements for Postgres {
         tx.commit().await
     }
 
-    fn raise_floor(table: &MarkTable, sequence: i64) -> String {
-        format!(
-            "INSERT INTO {table} AS mark (resource, seq, holder) VALUES ('', {sequence}, decode(repeat('00', 16), 'hex')) \
-             ON CONFLICT (resource) DO UPDATE SET seq = GREATEST(mark.seq, {sequence})"
-        )
+    fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2] {
+        [
+            format!("INSERT INTO {table} AS mark (resource, seq, holder) VALUES ("),
+            format!(
+                ", {sequence}, decode(repeat('00', 16), 'hex')) \
+                 ON CONFLICT (resource) DO UPDATE SET seq = GREATEST(mark.seq, {sequence})"
+            ),
+        ]
     }
 
     fn may_cache_statements(connection: &PgConnection) -> bool {

@@ -108,11 +108,13 @@ impl Statements for Sqlite {
         if tx.is_in_transaction() { tx.commit().await } else { Err(ended_early()) }
     }
 
-    fn raise_floor(table: &MarkTable, sequence: i64) -> String {
-        format!(
-            "INSERT INTO {table} (resource, seq, holder) VALUES ('', {sequence}, zeroblob(16)) \
-             ON CONFLICT (resource) DO UPDATE SET seq = max(seq, {sequence})"
-        )
+    fn raise_floor(table: &MarkTable, sequence: i64) -> [String; 2] {
+        [
+            format!("INSERT INTO {table} (resource, seq, holder) VALUES ("),
+            format!(
+                ", {sequence}, zeroblob(16)) ON CONFLICT (resource) DO UPDATE SET seq = max(seq, {sequence})"
+            ),
+        ]
     }
 
     fn rows_matched(result: &Self::QueryResult) -> u64 {
@@ -130,10 +132,10 @@ async fn raise_mark(
     table: &MarkTable,
     token: &Token,
 ) -> Result<bool, Error> {
-    let floor_rejects = MarkTable::floor_rejects("$2");
+    let floors = table.rejecting_floors("$1", "$2");
     let claim = query(AssertSqlSafe(format!(
         "INSERT INTO {table} AS mark (resource, seq, holder)
-         SELECT $1, $2, $3 WHERE NOT EXISTS (SELECT 1 FROM {table} WHERE {floor_rejects})
+         SELECT $1, $2, $3 WHERE NOT EXISTS ({floors})
          ON CONFLICT (resource) DO UPDATE SET seq = excluded.seq, holder = excluded.holder
          WHERE mark.seq < excluded.seq"
     )));

@@ -1,0 +1,258 @@
+//! Tests what a transaction that stays open does to the next holder, and what that holder does to it.
+//!
+//! A claim ends a session only after 5 s, so each test runs its cases concurrently.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use leasehold_fencing::{FenceError, MySqlFence, PgFence, SqlFence, Token};
+use leasehold_testkit::eventually;
+use sqlx::mysql::{MySqlDatabaseError, MySqlPoolOptions};
+use sqlx::postgres::{PgDatabaseError, PgPoolOptions};
+use sqlx::{AssertSqlSafe, Error, PgConnection, PgPool, query_scalar, raw_sql};
+use tokio::time::{sleep, timeout};
+
+use crate::support::databases;
+use crate::support::fence_check::{FenceCheck as _, on_each_server, sqlstate};
+use crate::support::released::Released as _;
+use crate::support::tokens::{token, unique_name};
+use crate::support::warnings::Warnings;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Longer than the time after which an idle transaction counts as frozen.
+const LONG: Duration = Duration::from_secs(6);
+
+/// The two implementations of a claim.
+#[derive(Debug, Clone, Copy)]
+enum Claimant {
+    Fence,
+    Function,
+}
+
+const CLAIMANTS: [Claimant; 2] = [Claimant::Fence, Claimant::Function];
+
+impl Claimant {
+    async fn claim(self, pool: &PgPool, token: &Token) -> Result<(), FenceError<Error>> {
+        match self {
+            Self::Fence => PgFence::new("orders").claim(pool, token).await.map(drop),
+            Self::Function => pool.acquire().await.unwrap().fence_check(token).await,
+        }
+    }
+}
+
+async fn pool_with(pool: &PgPool, settings: &[(&str, &str)]) -> PgPool {
+    let options = (*pool.connect_options()).clone().options(settings.iter().copied());
+    PgPoolOptions::new().max_connections(20).connect_with(options).await.unwrap()
+}
+
+async fn session_name(connection: &mut PgConnection) -> String {
+    query_scalar("SELECT 'pid ' || pg_backend_pid() || ' '").fetch_one(connection).await.unwrap()
+}
+
+fn assert_blocked_by(outcome: Result<(), FenceError<Error>>, session: &str) {
+    let Err(FenceError::Store(error)) = outcome else { panic!("{outcome:?}") };
+    assert_eq!(sqlstate(&error), "55P03", "{error}");
+    assert!(error.to_string().contains(session), "{error} does not name {session}");
+    assert!(error.as_database_error().unwrap().try_downcast_ref::<PgDatabaseError>().is_some());
+}
+
+#[tokio::test]
+async fn short_requests_unblock_a_frozen_holders_resource_and_leave_the_pool_usable() {
+    let Some((frozen_pool, _database)) = databases::postgres().await else { return };
+    let warnings = Warnings::capture();
+    let mut frozen = PgFence::new("orders").begin(&frozen_pool, &token("orders/1", 7, 1)).await.unwrap();
+    let session = session_name(&mut frozen).await;
+
+    let options = PgPoolOptions::new().max_connections(2);
+    let pool = options.connect_with((*frozen_pool.connect_options()).clone()).await.unwrap();
+    let fence = PgFence::new("orders");
+    let sequence = Cell::new(7);
+    let request = async |resource: &str| {
+        sequence.set(sequence.get() + 1);
+        fence.begin(&pool, &token(resource, sequence.get(), 2)).await.unwrap().commit().await.unwrap();
+    };
+    let is_served = async || timeout(Duration::from_millis(100), request("orders/1")).await.is_ok();
+    join_all((0..12).map(|_| is_served())).await;
+    request("orders/2").await;
+    let waiting = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+    let is_unblocked = async || {
+        let connections: i64 = query_scalar(waiting).fetch_one(&frozen_pool).await.unwrap();
+        assert!(connections <= 1, "{connections} claims wait for one resource");
+        is_served().await;
+        !warnings.containing("ended the database session").is_empty()
+    };
+    eventually("the frozen session is ended", TIMEOUT, is_unblocked).await;
+    request("orders/1").await;
+    frozen.commit().await.unwrap_err();
+    assert!(warnings.containing("a claim is waiting")[0].contains(&session));
+}
+
+#[tokio::test]
+async fn cancelled_claims_return_their_connection() {
+    on_each_server!(|pool| {
+        let open = pool.released_begin(&[token("orders/1", 7, 1)]).await.unwrap();
+        let options = pool.options().clone().max_connections(1);
+        let single = options.connect_with((*pool.connect_options()).clone()).await.unwrap();
+        let fence = SqlFence::new("orders");
+        let tokens: Vec<_> = (8..20).map(|sequence| token("orders/1", sequence, 2)).collect();
+        let claims = join_all(tokens.iter().map(|token| fence.claim(&single, token)));
+        timeout(Duration::from_millis(200), claims).await.unwrap_err();
+        fence.begin(&single, &token("orders/2", 7, 1)).await.unwrap().commit().await.unwrap();
+        open.commit().await.expect("the connection returned while the mark was still locked");
+    });
+}
+
+#[tokio::test]
+async fn newer_claim_ends_every_kind_of_frozen_transaction() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let pool = pool_with(&pool, &[]).await;
+    let warnings = Warnings::capture();
+    let cases = CLAIMANTS.map(async |claimant| {
+        // The sequences differ only in their low bits, or only in their high bits.
+        let [released, uncommitted, sequential] =
+            [1 << 50, (1 << 50) + 7, 7].map(|sequence| token(&unique_name("orders/"), sequence, 1));
+        let first = pool.released_begin(released.as_ref()).await.unwrap();
+        let mut second = pool.begin().await.unwrap();
+        second.fence_check(&uncommitted).await.unwrap();
+        let third = PgFence::new("orders").sequential().begin(&pool, &sequential).await.unwrap();
+        let newer = [(released, 1), (uncommitted, 1), (sequential, 1 << 40)]
+            .map(|(old, step)| token(old.resource(), old.sequence() + step, 2));
+        for outcome in join_all(newer.iter().map(|token| claimant.claim(&pool, token))).await {
+            outcome.unwrap();
+        }
+        for commit in [first.commit().await, second.commit().await, third.commit().await] {
+            commit.unwrap_err();
+        }
+    });
+    join_all(cases).await;
+    assert_eq!(warnings.containing("fence_check is waiting").len(), 3);
+}
+
+#[tokio::test]
+async fn claim_ends_no_session_of_a_live_holder_or_another_resource() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let pool = pool_with(&pool, &[("lock_timeout", "6500ms")]).await;
+    let mut bystander = pool.begin().await.unwrap();
+    bystander.fence_check(token("orders/other", 1, 1)).await.unwrap();
+    let cases = CLAIMANTS.map(async |claimant| {
+        // The committed mark is older than every token, but the open transaction's is not.
+        let ours = token(&unique_name("orders/"), 1 << 40, 2);
+        claimant.claim(&pool, &token(ours.resource(), 6, 1)).await.unwrap();
+        let mut live = pool.begin().await.unwrap();
+        live.fence_check(&ours).await.unwrap();
+        let session = session_name(&mut live).await;
+        assert_blocked_by(claimant.claim(&pool, &token(ours.resource(), 7, 1)).await, &session);
+        let same_hold = pool_with(&pool, &[("lock_timeout", "300ms")]).await;
+        assert_blocked_by(claimant.claim(&same_hold, &ours).await, &session);
+        live.commit().await.unwrap();
+    });
+    join_all(cases).await;
+    bystander.commit().await.unwrap();
+}
+
+#[tokio::test]
+async fn claim_waits_for_a_long_statement() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let cases = CLAIMANTS.map(async |claimant| {
+        let resource = unique_name("orders/");
+        let mut busy = PgFence::new("orders").begin(&pool, &token(&resource, 7, 1)).await.unwrap();
+        let work = async {
+            raw_sql(AssertSqlSafe(format!("SELECT pg_sleep({})", LONG.as_secs() + 1)))
+                .execute(&mut *busy)
+                .await?;
+            busy.commit().await
+        };
+        let newer = token(&resource, 8, 2);
+        let (work, claim) = tokio::join!(work, claimant.claim(&pool, &newer));
+        work.unwrap();
+        claim.unwrap();
+    });
+    join_all(cases).await;
+}
+
+#[tokio::test]
+async fn claim_names_a_frozen_session_that_it_may_not_end() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    let mut frozen = PgFence::new("orders").begin(&admin, &token("orders/1", 7, 1)).await.unwrap();
+    let session = session_name(&mut frozen).await;
+    sleep(LONG).await;
+    // The second role can see that the session is idle.
+    for extra in ["", "GRANT pg_read_all_stats TO {role}"] {
+        let setup = format!(
+            "GRANT SELECT, INSERT, UPDATE ON fence_mark TO {{role}}; ALTER ROLE {{role}} SET lock_timeout = 400; {extra}"
+        );
+        let pool = databases::connect_as_new_role(&admin, &setup).await;
+        for claimant in CLAIMANTS {
+            assert_blocked_by(claimant.claim(&pool, &token("orders/1", 8, 2)).await, &session);
+        }
+    }
+    frozen.commit().await.unwrap();
+}
+
+#[tokio::test]
+async fn waiting_call_gives_way_to_a_newer_one() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let mut busy = PgFence::new("orders").begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
+    let session = session_name(&mut busy).await;
+    let [older, newer] = [8, 9].map(|sequence| token("orders/1", sequence, 2));
+    let mut newer = Box::pin(Claimant::Function.claim(&pool, &newer));
+    tokio::select! {
+        outcome = Claimant::Function.claim(&pool, &older) => assert_blocked_by(outcome, &session),
+        outcome = &mut newer => panic!("{outcome:?}"),
+    }
+    drop(busy);
+    newer.await.unwrap();
+}
+
+/// The stale transactions outlast each attempt of the claim.
+#[tokio::test]
+async fn long_stale_transactions_do_not_overtake_a_claim_between_its_attempts() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let cases = CLAIMANTS.map(async |claimant| {
+        let old = token(&unique_name("orders/"), 7, 1);
+        let fence = PgFence::new("orders");
+        let open = fence.begin(&pool, &old).await.unwrap();
+        let later = async {
+            let is_waiting = async || {
+                let try_lock = "SELECT pg_try_advisory_xact_lock_shared(hashtextextended($1, 'fence_mark'::regclass::oid::bigint))";
+                !query_scalar::<_, bool>(try_lock).bind(old.resource()).fetch_one(&pool).await.unwrap()
+            };
+            eventually("the claim waits", TIMEOUT, is_waiting).await;
+            let commit = async {
+                sleep(Duration::from_millis(2200)).await;
+                open.commit().await.unwrap();
+            };
+            let begin = async { fence.begin(&pool, &old).await.map(drop) };
+            tokio::join!(begin, Claimant::Function.claim(&pool, &old), commit)
+        };
+        let newer = token(old.resource(), 8, 2);
+        let ((begin, check, ()), claim) = tokio::join!(later, claimant.claim(&pool, &newer));
+        claim.unwrap();
+        for outcome in [begin, check] {
+            assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{claimant:?}: {outcome:?}");
+        }
+    });
+    join_all(cases).await;
+}
+
+#[tokio::test]
+async fn claim_times_out_with_the_possible_sessions_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        let warnings = Warnings::capture();
+        let _frozen = MySqlFence::new("orders").begin(&pool, &token("orders/1", 7, 1)).await.unwrap();
+        let options = MySqlPoolOptions::new().max_connections(1);
+        let single = options.connect_with((*pool.connect_options()).clone()).await.unwrap();
+        raw_sql("SET innodb_lock_wait_timeout = 2").execute(&single).await.unwrap();
+        let outcome = MySqlFence::new("orders").claim(&single, &token("orders/1", 8, 2)).await;
+        let Err(FenceError::Store(Error::Database(error))) = outcome else { panic!("{outcome:?}") };
+        assert_eq!(error.downcast_ref::<MySqlDatabaseError>().number(), 1205);
+        assert!(error.message().contains("may be one of these: connection "), "{error}");
+        assert_eq!(warnings.containing("a claim is waiting").len(), 1);
+        MySqlFence::new("orders").claim(&single, &token("orders/2", 8, 2)).await.unwrap();
+        let restored =
+            raw_sql("SELECT 1 FROM DUAL WHERE @@innodb_lock_wait_timeout = 2").fetch_all(&single).await;
+        assert_eq!(restored.unwrap().len(), 1);
+    }
+}

@@ -1,0 +1,261 @@
+//! Tests `fence_check` on PostgreSQL, MariaDB and MySQL.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use leasehold_fencing::{FenceError, SqlFence, conformance};
+use sqlx::mysql::MySqlPoolOptions;
+use sqlx::{MySqlPool, query, query_scalar, raw_sql};
+use tokio::time::timeout;
+
+use crate::support::databases;
+use crate::support::fence_check::{
+    BeginAt as _, FenceCheck as _, FunctionStore, LEVELS, on_each_server, sqlstate,
+};
+use crate::support::released::Released as _;
+use crate::support::sql_store::{MySqlStore, PgStore};
+use crate::support::tokens::{token, unique_name};
+
+/// How long a call must stay pending to count as waiting.
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[tokio::test]
+async fn fence_check_conforms_at_each_isolation_level_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    PgStore::new(pool.clone(), "run").await;
+    for level in LEVELS {
+        conformance(&FunctionStore { pool: pool.clone(), level }, level).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn fence_check_conforms_at_each_isolation_level_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        MySqlStore::new(pool.clone(), "run").await;
+        for level in LEVELS {
+            conformance(&FunctionStore { pool: pool.clone(), level }, level).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn fence_check_rejects_malformed_arguments() {
+    let holder = "01".repeat(16);
+    let malformed = [
+        String::new(),
+        " \n".to_owned(),
+        "a".to_owned(),
+        "a@7".to_owned(),
+        format!("@7:{holder}"),
+        format!("a@07:{holder}"),
+        format!("a@-7:{holder}"),
+        format!("a@9007199254740992:{holder}"),
+        format!("a@99999999999999999999:{holder}"),
+        format!("a@7:{holder}0"),
+        format!("a@7:{}", "AB".repeat(16)),
+        format!("é@7:{holder}"),
+        format!("a'@7:{holder}"),
+        format!("a%4@7:{holder}"),
+        format!("%61@7:{holder}"),
+        format!("%c3%a9@7:{holder}"),
+        format!("%FF@7:{holder}"),
+        format!("%23floor:@7:{holder}"),
+        format!("{}@7:{holder}", "x".repeat(1025)),
+        format!("{}@7:{holder}", "%20".repeat(1025)),
+        format!("a@7:{holder},b@7:{holder}"),
+        format!("a@7:{holder} b"),
+        format!("a@8:{holder} b@7:{holder} a@7:{holder}"),
+        format!("a@7:{holder} a@8:{holder}"),
+    ];
+    on_each_server!(|pool| {
+        let mut connection = pool.acquire().await.unwrap();
+        for text in malformed.iter().map(|text| Some(text.as_str())).chain([None]) {
+            let error = connection.fence_check_text(text).await.unwrap_err();
+            assert_eq!(sqlstate(&error), "LH003", "{text:?}: {error}");
+        }
+        assert!(raw_sql("SELECT 1 FROM fence_mark").fetch_all(&pool).await.unwrap().is_empty());
+    });
+}
+
+#[tokio::test]
+async fn fence_check_decodes_every_name_as_the_fence_stores_it() {
+    let ascii: String = (1..=127_u8).map(char::from).collect();
+    let names = [ascii, "ключ 🔑%41".to_owned(), "x".repeat(1017), " ".repeat(1017)];
+    let tokens = names.each_ref().map(|name| token(&format!("orders/{name}"), 7, 1));
+    let [first, second, third, fourth] = &tokens;
+    let text = format!("\n{fourth}\t{first}  {third}\r\n{first} {second} ");
+    on_each_server!(|pool| {
+        let mut connection = pool.acquire().await.unwrap();
+        connection.fence_check_text(Some(&text)).await.unwrap();
+        for ours in &tokens {
+            let duplicate = token(ours.resource(), 7, 2);
+            let mut with_duplicate = tokens.to_vec();
+            with_duplicate.retain(|other| other != ours);
+            with_duplicate.push(duplicate.clone());
+            for error in [
+                SqlFence::new("orders").claim(&pool, &duplicate).await.unwrap_err(),
+                connection.fence_check(&with_duplicate).await.unwrap_err(),
+            ] {
+                assert!(
+                    matches!(&error, FenceError::Duplicate { ours, .. } if *ours == duplicate),
+                    "{error}"
+                );
+                assert_eq!(error.stored(), Some(ours.mark()));
+            }
+        }
+    });
+}
+
+#[tokio::test]
+async fn write_after_an_ignored_rejection_fails() {
+    on_each_server!(|pool| {
+        pool.released_claim(&token("orders/1", 8, 2)).await;
+        let mut tx = pool.begin().await.unwrap();
+        raw_sql("INSERT INTO register (name) VALUES ('before')").execute(&mut *tx).await.unwrap();
+        let error = tx.fence_check_text(Some(&token("orders/1", 7, 1).to_string())).await.unwrap_err();
+        assert_eq!(sqlstate(&error), "LH001");
+        raw_sql("INSERT INTO register (name) VALUES ('after')").execute(&mut *tx).await.unwrap_err();
+        let _ignored = tx.commit().await;
+        assert!(raw_sql("SELECT 1 FROM register").fetch_all(&pool).await.unwrap().is_empty());
+    });
+}
+
+#[tokio::test]
+async fn claim_in_a_transaction_sees_the_last_commit_or_refuses() {
+    on_each_server!(|pool| {
+        raw_sql("INSERT INTO register (name, value) VALUES ('1', 0)").execute(&pool).await.unwrap();
+        for (level, expected) in LEVELS.into_iter().zip(1..) {
+            let resource = unique_name("orders/");
+            let mut last = pool.released_begin(&[token(&resource, 7, 1)]).await.unwrap();
+            raw_sql("UPDATE register SET value = value + 1").execute(&mut *last).await.unwrap();
+            let mut next = Box::pin(async {
+                let ours = token(&resource, 8, 2);
+                let mut tx = pool.begin_at(level).await;
+                if let Err(error) = tx.fence_check(&ours).await {
+                    assert!(error.to_string().contains("LH004") && level != "READ COMMITTED", "{error}");
+                    assert!(error.to_string().contains("READ COMMITTED transaction"), "{error}");
+                    pool.acquire().await.unwrap().fence_check(&ours).await.unwrap();
+                    tx = pool.begin_at(level).await;
+                    tx.fence_check(&ours).await.unwrap();
+                }
+                query_scalar::<_, i32>("SELECT value FROM register").fetch_one(&mut *tx).await.unwrap()
+            });
+            assert!(timeout(PAUSE, &mut next).await.is_err(), "{level}: the claim did not wait");
+            last.commit().await.unwrap();
+            assert_eq!(next.await, expected, "{level}");
+        }
+    });
+}
+
+#[tokio::test]
+async fn earlier_read_admits_no_stale_token_and_no_outdated_snapshot_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        check_earlier_read(&pool).await;
+    }
+}
+
+pub(super) async fn check_earlier_read(pool: &MySqlPool) {
+    let begin_and_read = async || {
+        let mut tx = pool.begin().await.unwrap();
+        raw_sql("SELECT * FROM register").execute(&mut *tx).await.unwrap();
+        tx
+    };
+    let old = token("orders/1", 7, 1);
+    pool.released_claim(&old).await;
+    let mut current = begin_and_read().await;
+    current.fence_check(&old).await.unwrap();
+    current.commit().await.unwrap();
+
+    let mut stale = begin_and_read().await;
+    let claimed_since = begin_and_read().await;
+    let new = token("orders/1", 8, 2);
+    pool.released_claim(&new).await;
+    let outcome = stale.fence_check(&old).await;
+    assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
+    // The snapshot of each could lack the previous holder's last commit.
+    for (mut tx, ours) in [(begin_and_read().await, token("orders/1", 9, 3)), (claimed_since, new)] {
+        let error = tx.fence_check_text(Some(&ours.to_string())).await.unwrap_err();
+        assert_eq!(sqlstate(&error), "LH004", "{error}");
+    }
+}
+
+#[tokio::test]
+async fn fence_check_works_without_autocommit_and_with_snapshot_isolation() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        let options = MySqlPoolOptions::new().max_connections(1);
+        let manual = options.connect_with((*pool.connect_options()).clone()).await.unwrap();
+        // The default from MariaDB 11.6. MySQL lacks the setting.
+        let _ = query("SET innodb_snapshot_isolation = ON").execute(&manual).await;
+        let mut connection = manual.acquire().await.unwrap();
+        raw_sql("SET autocommit = 0").execute(&mut *connection).await.unwrap();
+        let last = pool.released_begin(&[token("orders/1", 7, 1)]).await.unwrap();
+        let mut check = Box::pin(connection.fence_check(token("orders/1", 8, 2)));
+        assert!(timeout(PAUSE, &mut check).await.is_err(), "the claim did not wait");
+        last.commit().await.unwrap();
+        check.await.unwrap();
+        raw_sql("ROLLBACK").execute(&mut *connection).await.unwrap();
+        assert!(pool.released_begin(&[token("orders/1", 7, 1)]).await.is_some(), "the call has committed");
+    }
+}
+
+#[tokio::test]
+async fn transactions_of_a_hold_overlap_once_the_claim_is_committed() {
+    on_each_server!(|pool| {
+        let ours = token("orders/1", 7, 1);
+        let begin = async |level| {
+            let mut tx = pool.begin_at(level).await;
+            tx.fence_check(&ours).await.unwrap();
+            tx
+        };
+        let first = begin("READ COMMITTED").await;
+        let mut second = Box::pin(begin("READ COMMITTED"));
+        assert!(timeout(PAUSE, &mut second).await.is_err(), "the claim is not committed");
+        first.commit().await.unwrap();
+        second.await.commit().await.unwrap();
+        let open = join_all(LEVELS.map(begin)).await;
+        assert!(pool.released_begin(ours.as_ref()).await.is_some());
+        drop(open);
+    });
+}
+
+#[tokio::test]
+async fn fence_check_and_the_released_fence_exclude_each_other() {
+    on_each_server!(|pool| {
+        let old = token("orders/é", 7, 1);
+        let new = token("orders/é", 8, 2);
+        pool.released_claim(&old).await;
+        let mut open = pool.begin().await.unwrap();
+        open.fence_check(&old).await.unwrap();
+        let mut claim = Box::pin(pool.released_claim(&new));
+        assert!(timeout(PAUSE, &mut claim).await.is_err(), "the released claim did not wait");
+        // A later transaction queues behind the claim.
+        let mut later = pool.begin().await.unwrap();
+        let mut check = Box::pin(later.fence_check(&old));
+        assert!(timeout(PAUSE, &mut check).await.is_err(), "the check overtook the claim");
+        open.commit().await.unwrap();
+        claim.await;
+        let outcome = check.await;
+        assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
+
+        pool.acquire().await.unwrap().fence_check(token("orders/é", 9, 3)).await.unwrap();
+        assert!(pool.released_begin(&[new]).await.is_none());
+    });
+}
+
+/// In MySQL, a locking read of a missing row would also lock the gap in which other marks are inserted.
+#[tokio::test]
+async fn open_first_claim_does_not_block_other_resources() {
+    on_each_server!(|pool| {
+        let mut open = Vec::new();
+        for (level, name) in
+            ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"].into_iter().zip(["b", "c", "d"])
+        {
+            let mut tx = pool.begin_at(level).await;
+            // PostgreSQL refuses the higher levels.
+            let _ = tx.fence_check(token(name, 1_800_000_000_000_000, 1)).await;
+            open.push(tx);
+        }
+        let others = ["a", "bb", "cc", "e"].map(|name| token(name, 1_800_000_000_000_000, 1));
+        pool.acquire().await.unwrap().fence_check(others).await.unwrap();
+    });
+}
