@@ -139,6 +139,12 @@ mod postgres {
         let (mut unfenced, mut later, mut separate_claim, mut row_read, mut row_write) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
         let mut inline_claim = Vec::new();
+        let mut check_new_token = Vec::new();
+        let mut check_new_resource = Vec::new();
+        let mut check_later = Vec::new();
+        for id in 1..=1000 {
+            checked(&pool, &fence, &clock_token(format!("orders/{id}"), 0), id).await;
+        }
         for round in 0..ROUNDS {
             let id = i64::try_from(round % 1000 + 1).expect("the ID fits in an i64");
             let token = |sequence| Token::new(format!("orders:{id}"), sequence, [1; 16]).expect("a token");
@@ -148,9 +154,17 @@ mod postgres {
             later.push(timed(fenced(&pool, &fence, &token(2 * round + 2), id)).await);
             row_read.push(timed(row_claim_and_read(&pool, &rows, &token(2 * round + 2), id)).await);
             row_write.push(timed(row_claim_on_write(&pool, &rows, &token(2 * round + 2), id)).await);
+            let next_holder = clock_token(format!("orders/{id}"), round + 1);
+            check_new_token.push(timed(checked(&pool, &fence, &next_holder, id)).await);
+            check_later.push(timed(checked(&pool, &fence, &next_holder, id)).await);
+            let first_holder = clock_token(format!("orders/new/{round}"), round);
+            check_new_resource.push(timed(checked(&pool, &fence, &first_holder, id)).await);
         }
         let after_warm_up = |rounds: Vec<Duration>| median(rounds[100..].to_vec());
         let unfenced = after_warm_up(unfenced);
+        report("  fence_check, new token", unfenced, after_warm_up(check_new_token), 1.35);
+        report("  fence_check, new token and resource", unfenced, after_warm_up(check_new_resource), 1.35);
+        report("  fence_check, later transaction", unfenced, after_warm_up(check_later), 1.25);
         report("  later transaction of a hold", unfenced, after_warm_up(later), 1.25);
         report("  first transaction, sequential()", unfenced, after_warm_up(inline_claim), 1.25);
         report("  first transaction, separate claim", unfenced, after_warm_up(separate_claim), 1.25);
@@ -173,6 +187,19 @@ mod postgres {
 
     async fn fenced(pool: &PgPool, fence: &PgFence, token: &Token, id: i64) {
         let mut tx = fence.begin(pool, token).await.expect("fenced BEGIN");
+        let value: i64 = query_scalar(READ).bind(id).fetch_one(&mut *tx).await.expect("read");
+        query(WRITE).bind(value + 1).bind(id).execute(&mut *tx).await.expect("write");
+        tx.commit().await.expect("COMMIT");
+    }
+
+    /// Returns a token like a lock's, whose sequence is a time. `fence_check` compares only those with the floors.
+    fn clock_token(resource: String, offset: u64) -> Token {
+        Token::new(resource, 1_800_000_000_000_000 + offset, [0x6f; 16]).expect("a token")
+    }
+
+    async fn checked(pool: &PgPool, fence: &PgFence, token: &Token, id: i64) {
+        let mut tx = pool.begin().await.expect("BEGIN");
+        fence.check(&mut tx, token).await.expect("fence_check");
         let value: i64 = query_scalar(READ).bind(id).fetch_one(&mut *tx).await.expect("read");
         query(WRITE).bind(value + 1).bind(id).execute(&mut *tx).await.expect("write");
         tx.commit().await.expect("COMMIT");

@@ -24,6 +24,38 @@ DECLARE
     wait_started timestamptz;
     wait_logged boolean;
 BEGIN
+    -- A shortcut for a lock per request: one clock-based token without escapes claims a resource that nobody has
+    -- locked. It does what the loop below would, in fewer statements, and leaves every other case to the loop.
+    IF tokens ~ '^[-A-Za-z0-9._~/:]+@[1-8][0-9]*:[0-9a-f]+$'
+        AND tokens LIKE '%@________________:________________________________' -- 16 and 32 digits
+        AND octet_length(tokens) <= 1024
+        AND current_setting('transaction_isolation') = 'read committed'
+    THEN
+        token_resource := left(tokens, -50);
+        token_seq := left(right(tokens, 49), 16)::bigint;
+        lock_key := hashtextextended(token_resource, 'MARKS'::regclass::oid::bigint);
+        UPDATE MARKS SET seq = token_seq, holder = decode(right(tokens, 32), 'hex')
+        WHERE resource = token_resource
+            AND CASE WHEN resource = token_resource AND seq >= 1000000000000000 AND seq < token_seq THEN
+                pg_try_advisory_xact_lock_shared((lock_key >> 32)::int, (token_seq >> 31)::int)
+                AND pg_try_advisory_xact_lock_shared(~(lock_key >> 32)::int, (token_seq & 2147483647)::int)
+                AND pg_try_advisory_xact_lock(lock_key) END;
+        IF FOUND THEN
+            RETURN;
+        END IF;
+        INSERT INTO MARKS (resource, seq, holder) SELECT token_resource, token_seq, decode(right(tokens, 32), 'hex')
+        WHERE CASE WHEN NOT EXISTS (
+            SELECT FROM MARKS WHERE resource IN (token_resource, '') AND (resource <> '' OR seq > token_seq)
+        ) THEN
+            pg_try_advisory_xact_lock_shared((lock_key >> 32)::int, (token_seq >> 31)::int)
+            AND pg_try_advisory_xact_lock_shared(~(lock_key >> 32)::int, (token_seq & 2147483647)::int)
+            AND pg_try_advisory_xact_lock(lock_key) END
+        ON CONFLICT DO NOTHING;
+        IF FOUND THEN
+            RETURN;
+        END IF;
+    END IF;
+
     -- Every client locks marks in the byte order of the tokens' text, so several tokens cannot deadlock.
     IF tokens ~ '^[!-~]+$' THEN
         sorted := ARRAY[tokens];
@@ -77,12 +109,16 @@ BEGIN
             SELECT seq, holder INTO mark_seq, mark_holder FROM MARKS WHERE resource = token_resource;
             -- A pruned mark is replaced by a floor. Only clock-based tokens are pruned.
             IF token_seq >= 1000000000000000 AND COALESCE(mark_seq, 0) < 1000000000000000 THEN
-                SELECT seq, holder INTO mark_seq, mark_holder FROM MARKS
-                WHERE seq > token_seq AND (
-                    resource = '' AND NOT EXISTS (SELECT FROM MARKS WHERE resource = '#floor:')
-                    OR resource >= '#floor:' AND resource < '#floor;'
-                        AND starts_with(token_resource, substr(resource, 8)))
-                ORDER BY seq DESC LIMIT 1;
+                -- No floor is higher than the one with the empty name.
+                PERFORM FROM MARKS WHERE resource = '' AND seq > token_seq;
+                IF FOUND THEN
+                    SELECT seq, holder INTO mark_seq, mark_holder FROM MARKS
+                    WHERE seq > token_seq AND (
+                        resource = '' AND NOT EXISTS (SELECT FROM MARKS WHERE resource = '#floor:')
+                        OR resource >= '#floor:' AND resource < '#floor;'
+                            AND starts_with(token_resource, substr(resource, 8)))
+                    ORDER BY seq DESC LIMIT 1;
+                END IF;
             END IF;
             must_claim := mark_seq IS NULL OR mark_seq < token_seq;
 

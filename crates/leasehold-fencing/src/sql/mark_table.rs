@@ -75,6 +75,16 @@ impl MarkTable {
         )
     }
 
+    /// Returns a query that has a row if any floor may reject `sequence`, an SQL expression. It is cheaper than
+    /// [`rejecting_floors`](Self::rejecting_floors).
+    #[cfg(feature = "postgres")]
+    pub(super) fn highest_floor_above(&self, sequence: &str) -> String {
+        format!(
+            "SELECT 1 FROM {self} WHERE resource = '{LEGACY_FLOOR}' AND seq > {sequence} \
+             AND {sequence} >= {MIN_CLOCK_SEQUENCE}"
+        )
+    }
+
     /// Returns a query for the highest floor that rejects a token, or else for the resource's mark. Both arguments are
     /// SQL expressions.
     pub(super) fn read_mark(&self, resource: &str, sequence: &str) -> String {

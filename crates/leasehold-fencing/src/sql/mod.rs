@@ -4,12 +4,14 @@
 //!
 //! `docs/sql.md` has the measurements and their method. The mark check is one more statement, which locks a row and
 //! takes an advisory lock, in a measured transaction of only four statements. A claim also writes the mark and looks up
-//! the floor. The separate claim adds 0.2 to 0.5 ms per hold, and the cost is the second transaction rather than its
+//! the floor. The separate claim adds about 0.2 ms per hold, and the cost is the second transaction rather than its
 //! round trip. These alternatives were no faster:
 //!
 //! - Sending the claim, `COMMIT`, `BEGIN` and the mark check as one message.
 //! - Sending the mark check with `BEGIN`: `EXECUTE` costs as much as the round trip that it saves.
-//! - Claiming in a stored function, which would also need a migration.
+//!
+//! `fence_check` saves that transaction. PL/pgSQL prepares each expression again in every transaction, so its cost grows
+//! with the number of statements that a call runs.
 //!
 //! `fence_mark` has no `CHECK` constraint, because PostgreSQL would parse it again for every insert.
 

@@ -44,7 +44,7 @@ impl Claimant {
 
 async fn pool_with(pool: &PgPool, settings: &[(&str, &str)]) -> PgPool {
     let options = (*pool.connect_options()).clone().options(settings.iter().copied());
-    PgPoolOptions::new().max_connections(20).connect_with(options).await.unwrap()
+    PgPoolOptions::new().max_connections(24).connect_with(options).await.unwrap()
 }
 
 async fn session_name(connection: &mut PgConnection) -> String {
@@ -110,24 +110,30 @@ async fn newer_claim_ends_every_kind_of_frozen_transaction() {
     let pool = pool_with(&pool, &[]).await;
     let warnings = Warnings::capture();
     let cases = CLAIMANTS.map(async |claimant| {
-        // The sequences differ only in their low bits, or only in their high bits.
-        let [released, uncommitted, sequential] =
-            [1 << 50, (1 << 50) + 7, 7].map(|sequence| token(&unique_name("orders/"), sequence, 1));
-        let first = pool.released_begin(released.as_ref()).await.unwrap();
-        let mut second = pool.begin().await.unwrap();
-        second.fence_check(&uncommitted).await.unwrap();
-        let third = PgFence::new("orders").sequential().begin(&pool, &sequential).await.unwrap();
-        let newer = [(released, 1), (uncommitted, 1), (sequential, 1 << 40)]
-            .map(|(old, step)| token(old.resource(), old.sequence() + step, 2));
+        // `fence_check` takes another path for a plain token, a first mark and a later mark.
+        let clock = 1 << 50;
+        let [released, sequential, plain, first, later] =
+            [clock, 7, 7, clock + 7, clock + 7].map(|sequence| token(&unique_name("orders/"), sequence, 1));
+        pool.released_claim(&token(later.resource(), clock, 1)).await;
+        let mut frozen = vec![pool.released_begin(released.as_ref()).await.unwrap()];
+        for uncommitted in [&plain, &first, &later] {
+            let mut tx = pool.begin().await.unwrap();
+            tx.fence_check(uncommitted).await.unwrap();
+            frozen.push(tx);
+        }
+        let frozen_sequential = PgFence::new("orders").sequential().begin(&pool, &sequential).await.unwrap();
+        let newer = [released, sequential, plain, first, later]
+            .map(|old| token(old.resource(), old.sequence() + 1, 2));
         for outcome in join_all(newer.iter().map(|token| claimant.claim(&pool, token))).await {
             outcome.unwrap();
         }
-        for commit in [first.commit().await, second.commit().await, third.commit().await] {
-            commit.unwrap_err();
+        frozen_sequential.commit().await.unwrap_err();
+        for tx in frozen {
+            tx.commit().await.unwrap_err();
         }
     });
     join_all(cases).await;
-    assert_eq!(warnings.containing("fence_check is waiting").len(), 3);
+    assert_eq!(warnings.containing("fence_check is waiting").len(), 5);
 }
 
 #[tokio::test]
@@ -136,19 +142,19 @@ async fn claim_ends_no_session_of_a_live_holder_or_another_resource() {
     let pool = pool_with(&pool, &[("lock_timeout", "6500ms")]).await;
     let mut bystander = pool.begin().await.unwrap();
     bystander.fence_check(token("orders/other", 1, 1)).await.unwrap();
-    let cases = CLAIMANTS.map(async |claimant| {
-        // The committed mark is older than every token, but the open transaction's is not.
-        let ours = token(&unique_name("orders/"), 1 << 40, 2);
-        claimant.claim(&pool, &token(ours.resource(), 6, 1)).await.unwrap();
+    let check = async |claimant: Claimant, base: u64| {
+        // The committed mark is older than every token. The open transaction's is newer only in its high bits.
+        let ours = token(&unique_name("orders/"), base + (1 << 40), 2);
+        claimant.claim(&pool, &token(ours.resource(), base + 6, 1)).await.unwrap();
         let mut live = pool.begin().await.unwrap();
         live.fence_check(&ours).await.unwrap();
         let session = session_name(&mut live).await;
-        assert_blocked_by(claimant.claim(&pool, &token(ours.resource(), 7, 1)).await, &session);
+        assert_blocked_by(claimant.claim(&pool, &token(ours.resource(), base + 7, 1)).await, &session);
         let same_hold = pool_with(&pool, &[("lock_timeout", "300ms")]).await;
         assert_blocked_by(claimant.claim(&same_hold, &ours).await, &session);
         live.commit().await.unwrap();
-    });
-    join_all(cases).await;
+    };
+    join_all(CLAIMANTS.into_iter().flat_map(|claimant| [check(claimant, 0), check(claimant, 1 << 50)])).await;
     bystander.commit().await.unwrap();
 }
 

@@ -60,7 +60,8 @@ async fn fence_check_rejects_malformed_arguments() {
         format!("%c3%a9@7:{holder}"),
         format!("%FF@7:{holder}"),
         format!("%23floor:@7:{holder}"),
-        format!("{}@7:{holder}", "x".repeat(1025)),
+        format!("{}@1800000000000000:{holder}", "x".repeat(1025)),
+        format!("a@1800000000000000:{holder}0"),
         format!("{}@7:{holder}", "%20".repeat(1025)),
         format!("a@7:{holder},b@7:{holder}"),
         format!("a@7:{holder} b"),
@@ -124,12 +125,14 @@ async fn write_after_an_ignored_rejection_fails() {
 async fn claim_in_a_transaction_sees_the_last_commit_or_refuses() {
     on_each_server!(|pool| {
         raw_sql("INSERT INTO register (name, value) VALUES ('1', 0)").execute(&pool).await.unwrap();
-        for (level, expected) in LEVELS.into_iter().zip(1..) {
+        // In PostgreSQL, a clock-based token takes a shortcut.
+        let cases = LEVELS.into_iter().flat_map(|level| [(level, 7), (level, 1 << 50)]);
+        for ((level, sequence), expected) in cases.zip(1..) {
             let resource = unique_name("orders/");
-            let mut last = pool.released_begin(&[token(&resource, 7, 1)]).await.unwrap();
+            let mut last = pool.released_begin(&[token(&resource, sequence, 1)]).await.unwrap();
             raw_sql("UPDATE register SET value = value + 1").execute(&mut *last).await.unwrap();
             let mut next = Box::pin(async {
-                let ours = token(&resource, 8, 2);
+                let ours = token(&resource, sequence + 1, 2);
                 let mut tx = pool.begin_at(level).await;
                 if let Err(error) = tx.fence_check(&ours).await {
                     assert!(error.to_string().contains("LH004") && level != "READ COMMITTED", "{error}");

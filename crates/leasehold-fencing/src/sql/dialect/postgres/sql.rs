@@ -64,13 +64,24 @@ pub(super) fn announce_claim(table: &MarkTable, Values { resource, sequence, .. 
     )
 }
 
-/// The condition that the mark or the floor already accepts or rejects the token. Such a claim must not
+/// Which floors keep a statement from claiming.
+#[derive(Clone, Copy)]
+pub(super) enum Floors {
+    /// Those of any scope. This is one lookup, and stops only tokens that are older than a pruned mark.
+    Any,
+    /// Those that apply to the resource.
+    Own,
+}
+
+/// The condition that the mark or a floor already accepts or rejects the token. Such a claim must not
 /// take the locks, because it would wait for the transactions of the current hold.
-fn needs_no_claim(table: &MarkTable, Values { resource, sequence, .. }: &Values) -> String {
+fn needs_no_claim(table: &MarkTable, Values { resource, sequence, .. }: &Values, floors: Floors) -> String {
+    let floors = match floors {
+        Floors::Any => table.highest_floor_above(sequence),
+        Floors::Own => table.rejecting_floors(resource, sequence),
+    };
     format!(
-        "EXISTS (SELECT FROM {table} WHERE resource = {resource} AND seq >= {sequence})
-         OR EXISTS ({})",
-        table.rejecting_floors(resource, sequence)
+        "EXISTS (SELECT FROM {table} WHERE resource = {resource} AND seq >= {sequence}) OR EXISTS ({floors})"
     )
 }
 
@@ -83,7 +94,7 @@ fn needs_no_claim(table: &MarkTable, Values { resource, sequence, .. }: &Values)
 /// under it are then invalid, which the next transaction's mark check detects.
 ///
 /// `max_wait` is an SQL expression in milliseconds.
-pub(super) fn claim(table: &MarkTable, values: &Values, max_wait: &str) -> String {
+pub(super) fn claim(table: &MarkTable, values: &Values, floors: Floors, max_wait: &str) -> String {
     let Values { resource, sequence, holder } = values;
     format!(
         "INSERT INTO {table} AS mark (resource, seq, holder)
@@ -94,7 +105,7 @@ pub(super) fn claim(table: &MarkTable, values: &Values, max_wait: &str) -> Strin
          ON CONFLICT (resource) DO UPDATE SET seq = excluded.seq, holder = excluded.holder
          WHERE mark.seq < excluded.seq
          RETURNING 1",
-        needs_no_claim(table, values),
+        needs_no_claim(table, values, floors),
         timeouts::limit_attempt(max_wait),
         advisory_key(table, resource),
     )
@@ -105,7 +116,7 @@ pub(super) fn claim(table: &MarkTable, values: &Values, max_wait: &str) -> Strin
 ///
 /// It writes NULL to violate the table's constraint and abort the transaction in three cases:
 ///
-/// - The token is not newer.
+/// - The token is not newer than the mark and all floors.
 /// - The isolation level uses one snapshot for the whole transaction, which could miss the previous holder's last
 ///   commit.
 /// - Another transaction has the mark. Only a separate claim can wait in attempts and remove a frozen holder.
@@ -118,7 +129,7 @@ pub(super) fn claim_or_abort(table: &MarkTable, values: &Values) -> String {
              WHEN {} IS NOT NULL AND pg_try_advisory_xact_lock({}) THEN {sequence} END, {holder})
          ON CONFLICT (resource) DO UPDATE SET holder = excluded.holder,
          seq = CASE WHEN mark.seq < excluded.seq THEN excluded.seq END",
-        needs_no_claim(table, values),
+        needs_no_claim(table, values, Floors::Any),
         announce_claim(table, values),
         advisory_key(table, resource),
     )

@@ -11,7 +11,7 @@ use sqlx::{
 };
 
 use super::sequential::{self, uses_prepared_statements};
-use super::sql::{self, Values, has_code};
+use super::sql::{self, Floors, Values, has_code};
 use super::{blockers, timeouts};
 use crate::error::FenceError;
 use crate::migration;
@@ -57,6 +57,26 @@ pub(in crate::sql) async fn set_timeouts(
         sql = format!("RELEASE SAVEPOINT leasehold_claimed; {sql}; SAVEPOINT leasehold_claimed");
     }
     raw_sql(AssertSqlSafe(sql)).execute(connection).await.map(drop)
+}
+
+/// Returns whether the statement has raised the mark.
+async fn claim(
+    connection: &mut PgConnection,
+    Request { table, token, .. }: &Request<Postgres>,
+    floors: Floors,
+    max_wait: Duration,
+) -> Result<bool, Error> {
+    let max_wait = timeouts::milliseconds(max_wait);
+    let rows = if uses_prepared_statements(connection) {
+        let holder = token.holder();
+        let claim = query(AssertSqlSafe(sql::claim(table, &Values::placeholders(), floors, "$4")));
+        let claim = claim.bind(token.resource()).bind(signed_sequence(token)).bind(holder.as_slice());
+        claim.bind(max_wait).fetch_all(connection).await?
+    } else {
+        let claim = sql::claim(table, &Values::literals(token), floors, &max_wait.to_string());
+        raw_sql(AssertSqlSafe(claim)).fetch_all(connection).await?
+    };
+    Ok(!rows.is_empty())
 }
 
 impl Dialect for Postgres {
@@ -108,18 +128,8 @@ impl Statements for Postgres {
         request: &Request<Self>,
         max_wait: Duration,
     ) -> Result<bool, Error> {
-        let Request { table, token, .. } = request;
-        let max_wait = timeouts::milliseconds(max_wait);
-        let rows = if uses_prepared_statements(connection) {
-            let holder = token.holder();
-            let claim = query(AssertSqlSafe(sql::claim(table, &Values::placeholders(), "$4")));
-            let claim = claim.bind(token.resource()).bind(signed_sequence(token)).bind(holder.as_slice());
-            claim.bind(max_wait).fetch_all(connection).await?
-        } else {
-            let claim = sql::claim(table, &Values::literals(token), &max_wait.to_string());
-            raw_sql(AssertSqlSafe(claim)).fetch_all(connection).await?
-        };
-        Ok(!rows.is_empty())
+        Ok(claim(connection, request, Floors::Any, max_wait).await?
+            || claim(connection, request, Floors::Own, max_wait).await?)
     }
 
     fn is_lock_timeout(error: &Error) -> bool {
