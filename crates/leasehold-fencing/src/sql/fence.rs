@@ -137,10 +137,10 @@ const MAX_NAME_BYTES: usize = 1024;
 ///
 /// - A claim does not wait for open transactions. Their commits fail, with error 1213 or `InvalidArgument`, and the
 ///   next `begin` returns `Stale`.
-/// - The transactions of one hold can overlap. If two commit on different nodes at once, one fails with 1213. Repeat
+/// - The transactions of one hold can overlap. If two commit on different nodes at once, one fails in the same way. Repeat
 ///   that transaction.
 /// - A claim that loses to a commit on another node is repeated. After 16 attempts, it returns error 1213.
-/// - Claims and `begin` wait until their node has caught up. A transaction takes three more round trips, and each
+/// - Claims and `begin` wait until their node has caught up. A transaction takes four more round trips, and each
 ///   commit is a replicated write.
 ///
 /// Group Replication in multi-primary mode gets the same check at the commit, but does not wait for the node to catch

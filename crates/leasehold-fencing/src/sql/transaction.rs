@@ -304,7 +304,7 @@ impl<DB: Dialect> FencedTx<DB> {
     /// - The other databases return [`InvalidArgument`](Error::InvalidArgument), or SQLite's own error, if
     ///   the statement [ended the transaction](Self#errors-that-end-the-transaction).
     ///
-    /// On [Galera](Self#stale-holders), it fails with `InvalidArgument` or error 1213 after a newer claim. Error 1213
+    /// On [Galera](Self#stale-holders), it fails with `InvalidArgument` or error 1213 after a newer claim. Either
     /// can also be a conflict with the same hold on another node. Begin a new transaction to find out.
     ///
     /// # Cancel safety

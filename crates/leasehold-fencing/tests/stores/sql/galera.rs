@@ -45,6 +45,7 @@ async fn a_stale_holder_is_fenced_on_every_galera_node() {
         ("row", a_stale_row_update_fails_on_a_node_that_lags(&cluster).boxed_local()),
         ("function", fence_check_is_safe_on_a_node_that_lags(&cluster).boxed_local()),
         ("earlier read", function::check_earlier_read(&cluster.near).boxed_local()),
+        ("conflicts", every_reported_commit_is_stored_despite_conflicts(&cluster).boxed_local()),
         ("several", a_commit_checks_every_token(&cluster).boxed_local()),
         ("plain", the_documented_sql_fails_on_a_node_that_lags(&cluster).boxed_local()),
     ];
@@ -272,4 +273,43 @@ async fn a_commit_checks_every_token(cluster: &Cluster) {
     fence.begin_all(&cluster.far, &tokens).await.unwrap().commit().await.unwrap();
     let stale = fence.begin_all(&cluster.far, &tokens).await.unwrap();
     cluster.with_lag(begin(&cluster.near, "orders/second", 8), stale.commit()).await.unwrap_err();
+}
+
+/// One hold increments a counter on both nodes, so the cluster keeps aborting its transactions. MariaDB can lose the
+/// error of an abort that happens between two statements of one message.
+async fn every_reported_commit_is_stored_despite_conflicts(cluster: &Cluster) {
+    const INCREMENT: &str = "UPDATE register SET value = value + 1 WHERE name = ?";
+    let tokens = ["orders/conflicts/1", "orders/conflicts/2"].map(|name| token(name, 7, 1));
+    for name in ["begin_all", "fence_check"] {
+        insert(&mut cluster.near.acquire().await.unwrap(), name).await;
+        let fence = MySqlFence::new("orders");
+        fence.begin_all(&cluster.near, &tokens).await.unwrap().commit().await.unwrap();
+        sync(&cluster.far).await;
+        let increment = async |node: &MySqlPool| {
+            if name == "begin_all" {
+                let mut tx = fence.begin_all(node, &tokens).await.unwrap();
+                query(INCREMENT).bind(name).execute(&mut *tx).await.ok()?;
+                tx.commit().await.ok()
+            } else {
+                let mut tx = node.begin().await.ok()?;
+                tx.fence_check(&tokens).await.ok()?;
+                let open =
+                    raw_sql("SELECT 1 FROM DUAL WHERE @@in_transaction").fetch_all(&mut *tx).await.ok()?;
+                assert!(!open.is_empty(), "the call has hidden an abort");
+                query(INCREMENT).bind(name).execute(&mut *tx).await.ok()?;
+                tx.commit().await.ok()
+            }
+        };
+        let work = async |node| {
+            let mut commits = 0;
+            for _ in 0..1000 {
+                commits += i32::from(increment(node).await.is_some());
+            }
+            commits
+        };
+        let commits: i32 = join_all([&cluster.near, &cluster.far].map(work)).await.into_iter().sum();
+        sync(&cluster.near).await;
+        let read = query_scalar::<_, i32>("SELECT value FROM register WHERE name = ?").bind(name);
+        assert_eq!(read.fetch_one(&cluster.near).await.unwrap(), 1 + commits, "{name}");
+    }
 }

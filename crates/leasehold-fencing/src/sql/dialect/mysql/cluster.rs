@@ -3,6 +3,9 @@
 //! Row locks stay on one node there. The cluster instead *certifies* each commit, and rejects it if another node has
 //! changed one of its rows in the meantime. A fenced transaction must therefore change the mark to conflict with a
 //! claim. It does so only when it commits, and takes no lock before, so the transactions of a hold can still overlap.
+//!
+//! MariaDB can lose the error of an abort that happens between two statements of one message. The rest of the message
+//! then runs outside a transaction, and its `COMMIT` succeeds.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 

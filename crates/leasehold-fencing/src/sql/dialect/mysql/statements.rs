@@ -33,8 +33,11 @@ const BEGIN: &str = "BEGIN; SAVEPOINT leasehold_guard";
 /// the pool.
 const COMMIT: &str = "RELEASE SAVEPOINT leasehold_guard; COMMIT";
 
-/// Fails if the transaction has ended, and so keeps the server from running the rest of the message.
+/// Fails if the transaction has ended.
 const ASSERT_OPEN: &str = "RELEASE SAVEPOINT leasehold_guard";
+
+/// How often a claim reads the mark and writes it before it leaves the verdict to the caller.
+const MAX_CLAIM_ROUNDS: u32 = 16;
 
 const LOCK_WAIT_TIMEOUT: u16 = 1205;
 const SAVEPOINT_NOT_FOUND: u16 = 1305;
@@ -119,12 +122,13 @@ impl Statements for MySql {
         request: &Request<Self>,
         max_wait: Duration,
     ) -> Result<bool, Error> {
-        let Request { table, token, .. } = request;
+        let Request { pool, table, token, .. } = request;
         let (resource, holder) = (literal(token.resource().as_bytes()), literal(&token.holder()));
         let sequence = token.sequence();
-        // Another claim can insert the row between the read and the INSERT. The second attempt then finds a
+        let is_cluster = Cluster::of(pool, connection).await?.is_some();
+        // Another claim can insert the row between the read and the INSERT. The next round then finds a
         // row to update.
-        for _ in 0..2 {
+        for _ in 0..MAX_CLAIM_ROUNDS {
             // Read first, because an UPDATE locks the row before it compares and would wait for other
             // transactions of the same hold.
             let mark = Self::read_mark(connection, request).await?;
@@ -148,7 +152,9 @@ impl Statements for MySql {
                 waits::restore(connection).await;
             }
             // `SELECT … INTO` counts as one changed row.
-            if result?.1 > u64::from(mark.is_none()) {
+            let has_written = result?.1 > u64::from(mark.is_none());
+            // A cluster can abort the write without an error, so there only the next round's read confirms it.
+            if has_written && !is_cluster {
                 return Ok(true);
             }
         }
@@ -260,13 +266,16 @@ impl Statements for MySql {
     }
 
     async fn check_and_commit(mut tx: Transaction<'static, Self>, checks: Vec<String>) -> Result<(), Error> {
-        let sql = format!("{ASSERT_OPEN}; {}", checks.join("; "));
-        let checked = raw_sql(AssertSqlSafe(sql)).execute(&mut *tx).await;
-        if checked.map_err(explain_missing_savepoint)?.rows_affected() != 2 * checks.len() as u64 {
-            tx.rollback().await?;
-            let message = "the fenced transaction was rolled back, because a newer holder has claimed the \
-                           resource or its mark was pruned";
-            return Err(Error::InvalidArgument(message.into()));
+        // Each is a message of its own. If the cluster aborts the transaction within a message, the later statements
+        // of that message run outside a transaction, and a rewrite would then succeed.
+        raw_sql(ASSERT_OPEN).execute(&mut *tx).await.map_err(explain_missing_savepoint)?;
+        for check in checks {
+            if raw_sql(AssertSqlSafe(check)).execute(&mut *tx).await?.rows_affected() != 2 {
+                tx.rollback().await?;
+                let message = "the fenced transaction was rolled back, because a newer holder has claimed the \
+                               resource, its mark was pruned, or another node has committed first";
+                return Err(Error::InvalidArgument(message.into()));
+            }
         }
         raw_sql("COMMIT").execute(&mut *tx).await.map(drop)
     }
