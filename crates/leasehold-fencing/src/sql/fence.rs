@@ -137,8 +137,8 @@ const MAX_NAME_BYTES: usize = 1024;
 ///
 /// - A claim does not wait for open transactions. Their commits fail, with error 1213 or `InvalidArgument`, and the
 ///   next `begin` returns `Stale`.
-/// - The transactions of one hold can overlap. If two commit on different nodes at once, one fails in the same way. Repeat
-///   that transaction.
+/// - The transactions of one hold can overlap. If two commit on different nodes at once, one fails in the same way.
+///   Repeat that transaction.
 /// - A claim that loses to a commit on another node is repeated. After 16 attempts, it returns error 1213.
 /// - Claims and `begin` wait until their node has caught up. A transaction takes four more round trips, and each
 ///   commit is a replicated write.
@@ -205,7 +205,7 @@ impl<DB: Dialect> SqlFence<DB> {
     /// Claims the token's resource, unless this fence already has, and begins a transaction.
     ///
     /// A claim waits for the open transactions of earlier holds, including those of the calling task, so
-    /// end them first. In particular, `tx = fence.begin(…).await?` with a newer token deadlocks, because
+    /// end them first. In particular, `tx = fence.begin(…).await?` with a newer token blocks, because
     /// the old `tx` is dropped only after `begin` returns.
     ///
     /// # Errors
@@ -240,7 +240,7 @@ impl<DB: Dialect> SqlFence<DB> {
         self.begin_with_timeout(pool, token, None).await
     }
 
-    /// Like [`begin`](Self::begin), for a transaction that is protected by several locks, such as those of a multi-lock.
+    /// Like [`begin`](Self::begin), for a transaction under several locks, such as those of a multi-lock.
     ///
     /// The marks are locked in a fixed order, so transactions with several tokens do not deadlock on them. At least one
     /// token must be in the fence's scope. Each resource is claimed in a transaction of its own, even by a `sequential`

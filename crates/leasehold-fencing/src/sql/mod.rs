@@ -10,8 +10,8 @@
 //! - Sending the claim, `COMMIT`, `BEGIN` and the mark check as one message.
 //! - Sending the mark check with `BEGIN`: `EXECUTE` costs as much as the round trip that it saves.
 //!
-//! `fence_check` saves that transaction. PL/pgSQL prepares each expression again in every transaction, so its cost grows
-//! with the number of statements that a call runs.
+//! `fence_check` saves that transaction. PL/pgSQL prepares each expression again in every transaction, so its cost
+//! grows with the number of statements that a call runs.
 //!
 //! `fence_mark` has no `CHECK` constraint, because PostgreSQL would parse it again for every insert.
 

@@ -219,8 +219,8 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 ///
 /// A holder that is paused or disconnected inside a transaction cannot corrupt the data. It has the mark
 /// locked, so the next holder's claim waits and then sees whatever it committed. In PostgreSQL, that claim
-/// [ends a frozen holder's session](crate::SqlFence#a-frozen-holder) if it may. These settings of the database also limit
-/// the wait, but those that end a transaction apply to a live holder too:
+/// [ends a frozen holder's session](crate::SqlFence#a-frozen-holder) if it may. These settings of the database also
+/// limit the wait, but those that end a transaction apply to a live holder too:
 ///
 /// | Database | Setting | Effect |
 /// |---|---|---|

@@ -97,27 +97,28 @@ async fn one_error_reports_all_lost_claims_of_a_transaction() {
     assert!(matches!(fence.claim(&pool, &tokens[0]).await, Err(FenceError::NoClaim { .. })));
 }
 
-/// The names sort differently as text, as encoded text, and in most collations.
+/// All transactions wait for their first mark, and get it at the same moment. The names sort differently as text, as
+/// encoded text, and in most collations.
 #[tokio::test]
 async fn tokens_in_any_order_do_not_deadlock() {
     let names = ["orders/a", "orders/a!", "orders/B", "orders/é"];
     on_each_server!(|pool| {
         let fence = SqlFence::new("orders");
-        fence.begin_all(&pool, names.map(|name| token(name, 0, 1))).await.unwrap().commit().await.unwrap();
-        for round in 0..10 {
-            let holders = (0..6_u8).map(async |holder| {
-                let mut tokens = names.map(|name| token(name, 1 + 6 * round + u64::from(holder), holder));
-                tokens.rotate_left(usize::from(holder) % names.len());
-                if holder % 3 == 0 {
-                    return fence.begin_all(&pool, &tokens).await?.commit().await.map_err(FenceError::Store);
-                }
+        let previous = fence.begin_all(&pool, names.map(|name| token(name, 7, 1))).await.unwrap();
+        let transactions = (0..6).map(async |number| {
+            let mut tokens = names.map(|name| token(name, 8, 2));
+            tokens.rotate_left(number % names.len());
+            if number < names.len() {
                 let mut tx = pool.begin().await.unwrap();
-                tx.fence_check(&tokens).await?;
-                tx.commit().await.map_err(FenceError::Store)
-            });
-            for outcome in join_all(holders).await {
-                assert!(matches!(outcome, Ok(()) | Err(FenceError::Stale { .. })), "{outcome:?}");
+                tx.fence_check(&tokens).await.unwrap();
+                tx.commit().await.unwrap();
+            } else {
+                fence.begin_all(&pool, &tokens).await.unwrap().commit().await.unwrap();
             }
-        }
+        });
+        let mut transactions = join_all(transactions);
+        timeout(2 * PAUSE, &mut transactions).await.unwrap_err();
+        previous.commit().await.unwrap();
+        transactions.await;
     });
 }

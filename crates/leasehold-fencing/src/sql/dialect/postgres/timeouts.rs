@@ -8,7 +8,7 @@ const DEFAULT_CLAIM_LIMIT: Duration = Duration::from_secs(30);
 /// Returns a statement that limits each statement, lock wait and idle period of the transaction to `timeout`.
 ///
 /// A later call may raise the values of an earlier one, but not the user's. Two custom settings tell them apart:
-/// `leasehold.own_<name>` is the value that the last call has set, and `leasehold.user_<name>` the one that it replaced.
+/// `leasehold.own_<name>` is the value that the last call has set, and `leasehold.user_<name>` is the user's.
 pub(super) fn limit_transaction(timeout: Duration) -> String {
     format!(
         "SELECT set_config('leasehold.user_' || name, user_value, true),
