@@ -30,7 +30,7 @@ impl<DB: Dialect> SqlFence<DB> {
     /// The table records a *floor* above the highest deleted sequence. If a resource in the scope has no mark, its
     /// clock-based tokens below the floor are [`Stale`](crate::FenceError::Stale). The database cannot tell whether
     /// such a hold is still valid, so choose an `age` well above the longest hold, or keep the marks of held locks.
-    /// [`claim_repairing`](crate::claim_repairing) gets a valid holder past the floor. The floor does not reject plain
+    /// `claim_or_repair` gets a valid holder past the floor. The floor does not reject plain
     /// tokens (below 10^15), so do not mix both kinds for one lock.
     ///
     /// Releases 0.2 to 0.4 apply the floor to every scope, and their `prune` must not run at the same time as this one.
