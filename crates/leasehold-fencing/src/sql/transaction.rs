@@ -219,8 +219,8 @@ impl<DB: Dialect> fmt::Debug for SqlClaim<DB> {
 ///
 /// A holder that is paused or disconnected inside a transaction cannot corrupt the data. It has the mark
 /// locked, so the next holder's claim waits and then sees whatever it committed. In PostgreSQL, that claim
-/// [ends a frozen holder's session](crate::SqlFence#a-frozen-holder) if it may. These settings of the database also limit
-/// the wait, but those that end a transaction apply to a live holder too:
+/// [ends a frozen holder's session](crate::SqlFence#a-frozen-holder) if it may. These settings of the database also
+/// limit the wait, but those that end a transaction apply to a live holder too:
 ///
 /// | Database | Setting | Effect |
 /// |---|---|---|
@@ -304,7 +304,7 @@ impl<DB: Dialect> FencedTx<DB> {
     /// - The other databases return [`InvalidArgument`](Error::InvalidArgument), or SQLite's own error, if
     ///   the statement [ended the transaction](Self#errors-that-end-the-transaction).
     ///
-    /// On [Galera](Self#stale-holders), it fails with `InvalidArgument` or error 1213 after a newer claim. Error 1213
+    /// On [Galera](Self#stale-holders), it fails with `InvalidArgument` or error 1213 after a newer claim. Either
     /// can also be a conflict with the same hold on another node. Begin a new transaction to find out.
     ///
     /// # Cancel safety
