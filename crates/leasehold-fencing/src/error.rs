@@ -30,7 +30,7 @@ pub enum FenceError<E = Infallible> {
     /// The store has seen a newer token. Stop working, even if the lock still appears to be held.
     ///
     /// If the hold is in fact still valid, the lock server has lost its counter.
-    /// [`claim_repairing`](crate::claim_repairing) raises the counter above `stored` and retries with a
+    /// [`claim_or_repair`](crate::claim_or_repair) raises the counter above `stored` and retries with a
     /// new token.
     #[error("stale token {ours}: the store has seen sequence {}", stored.sequence())]
     Stale {

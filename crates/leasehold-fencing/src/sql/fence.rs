@@ -12,7 +12,7 @@ use super::context::FenceContext;
 use super::dialect::{Dialect, Request};
 use super::finish_on_drop::FinishOnDrop;
 use super::isolation::Isolation;
-use super::mark_table::MarkTable;
+use super::mark_table::{MarkTable, TABLE_FLOOR};
 use super::raise::raise_mark;
 use super::transaction::{FencedTx, SqlClaim};
 use crate::error::FenceError;
@@ -407,7 +407,7 @@ impl<DB: Dialect> SqlFence<DB> {
 
     fn validate(&self, token: &Token) -> Result<(), FenceError<Error>> {
         self.scope.check(token)?;
-        check_length(token)
+        check_name(token)
     }
 
     /// Returns the tokens in the order in which their marks are locked.
@@ -418,7 +418,7 @@ impl<DB: Dialect> SqlFence<DB> {
         // A multi-lock can span scopes, and a further token only adds protection.
         let in_scope = tokens.iter().find(|token| self.scope.check::<Error>(token).is_ok());
         self.scope.check(in_scope.unwrap_or(first))?;
-        tokens.iter().try_for_each(check_length)?;
+        tokens.iter().try_for_each(check_name)?;
         if tokens.windows(2).any(|pair| pair[0].resource() == pair[1].resource()) {
             return Err(invalid("two different tokens have the same resource"));
         }
@@ -426,10 +426,15 @@ impl<DB: Dialect> SqlFence<DB> {
     }
 }
 
-fn check_length(token: &Token) -> Result<(), FenceError<Error>> {
+fn check_name(token: &Token) -> Result<(), FenceError<Error>> {
     let length = token.resource().len();
     if length > MAX_NAME_BYTES {
         return Err(FenceError::NameTooLong { length, limit: MAX_NAME_BYTES });
+    }
+    // A mark with such a name would act as a pruning floor, and reject the tokens of other locks.
+    if token.resource().starts_with(TABLE_FLOOR) {
+        let message = format!("resource names that start with {TABLE_FLOOR:?} are reserved");
+        return Err(FenceError::Store(Error::InvalidArgument(message)));
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ impl<DB: Dialect> SqlFence<DB> {
     /// It keeps these marks:
     ///
     /// - That of the lock with the scope's own name, which is typically a leader's.
-    /// - Those named in [`keep_marks`](Self::keep_marks).
+    /// - Those named in [`never_prune`](Self::never_prune).
     /// - Those that an open transaction has locked.
     /// - Those of plain tokens (1, 2, 3, …), which have no age.
     ///
@@ -71,7 +71,7 @@ impl<DB: Dialect> SqlFence<DB> {
 
     /// Like [`prune`](Self::prune), but for every resource in the table, whatever its scope.
     ///
-    /// This includes the marks of leaders, unless they are named in [`keep_marks`](Self::keep_marks). Choose an `age`
+    /// This includes the marks of leaders, unless they are named in [`never_prune`](Self::never_prune). Choose an `age`
     /// well above the longest hold of any service that uses the table.
     ///
     /// # Errors
@@ -107,10 +107,10 @@ impl<DB: Dialect> SqlFence<DB> {
     /// ```
     /// # use leasehold_fencing::*;
     /// # #[cfg(feature = "postgres")]
-    /// let fence = PgFence::new("orders").keep_marks(["orders:leader"]);
+    /// let fence = PgFence::new("orders").never_prune(["orders:leader"]);
     /// ```
     #[must_use]
-    pub fn keep_marks(mut self, resources: impl IntoIterator<Item = impl Into<String>>) -> Self {
+    pub fn never_prune(mut self, resources: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Arc::make_mut(&mut self.kept).extend(resources.into_iter().map(Into::into));
         self
     }

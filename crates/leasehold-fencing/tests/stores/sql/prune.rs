@@ -105,7 +105,7 @@ async fn check_scopes<DB: Dialect>(pool: &Pool<DB>) {
     let long_term = days_ago(50);
     let issued = |name: &str| token(name, long_term, 1);
     let leaders = ["outbox", "outbox:1", "orders2:1", "orders;", "orders", "orders:leader"].map(issued);
-    let fence = SqlFence::<DB>::new("orders").keep_marks(["orders:leader"]);
+    let fence = SqlFence::<DB>::new("orders").never_prune(["orders:leader"]);
     for ours in
         leaders.iter().chain(&[token("orders:1", days_ago(40), 2), token("orders/1", days_ago(40), 2)])
     {

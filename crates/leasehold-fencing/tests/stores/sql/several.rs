@@ -85,6 +85,13 @@ async fn list_of_tokens_needs_one_in_scope_and_one_per_resource() {
 }
 
 #[tokio::test]
+async fn name_of_a_pruning_floor_is_refused() {
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    let claim = SqliteFence::new("#floor").claim(&pool, &token("#floor:orders", 7, 1)).await;
+    assert!(matches!(claim, Err(FenceError::Store(Error::InvalidArgument(_)))));
+}
+
+#[tokio::test]
 async fn one_error_reports_all_lost_claims_of_a_transaction() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
     let fence = SqliteFence::new("orders");
