@@ -168,17 +168,18 @@ impl Request<'_> {
                 // The job must be stopped before the lease expires, so it needs a confirmed lease when it
                 // starts. The other primitives always confirm first.
                 let lock = self.configure(client.lock(name)?)?.confirm_first().min_hold(min_hold)?;
-                Box::pin(lock.max_wait(wait).acquire()).await
+                Box::pin(limit_wait(&lock, wait).acquire()).await
             }
-            Mode::Read => Box::pin(self.configure(client.rw_lock(name)?)?.max_wait(wait).read()).await,
-            Mode::Write => Box::pin(self.configure(client.rw_lock(name)?)?.max_wait(wait).write()).await,
+            Mode::Read => Box::pin(limit_wait(&self.configure(client.rw_lock(name)?)?, wait).read()).await,
+            Mode::Write => Box::pin(limit_wait(&self.configure(client.rw_lock(name)?)?, wait).write()).await,
             Mode::Permit(size) => {
-                Box::pin(self.configure(client.semaphore(name, size)?)?.max_wait(wait).acquire()).await
+                Box::pin(limit_wait(&self.configure(client.semaphore(name, size)?)?, wait).acquire()).await
             }
             Mode::OneOf(size) => {
-                let permit =
-                    Box::pin(self.configure(client.numbered_permits(name, size)?)?.max_wait(wait).acquire())
-                        .await?;
+                let permit = Box::pin(
+                    limit_wait(&self.configure(client.numbered_permits(name, size)?)?, wait).acquire(),
+                )
+                .await?;
                 Ok(permit.into_guard())
             }
         }
@@ -201,4 +202,12 @@ pub(crate) async fn close(client: &Client) {
     if timeout_at(Instant::now() + CLOSE_TIMEOUT, client.close_within(CLOSE_TIMEOUT)).await.is_err() {
         warn!("timed out while leaving the queue; the server skips waiters that have disconnected");
     }
+}
+
+/// Returns a handle that waits for at most `wait`.
+///
+/// A command that does not wait has no deadline to keep. It retries its request, so that a short stall of the server does
+/// not cost a run.
+pub(crate) fn limit_wait<P: HoldOptions>(primitive: &P, wait: Duration) -> P {
+    if wait.is_zero() { primitive.no_wait() } else { primitive.max_wait(wait) }
 }

@@ -205,7 +205,7 @@ pub(crate) async fn wait(settings: &Settings, wait: &Wait, blocked: BlockedSigna
     let wait_until_free = async {
         // Without `--wait`, a server that cannot give a lock is an error, like one that is unreachable.
         if wait.wait.is_some() {
-            return lock.max_wait(remaining).wait_until_free().await;
+            return crate::acquire::limit_wait(&lock, remaining).wait_until_free().await;
         }
         match lock.no_wait().wait_until_free().await {
             Err(error) if error.busy().is_some() => lock.wait_until_free().await,

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, mpsc};
+use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
-use super::state::{CleanupQueue, Lateness, PendingReleases, ReleaseJob, Table, WarningLimit, Watches};
+use super::state::{CleanupQueue, Lateness, PendingRequests, ReleaseJob, Table, WarningLimit, Watches};
 use crate::backend::api::{Backend, BackendError};
 use crate::base::{Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, ErrorKind, Phase};
@@ -28,7 +29,9 @@ pub(crate) struct Context {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
-    pub(crate) releases: Arc<PendingReleases>,
+    pub(crate) releases: Arc<PendingRequests>,
+    /// The waits that could not send their first request at once.
+    pub(super) delayed_calls: Arc<PendingRequests>,
     pub(crate) client_id: Uuid,
     pub(super) rng: Rng,
     pub(super) cleanup: CleanupQueue,
@@ -67,6 +70,7 @@ impl Context {
             settings,
             clock,
             releases,
+            delayed_calls: Arc::default(),
             client_id,
             rng: Rng::new(client_id.as_u64_pair().1),
             cleanup: CleanupQueue::new(jobs),
@@ -143,7 +147,12 @@ impl Context {
             return;
         }
         if job.pending.is_none() && job.not_before.is_none() && !job.is_withdrawal {
-            job.pending = Some(self.releases.register(&job.keys));
+            let pending = if job.is_departure {
+                self.releases.register_departure(&job.keys)
+            } else {
+                self.releases.register(&job.keys)
+            };
+            job.pending = Some(pending);
         }
         self.cleanup.push(job);
         self.hooks.install();
@@ -152,7 +161,12 @@ impl Context {
     /// Waits, for about one command timeout at most, until the releases now pending for this name have been
     /// attempted. The cleanup task uses another connection, so the caller's next request could overtake them.
     pub(super) async fn earlier_releases(&self, keys: &Keys) {
-        let Some(attempted) = self.releases.attempted(keys) else { return };
+        self.until_attempted(keys, self.releases.attempted(keys)).await;
+    }
+
+    /// Waits for a token from [`PendingRequests`], for about one command timeout at most.
+    pub(super) async fn until_attempted(&self, keys: &Keys, attempted: Option<CancellationToken>) {
+        let Some(attempted) = attempted else { return };
         let limit = self.settings.command_timeout + self.backend.status(keys).round_trip * 2;
         // Boxed, because this rare wait would otherwise enlarge every acquisition's future.
         let _ = Box::pin(tokio::time::timeout(limit, attempted.cancelled_owned())).await;

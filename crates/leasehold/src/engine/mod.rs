@@ -28,11 +28,13 @@ pub(crate) use ops::health::health;
 pub(crate) use ops::inspect::{evict, evict_hold, inspect, inspect_shared, request_stop};
 pub(crate) use ops::listing::{describe, scan, servers};
 pub(crate) use ops::multi::{start_terms, try_acquire_all};
+pub(crate) use ops::pass::pass;
+pub(crate) use ops::queue::OnWait;
 pub(crate) use ops::release::{release, release_in_background};
 pub(crate) use ops::slot::{slot_request, slot_request_while_held, stop_attempt};
-pub(crate) use ops::time_limit::TimeLimit;
+pub(crate) use ops::time_limit::{Patience, TimeLimit};
 pub(crate) use ops::try_acquire::try_acquire;
-pub(crate) use ops::wait::{OnWait, wait, wait_until_free};
+pub(crate) use ops::wait::wait;
 pub(crate) use ops::watch::{Watcher, observe};
 #[cfg(feature = "blocking")]
 pub(crate) use shutdown::SHUTDOWN_WAIT;

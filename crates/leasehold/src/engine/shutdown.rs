@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Handle, Id};
 use tokio_util::sync::CancellationToken;
 
-use super::state::{PendingReleases, Table};
+use super::state::{PendingRequests, Table};
 use crate::base::{Background, Clock};
 
 /// The longest time that releases delay the shutdown of one runtime, for all clients together.
@@ -29,7 +29,7 @@ thread_local! {
 
 pub(super) struct ShutdownHooks {
     table: Arc<Mutex<Table>>,
-    releases: Arc<PendingReleases>,
+    releases: Arc<PendingRequests>,
     /// The runtimes that have a hook, or need none.
     runtimes: Mutex<HashSet<Id>>,
     /// `false` for an in-memory client, whose holds end with the process anyway.
@@ -41,7 +41,7 @@ pub(super) struct ShutdownHooks {
 impl ShutdownHooks {
     pub(super) fn new(
         table: Arc<Mutex<Table>>,
-        releases: Arc<PendingReleases>,
+        releases: Arc<PendingRequests>,
         background: &Background,
     ) -> Self {
         Self {

@@ -150,7 +150,8 @@ impl Guard {
         let error = match refusal {
             NoTurn::Busy => {
                 let holder = ClientHolder::anonymous(self.owner_id(), self.record.sequence());
-                Error::from_busy(Busy::new(Remaining::For(self.remaining()), Some(Holder::Client(holder))))
+                let busy = Busy::new(Remaining::For(self.remaining()), Some(Holder::Client(holder)));
+                Error::from_busy(busy.with_lock(self.lock()))
             }
             NoTurn::WouldDeadlock => Error::invalid(
                 "waiting could deadlock, because the enclosing call has a smaller share and concurrent calls use \

@@ -36,7 +36,7 @@ impl Lock {
     /// [`ErrorKind::Invalid`] if `slot` has no schedule or is [forced](Slot::force), or if this handle has a
     /// [`max_wait`](Self::max_wait). [`Scheduler::max_lateness`] limits how long an occurrence waits.
     pub fn scheduler(&self, slot: Slot) -> Result<Scheduler, Error> {
-        if self.max_wait.is_some() {
+        if self.patience.max_wait().is_some() {
             let message =
                 "a scheduler cannot use `max_wait` or `no_wait`; limit its wait with `max_lateness`";
             return Err(self.invalid(message.to_owned()));

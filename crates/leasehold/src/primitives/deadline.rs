@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::lock::Lock;
 use crate::base::Moment;
-use crate::engine::TimeLimit;
+use crate::engine::{Patience, TimeLimit};
 use crate::types::{Error, ErrorKind};
 
 /// The time limit of one call on a handle.
@@ -22,7 +22,9 @@ impl<'a> Deadline<'a> {
 
     /// Returns the remaining time, or `None` if there is no limit.
     pub(crate) fn left(self) -> Option<Duration> {
-        Some(self.lock.max_wait?.saturating_sub(self.lock.driver.context.now().since(self.started)))
+        Some(
+            self.lock.patience.max_wait()?.saturating_sub(self.lock.driver.context.now().since(self.started)),
+        )
     }
 
     pub(crate) fn has_passed(self) -> bool {
@@ -31,9 +33,13 @@ impl<'a> Deadline<'a> {
 
     /// Returns `lock` with the remaining time as its limit.
     pub(crate) fn apply(self, lock: &Lock) -> Lock {
-        // A wait must not turn into a try, which can take three command timeouts.
-        let least = self.lock.max_wait.min(Some(Duration::from_nanos(1)));
-        Lock { max_wait: self.left().max(least), ..lock.clone() }
+        let patience = self.time_limit().map_or(self.lock.patience, Patience::Limited);
+        Lock { patience, ..lock.clone() }
+    }
+
+    /// Returns the time until the grace period begins, or `None` if the call has none.
+    fn time_limit(self) -> Option<Duration> {
+        self.lock.patience.time_limit().and(self.left())
     }
 
     /// Runs `step`, or returns `None` if the deadline passes first.
@@ -44,10 +50,10 @@ impl<'a> Deadline<'a> {
         }
     }
 
-    /// Runs `request`, whose reply gets a grace period after the deadline. A try has only its command timeouts.
+    /// Runs `request`, whose reply gets a grace period after the deadline. With `no_wait`, it has only its timeouts.
     pub(crate) async fn reply<T>(self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        let Lock { driver, spec, max_wait, .. } = self.lock;
-        let Some(left) = self.left().filter(|_| *max_wait != Some(Duration::ZERO)) else {
+        let Lock { driver, spec, .. } = self.lock;
+        let Some(left) = self.time_limit() else {
             return request.await;
         };
         let reply =

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::backend::api::Share;
 use crate::base::{AcquireTimer, Keys, holder_info};
-use crate::engine::{self, Acquired, Driver, OnWait, Spec};
+use crate::engine::{self, Acquired, Driver, OnWait, Patience, Spec};
 use crate::guard::{Guard, Owner, scope};
 use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopOutcome, limits};
 
@@ -33,7 +33,7 @@ pub struct Lock {
     pub(crate) driver: Arc<Driver>,
     pub(crate) spec: Arc<Spec>,
     pub(crate) on_wait: Option<Arc<OnWait>>,
-    pub(crate) max_wait: Option<Duration>,
+    pub(crate) patience: Patience,
 }
 
 impl Lock {
@@ -42,7 +42,7 @@ impl Lock {
             driver,
             spec: Arc::new(Spec::new(keys, lease, holder_info::encode(label))),
             on_wait: None,
-            max_wait: None,
+            patience: Patience::Unlimited,
         }
     }
 
@@ -93,21 +93,22 @@ impl Lock {
     /// label. That is an exception to the order of arrival, which keeps an overloaded lock serving. With no such waiter,
     /// or if the client closes, the grant is returned at once. If that fails, it expires within one lease.
     #[doc(alias("lock"))]
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), within = self.max_wait.map(tracing::field::debug)))]
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), within = self.patience.max_wait().map(tracing::field::debug)))]
     pub async fn acquire(&self) -> Result<Guard, Error> {
-        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec, self.max_wait) {
+        let max_wait = self.patience.max_wait();
+        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec, max_wait) {
             return entered;
         }
         let timer = AcquireTimer::begin(&self.spec.class);
-        let acquired = if self.max_wait == Some(Duration::ZERO) {
+        let acquired = if max_wait == Some(Duration::ZERO) {
             // Boxed, to keep the future of a sleeping waiter small.
-            Box::pin(engine::try_acquire(&self.driver.context, &self.spec)).await
+            Box::pin(engine::try_acquire(&self.driver.context, &self.spec, self.patience.time_limit())).await
         } else {
-            engine::wait(&self.driver.context, &self.spec, self.max_wait, self.on_wait.as_deref()).await
+            engine::wait(&self.driver.context, &self.spec, max_wait, self.on_wait.as_deref()).await
         };
         let result = acquired.and_then(|acquired| match acquired {
             Acquired::Held(record) => Ok(Guard::new(self.driver.clone(), record)),
-            Acquired::Busy(busy) => Err(Error::from_busy(busy).with_lock(self.name())),
+            Acquired::Busy(busy) => Err(Error::from_busy(busy)),
         });
         timer.end(outcome_label(&result));
         result
@@ -153,11 +154,10 @@ impl Lock {
         Ok(Guard::new(self.driver.clone(), adopted?))
     }
 
-    /// Waits until the current holder and all earlier waiters are done, without keeping the lock.
+    /// Waits until the current holder and all earlier waiters are done, without taking the lock.
     ///
-    /// Another client may hold the lock by the time this returns. In a [scope](crate::Held::scope) of this lock it
-    /// would deadlock, so it fails with [`ErrorKind::Invalid`]. With [`max_wait`](Self::max_wait), it acquires and
-    /// releases the lock, which the metrics count.
+    /// Callers that are next to each other in the queue pass together. Another client may hold the lock by the time this
+    /// returns. In a [scope](crate::Held::scope) of this lock it would deadlock, so it fails with [`ErrorKind::Invalid`].
     #[doc = behaves_like!("Lock::acquire")]
     #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
     pub async fn wait_until_free(&self) -> Result<(), Error> {
@@ -165,17 +165,18 @@ impl Lock {
             return Err(self
                 .invalid("waiting would deadlock, because the enclosing scope holds this lock".to_owned()));
         }
-        if self.max_wait.is_some() {
-            let without_min_hold = self.clone().with(|spec| *spec = spec.provisional());
-            Box::pin(without_min_hold.acquire().await?.release_or_warn()).await;
-            return Ok(());
+        let spec = Arc::new(Spec { share: Share::UNTIL_FREE, ..Spec::clone(&self.spec) });
+        match engine::pass(&self.driver.context, &spec, self.patience, self.on_wait.as_deref()).await? {
+            Acquired::Held(()) => Ok(()),
+            Acquired::Busy(busy) => Err(Error::from_busy(busy)),
         }
-        self.wait_for_turn(None).await.map(drop)
     }
 
-    /// Waits in the queue without keeping the lock. Returns `false` if `within` elapses first.
+    /// Waits until a latch or barrier lets the caller pass. Returns `false` if `within` elapses first.
     pub(crate) async fn wait_for_turn(&self, within: Option<Duration>) -> Result<bool, Error> {
-        engine::wait_until_free(&self.driver.context, &self.spec, within).await
+        let patience = within.map_or(Patience::Unlimited, Patience::Limited);
+        let result = engine::pass(&self.driver.context, &self.spec, patience, None).await?;
+        Ok(matches!(result, Acquired::Held(())))
     }
 
     /// Reads the holder and the length of the queue. Sends one command. See [`Seen`] for an example.
@@ -309,7 +310,7 @@ impl fmt::Debug for Lock {
             .field("kind", &self.spec.lease_kind)
             .field("lease", &self.spec.lease)
             .field("max_hold", &self.spec.max_hold)
-            .field("max_wait", &self.max_wait)
+            .field("max_wait", &self.patience.max_wait())
             .finish_non_exhaustive()
     }
 }

@@ -53,7 +53,7 @@ enum Reentry {
 impl Reentry {
     /// Re-enters the hold of `lock`, or returns `None` if the current scope has none.
     async fn enter(self, lock: &Lock, max_wait: Option<Duration>) -> Result<Option<Guard>, Error> {
-        let max_wait = if self == Self::WithTurn { max_wait } else { lock.max_wait };
+        let max_wait = if self == Self::WithTurn { max_wait } else { lock.patience.max_wait() };
         let Some(entered) = Guard::from_scope(&lock.driver, &lock.spec, max_wait) else { return Ok(None) };
         let mut guard = entered?;
         if self == Self::WithTurn {
@@ -132,7 +132,7 @@ impl AllLocks {
         let mut fresh = Vec::with_capacity(specs.len());
         for spec in &specs {
             let spec = Arc::new(spec.provisional());
-            match deadline.reply(Box::pin(engine::try_acquire(&driver.context, &spec))).await? {
+            match deadline.reply(Box::pin(engine::try_acquire(&driver.context, &spec, None))).await? {
                 Acquired::Held(record) => {
                     let guard = hold(record);
                     fresh.push(guard.held());
@@ -141,7 +141,7 @@ impl AllLocks {
                 Acquired::Busy(busy) => {
                     // A release that fails is retried in the background.
                     drop(deadline.reply(AllGuard::new(guards).release()).await);
-                    return Err(Error::from_busy(busy).with_lock(spec.keys.full_name()));
+                    return Err(Error::from_busy(busy));
                 }
             }
         }
@@ -172,7 +172,7 @@ impl AllLocks {
     /// any error, none is held.
     ///
     /// [`max_wait`](Self::max_wait) limits the total wait, and a busy error describes the holder of one lock. Restarting
-    /// a fixed lease after a wait adds a round trip, or a command timeout if the server does not reply.
+    /// a fixed lease after a wait adds a round trip.
     ///
     /// With [`no_wait`](Self::no_wait) this is one command, except in a cluster or behind a proxy when the names have
     /// different hash tags. The locks are then tried in order, and released again at the first one that is busy.
@@ -192,7 +192,7 @@ impl AllLocks {
                 if (error.kind() == ErrorKind::Busy || error.is_temporary()) && !deadline.has_passed() =>
             {
                 timers.into_iter().for_each(AcquireTimer::forget);
-                self.wait_for_each(deadline, reentry, error).await
+                self.wait_for_each(deadline, reentry).await
             }
             result => {
                 for timer in timers {
@@ -228,13 +228,8 @@ impl AllLocks {
         self.acquire_with(Reentry::WithTurn).await
     }
 
-    /// Waits for the locks in turn, after the try for all of them has failed with `first`.
-    async fn wait_for_each(
-        &self,
-        deadline: Deadline<'_>,
-        reentry: Reentry,
-        first: Error,
-    ) -> Result<AllGuard, Error> {
+    /// Waits for the locks in turn, after the try for all of them has failed.
+    async fn wait_for_each(&self, deadline: Deadline<'_>, reentry: Reentry) -> Result<AllGuard, Error> {
         // An early return drops the guards, which releases them.
         let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
         for lock in &self.locks {
@@ -242,17 +237,7 @@ impl AllLocks {
                 guards.push(entered);
                 continue;
             }
-            let is_cut_short =
-                deadline.left().is_some_and(|left| left < lock.driver.context.settings.command_timeout);
-            let next = match deadline.apply(lock).with(|spec| *spec = spec.provisional()).acquire().await {
-                // A link that has just become slow can outlast the grace period, although no reply is overdue.
-                Err(error)
-                    if is_cut_short && error.kind() == ErrorKind::TimedOut && first.busy().is_some() =>
-                {
-                    return Err(first);
-                }
-                next => next?,
-            };
+            let next = deadline.apply(lock).with(|spec| *spec = spec.provisional()).acquire().await?;
             fresh.push(next.held());
             guards.push(next);
         }
@@ -272,11 +257,10 @@ impl AllLocks {
         self.start_terms(all, &AllHeld(fresh))
     }
 
-    /// Renews the holds for the last time before their leases become fixed. Retries until `deadline` or a loss.
+    /// Renews the holds for the last time before their leases become fixed. Retries until a loss, or the end of
+    /// the grace period.
     async fn restart_leases(&self, all: &AllHeld, deadline: Deadline<'_>) -> Result<(), Error> {
         let context = &self.locks[0].driver.context;
-        // The last lock may have been acquired just before the deadline.
-        let limit = deadline.left().unwrap_or(Duration::MAX).max(context.settings.command_timeout);
         let renew = async {
             let mut retry = 0;
             loop {
@@ -287,12 +271,7 @@ impl AllLocks {
                 retry += 1;
             }
         };
-        tokio::time::timeout(limit, renew).await.unwrap_or_else(|_| {
-            let message = "the server did not confirm the locks in time";
-            Err(Error::new(ErrorKind::TimedOut, message)
-                .with_lock(self.locks[0].name())
-                .with_may_have_run(true))
-        })
+        deadline.reply(renew).await
     }
 }
 

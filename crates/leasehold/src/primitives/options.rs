@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use super::lock::Lock;
 use crate::base::holder_info;
+use crate::engine::Patience;
 use crate::lease::LeaseKind;
 use crate::types::{Busy, Error, limits};
 
 impl Lock {
     /// Returns a handle whose calls wait for the lock for at most `limit` each, and then fail with
-    /// [`ErrorKind::Busy`](crate::ErrorKind::Busy). By default there is no limit. Zero means [`no_wait`](Self::no_wait).
+    /// [`ErrorKind::Busy`](crate::ErrorKind::Busy). By default there is no limit. With a limit of zero, a call only
+    /// tries the lock.
     ///
     /// It borrows this handle, so it suits a single call as well as a handle that is stored. A future borrows its
     /// handle, so bind the handle to a variable before `select!` or `join!`. To limit the work instead of the wait, use
@@ -37,15 +39,20 @@ impl Lock {
     /// - A connected client returns at most four round trips later, or five on a quorum. A multi-lock needs one more for
     ///   each remaining lock.
     /// - A server that does not reply extends the call by at most 0.5 s and five round trips, plus the
-    ///   [acknowledgement's timeout](crate::Ack::timeout) if replicas must acknowledge.
+    ///   [acknowledgement's timeout](crate::Ack::timeout) if replicas must acknowledge. The 0.5 s do not include time in
+    ///   which the caller's runtime is blocked.
+    /// - A server that is late with this call's reply, but answers other requests, gets up to one
+    ///   [command timeout](crate::ClientBuilder::command_timeout) more.
     ///
-    /// Against a healthy server the result is the hold or `Busy`, however short the limit.
-    /// [`TimedOut`](crate::ErrorKind::TimedOut) means that the server or the network was late. The 0.5 s do not include
-    /// time in which the caller's runtime is blocked.
+    /// These bounds hold for every limit, including zero, so the limit can be whatever is left of a deadline.
+    ///
+    /// `Busy` means that a reply from about the time of the limit showed another holder. Without such a reply, the call
+    /// fails with the outage, such as [`TimedOut`](crate::ErrorKind::TimedOut). Against a healthy server the result is
+    /// the hold or `Busy`, however short the limit.
     #[doc(alias("try_lock_for", "lock_timeout", "timeout", "waitTime"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn max_wait(&self, limit: Duration) -> Self {
-        Self { max_wait: Some(limit), ..self.clone() }
+        Self { patience: Patience::Limited(limit), ..self.clone() }
     }
 
     /// Returns a handle whose calls fail with [`ErrorKind::Busy`](crate::ErrorKind::Busy) unless the lock is free and has
@@ -53,10 +60,13 @@ impl Lock {
     ///
     /// An acquisition then sends one command, and fails if the server cannot be reached in three attempts. A missing
     /// reply is never reported as busy, and anything that the request may have written is removed in the background.
+    ///
+    /// Each attempt gets the whole [command timeout](crate::ClientBuilder::command_timeout), so the call outlasts a short
+    /// stall of the server. A caller with a deadline should use [`max_wait`](Self::max_wait) instead, also with zero.
     #[doc(alias("try_lock", "tryLock"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn no_wait(&self) -> Self {
-        self.max_wait(Duration::ZERO)
+        Self { patience: Patience::NoWait, ..self.clone() }
     }
 
     /// Renews each hold every third of `lease` while its guard lives. This is the default, with the client's

@@ -25,13 +25,13 @@ macro_rules! shared_options {
         /// Returns a handle whose calls wait for at most `limit`, and then fail as busy. See [`Lock::max_wait`].
         #[must_use = "this returns a new handle and leaves the original unchanged"]
         $($visibility)? fn max_wait(&self, limit: Duration) -> Self {
-            self.clone().map_locks(|lock| Lock { max_wait: Some(limit), ..lock })
+            self.clone().map_locks(|lock| lock.max_wait(limit))
         }
 
         /// Returns a handle whose calls fail as busy instead of waiting. See [`Lock::no_wait`].
         #[must_use = "this returns a new handle and leaves the original unchanged"]
         $($visibility)? fn no_wait(&self) -> Self {
-            self.max_wait(Duration::ZERO)
+            self.clone().map_locks(|lock| lock.no_wait())
         }
 
         /// Hides the holder's process, host and label from other clients. See [`Lock::anonymous`].

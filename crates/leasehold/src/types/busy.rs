@@ -7,9 +7,8 @@ use crate::base::{ServerTime, holder_info};
 
 /// Describes why a lock was not acquired: its holder, the remaining lease, and the position in the queue.
 ///
-/// This is a snapshot from the last reply of the server, intended for logs and messages. It comes from
-/// [`Error::busy`](crate::Error::busy). Behind other waiters of the same client, it can date from when the call joined
-/// the queue.
+/// It comes from [`Error::busy`](crate::Error::busy), and is intended for logs and messages. It describes the moment at
+/// which the call gave up, as the server reported it.
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -28,6 +27,7 @@ use crate::base::{ServerTime, holder_info};
 /// ```
 #[derive(Debug, Clone)]
 pub struct Busy {
+    pub(crate) lock: Box<str>,
     pub(crate) holder: Option<Holder>,
     pub(crate) remaining: Remaining,
     pub(crate) place: Option<u64>,
@@ -41,7 +41,17 @@ impl Busy {
     }
 
     pub(crate) fn new(remaining: Remaining, holder: Option<Holder>) -> Self {
-        Self { holder, remaining, place: None, queue_full: false }
+        Self { lock: Box::default(), holder, remaining, place: None, queue_full: false }
+    }
+
+    pub(crate) fn with_lock(self, lock: &str) -> Self {
+        Self { lock: lock.into(), ..self }
+    }
+
+    /// Returns the name of the lock that was busy, including the prefix. For a multi-lock, it is one of its locks.
+    #[must_use]
+    pub fn lock(&self) -> &str {
+        &self.lock
     }
 
     /// Returns the holder, or `None` if the lock is about to be handed over to another waiter.

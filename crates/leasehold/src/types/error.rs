@@ -249,7 +249,9 @@ impl Error {
     }
 
     pub(crate) fn from_busy(busy: Busy) -> Self {
-        Self::new(ErrorKind::Busy, busy.to_string()).with_detail(Some(Detail::Busy(Box::new(busy))))
+        Self::new(ErrorKind::Busy, busy.to_string())
+            .with_lock(busy.lock())
+            .with_detail(Some(Detail::Busy(Box::new(busy))))
     }
 
     pub(crate) fn lost(reason: LostReason) -> Self {

@@ -27,6 +27,8 @@ pub(crate) enum Push {
     /// The lock was released before its minimum hold time ended. The next waiter, which belongs to this client,
     /// can acquire it after `remaining`.
     MinHoldPending { lock: String, remaining: Duration },
+    /// The waiters that only wait until the lock is free have passed, up to this ticket.
+    Free { lock: String, passed: super::request::Ticket },
     /// Another client or the server changed the records of these locks, or of all locks if the list is empty.
     /// Sent at most once per renewal of an exclusive lock, check of a shared hold, tracked observation, or reply that
     /// names a foreign holder.

@@ -17,13 +17,15 @@ pub(crate) struct Reply<T> {
     pub(crate) grants: Vec<Grant>,
     /// The script reached its grant limit. Any release continues with the remaining waiters.
     pub(crate) more_to_grant: bool,
+    /// What blocked a waiter at the moment of its withdrawal. `None` if nothing did, and for other requests.
+    pub(crate) blocker: Option<Box<Busy>>,
     pub(crate) body: T,
 }
 
 impl<T> Reply<T> {
     /// Creates a reply without grants.
     pub(crate) fn new(at: ServerTime, body: T) -> Self {
-        Self { at, grants: Vec::new(), more_to_grant: false, body }
+        Self { at, grants: Vec::new(), more_to_grant: false, blocker: None, body }
     }
 }
 
@@ -32,6 +34,8 @@ pub(crate) enum AcquireReply {
     /// The owner holds the lock. If `unclaimed`, it was handed over and has only the short claim lease.
     /// `number` is set for a numbered permit that needs no claim.
     Held { token: u64, remaining: Duration, unclaimed: bool, number: Option<u16> },
+    /// The owner only waits until the lock is free, and may pass. So may all such waiters with tickets up to `passed`.
+    Free { passed: Ticket },
     /// The owner is in the queue.
     Queued {
         ticket: Ticket,

@@ -30,6 +30,13 @@ impl Share {
     pub(crate) const READER: Self = Self { count: 1, capacity: RW_CAPACITY };
     pub(crate) const WRITER: Self = Self { count: RW_CAPACITY, capacity: RW_CAPACITY };
     pub(crate) const NOTHING: Self = Self { count: 0, capacity: 0 };
+    /// Waits until an exclusive lock is free, without taking it.
+    pub(crate) const UNTIL_FREE: Self = Self { count: 0, capacity: 1 };
+
+    /// Returns `false` for a waiter that only passes: a latch, a barrier, or a lock that is free.
+    pub(crate) fn is_hold(self) -> bool {
+        self.count > 0
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -48,6 +55,8 @@ pub(crate) struct Acquire<'a> {
     /// The label, host and process that other clients see. Starts with a letter, and has at most 64 bytes.
     pub(crate) holder_info: &'a str,
     pub(crate) last_contact: LastContact,
+    /// The client has not subscribed yet, so the waiter joins as one that polls.
+    pub(crate) is_unsubscribed: bool,
 }
 
 /// Since when a waiter at a latch or barrier may have missed its release.

@@ -25,7 +25,7 @@ use super::request::{
 };
 use super::slot::{SlotReply, SlotRequest};
 use super::status::{Capabilities, ShardStatus};
-use crate::base::{Keys, OwnerId};
+use crate::base::{Keys, Moment, OwnerId};
 use crate::types::{Inspection, Seen, SeenShares};
 
 /// A pending backend call.
@@ -105,7 +105,10 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// when they can.
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>>;
 
-    /// Returns `None` if a waiter for this lock can join the queue now, and keeps an idle subscription open for it.
+    /// Returns when the lock's server last replied to any request, or on a quorum, when a majority had.
+    fn last_reply(&self, keys: &Keys) -> Option<Moment>;
+
+    /// Returns `None` if a waiter for this lock can receive messages or has to poll, and keeps an idle subscription open for it.
     /// Otherwise returns a call that opens the subscription when polled, and completes once the server has
     /// confirmed it or the backend has fallen back to polling.
     fn subscribe<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>>;

@@ -17,9 +17,9 @@ use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
     Change, ChangeReply, Claim, Describe, ExtendedOps, Key, Observation, Observe, Ownership, Page, Proclaim,
     PushHandler, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop, Result, ScanStep, ServerTime,
-    ShardStatus, ShareState, SlotReply, SlotRequest, Timeout,
+    ShardStatus, ShareState, SlotReply, SlotRequest, Target, Timeout,
 };
-use crate::base::{Clock, Keys};
+use crate::base::{Clock, Keys, Moment};
 use crate::types::{Inspection, Seen, SeenShares};
 
 /// The address of every store, for messages.
@@ -156,7 +156,16 @@ impl Backend for Connection {
     }
 
     async fn release(&self, request: Release<'_>, timeout: Duration) -> Result<Reply<ReleaseReply>> {
-        self.call_on(request.keys, timeout, |entry, shared| ops::release(entry, shared, &request)).await
+        let mut blocker = None;
+        let release = |entry: &mut Entry, shared: &mut Shared| {
+            let Target::Waiter(owner) = request.target else { return ops::release(entry, shared, &request) };
+            let waiter = entry.position(owner).map(|position| (position, entry.queue[position].1.share));
+            let reply = ops::release(entry, shared, &request);
+            blocker = waiter.and_then(|(position, share)| entry.blocker_of(share, position, shared.now));
+            reply
+        };
+        let reply = self.call_on(request.keys, timeout, release).await?;
+        Ok(Reply { blocker: blocker.map(Box::new), ..reply })
     }
 
     async fn raise_token(&self, request: RaiseToken<'_>, timeout: Duration) -> Result<Reply<Ownership>> {
@@ -202,6 +211,11 @@ impl Backend for Connection {
     }
 
     fn subscribe<'a>(&'a self, _: &'a Keys, _: Duration) -> Option<Call<'a, ()>> {
+        None
+    }
+
+    fn last_reply(&self, _: &Keys) -> Option<Moment> {
+        // The store replies at once or not at all, so no reply is ever late.
         None
     }
 

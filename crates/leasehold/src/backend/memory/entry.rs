@@ -189,7 +189,13 @@ impl Entry {
         if self.kind == Kind::NumberedPermits {
             return self.numbers.has_free(share.capacity);
         }
-        self.used() + share.count <= self.capacity(share)
+        self.used() + self.room_for(share) <= self.capacity(share)
+    }
+
+    /// Returns how much must be free for a waiter to proceed. One that waits until a lock is free needs all of it,
+    /// although it takes nothing.
+    fn room_for(&self, share: Share) -> u64 {
+        if self.kind == Kind::Lock { Share::LOCK.count } else { share.count }
     }
 
     /// Returns whether the latch has opened since `ticket` was issued, and was then closed again.
@@ -217,7 +223,7 @@ impl Entry {
             if !waiter.link.is_connected() || count > capacity {
                 continue;
             }
-            if used + count > capacity && !self.has_opened_for(*ticket) {
+            if used + self.room_for(waiter.share) > capacity && !self.has_opened_for(*ticket) {
                 blocked = true;
                 break;
             }
@@ -254,6 +260,12 @@ impl Entry {
             _ => (Moment::NEVER, None),
         };
         Busy::new(Remaining::For(if end == Moment::NEVER { otherwise } else { end.since(now) }), holder)
+    }
+
+    /// Describes what blocks a request for `share` that has left `position` in the queue, unless it could proceed now.
+    pub(super) fn blocker_of(&self, share: Share, position: usize, now: Moment) -> Option<Busy> {
+        let is_blocked = position > 0 && !self.queue.is_empty() || !self.fits(share);
+        is_blocked.then(|| Busy { place: Some(position as u64 + 1), ..self.busy(now, Duration::ZERO) })
     }
 
     pub(super) fn seen(&self, hold: &Hold, now: Moment) -> SeenHold {

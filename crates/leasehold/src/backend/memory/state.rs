@@ -206,7 +206,7 @@ impl Shared {
     }
 
     /// Gives `waiter` a hold and returns its token and length. Without `holder_info`, the hold is an unclaimed grant.
-    /// A waiter at a latch or barrier gets no hold.
+    /// A waiter that only passes gets no hold, and the token 0.
     pub(super) fn start_hold(
         &mut self,
         entry: &mut Entry,
@@ -217,7 +217,7 @@ impl Shared {
         if entry.kind == Kind::Barrier {
             self.finish(waiter.owner, Finished::PassedBarrier, TOMBSTONE_TTL);
         }
-        if waiter.share.count == 0 {
+        if !waiter.share.is_hold() {
             return (0, length);
         }
         let token = self.new_token(entry, waiter.link.plain_tokens, 0);

@@ -10,12 +10,13 @@ use super::error::no_majority;
 use super::fan_out::fan_out;
 use super::state::QuorumState;
 use super::votes::{Dissent, Votes};
-use super::{repair, voting};
+use super::{inspect, repair, voting};
 use crate::backend::api::{
     Acquire, AcquireReply, BackendError, BackendErrorKind, Claim, Found, Ownership, Reply, Result,
-    ServerTime, Timeout,
+    ServerTime, Ticket, Timeout,
 };
 use crate::base::Keys;
+use crate::types::{Busy, Holder, Seen};
 
 /// A server that has not replied for this long is probed before a waiter counts it as reachable.
 const PROBE_AFTER: Duration = Duration::from_secs(1);
@@ -72,6 +73,31 @@ pub(super) async fn try_acquire(
     }
 }
 
+/// Reports whether the lock is free, for a caller that takes no hold.
+pub(super) async fn check_free(
+    quorum: &Arc<QuorumState>,
+    request: Acquire<'_>,
+    timeout: Duration,
+) -> Result<Reply<AcquireReply>> {
+    let holder = holder_of_majority(quorum, request.keys, timeout).await?;
+    let body = holder.map_or(AcquireReply::Free { passed: Ticket(0) }, AcquireReply::Busy);
+    Ok(Reply::new(ServerTime::default(), body))
+}
+
+async fn holder_of_majority(
+    quorum: &Arc<QuorumState>,
+    keys: &Keys,
+    timeout: Duration,
+) -> Result<Option<Busy>> {
+    let (remaining, holder) = match inspect::inspect(quorum, keys, timeout).await? {
+        Seen::Free { .. } => return Ok(None),
+        Seen::Held(hold) => (hold.remaining, Holder::Client(hold.holder)),
+        Seen::Resting(hold) => (hold.remaining, Holder::Resting(hold.holder)),
+        Seen::Foreign(value) => (value.remaining(), Holder::Foreign { kind: value.kind().to_owned() }),
+    };
+    Ok(Some(Busy::new(remaining, Some(holder))))
+}
+
 /// Joins the queue of the first server that replies. If the lock is free there, requests the other votes.
 pub(super) async fn enqueue(
     quorum: &Arc<QuorumState>,
@@ -90,7 +116,9 @@ pub(super) async fn enqueue(
         }
         let member = &quorum.members[leader];
         let Some(backend) = member.backend() else { continue };
-        if let Err(error) = subscribe_on(quorum, leader, keys, timeout).await {
+        if !request.is_unsubscribed
+            && let Err(error) = subscribe_on(quorum, leader, keys, timeout).await
+        {
             failures.record_error(leader, error);
             continue;
         }
@@ -138,6 +166,13 @@ pub(super) async fn enqueue(
                     }
                     Err(error) => return Err(error),
                 };
+            }
+            // A server that has lost the record must not let the caller pass a holder that still has a majority. After
+            // a hand-over that let it pass, the holder is a later one.
+            AcquireReply::Free { passed: Ticket(0) }
+                if holder_of_majority(quorum, keys, timeout).await?.is_some() =>
+            {
+                continue;
             }
             AcquireReply::QueueFull(_) => {
                 // The engine will not release this owner, but an earlier request may still enqueue it elsewhere.

@@ -21,7 +21,7 @@ use crate::backend::api::{
     ShardStatus, Target, Timeout, Voter,
 };
 use crate::backend::redis::{Connector, Endpoint};
-use crate::base::Keys;
+use crate::base::{Keys, Moment};
 use crate::types::{Inspection, Seen};
 
 /// How long `close` waits for background releases, which are retried at least once a second.
@@ -125,6 +125,7 @@ impl Drop for Quorum {
 impl Backend for Quorum {
     async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
         match request.mode {
+            Mode::Try if !request.share.is_hold() => acquire::check_free(&self.state, request, timeout).await,
             Mode::Try => acquire::try_acquire(&self.state, request, timeout).await,
             Mode::Wait(_) => acquire::enqueue(&self.state, request, timeout).await,
         }
@@ -222,6 +223,13 @@ impl Backend for Quorum {
             }
             Err(no_majority(&self.state.members, &failures).without_effect())
         }))
+    }
+
+    fn last_reply(&self, keys: &Keys) -> Option<Moment> {
+        let mut times: Vec<_> =
+            self.backends(self.state.all()).map(|backend| backend.last_reply(keys)).collect();
+        times.sort_unstable();
+        times.into_iter().nth_back(self.state.majority - 1)?
     }
 
     fn status(&self, keys: &Keys) -> ShardStatus {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tracing::{debug, trace};
 
-use super::grant;
 use super::timers::{self, MIN_INTERVAL, RecheckPolicy};
+use super::{grant, passing};
 use crate::backend::api::{
     Acquire, AcquireReply, BackendError, BackendErrorKind, Call, LastContact, Mode, Reply, ShardStatus,
 };
@@ -28,6 +28,7 @@ pub(crate) struct AcquireCall {
     round_trip: Duration,
     was_queued: bool,
     last_contact: LastContact,
+    is_unsubscribed: bool,
 }
 
 impl AcquireCall {
@@ -52,6 +53,7 @@ impl AcquireCall {
             round_trip,
             was_queued,
             last_contact,
+            is_unsubscribed: purpose == Purpose::WaitUnsubscribed,
         })
     }
 
@@ -68,6 +70,7 @@ impl AcquireCall {
             max_waiters: spec.max_waiters,
             holder_info: &spec.holder_info,
             last_contact: self.last_contact,
+            is_unsubscribed: self.is_unsubscribed,
         };
         context.backend.acquire(request, context.settings.command_timeout)
     }
@@ -111,6 +114,9 @@ impl AcquireCall {
         }
         if let Ok(reply) = result {
             grant::handle_reply_grants(context, keys, &reply, self.first_sent);
+            if let AcquireReply::Free { passed } = reply.body {
+                passing::handle(context, keys, passed);
+            }
         }
         // This comes after the grants, whose waiters need not rejoin the queue.
         if (queue_lost || was_uncertain)
@@ -122,6 +128,8 @@ impl AcquireCall {
 
     fn apply_reply(&self, context: &Context, table: &mut Table, reply: &Reply<AcquireReply>, is_stale: bool) {
         let (keys, owner, sent) = (&self.spec.keys, self.owner.count, self.first_sent);
+        let passed = table.waiters.get(keys).and_then(|lock| lock.passed);
+        let has_passed = |ticket| !self.spec.share.is_hold() && Some(ticket) <= passed;
         let Some(pending) = table.pending(owner) else { return };
         trace!(lock = keys.name(), owner = %self.owner, body = ?reply.body, "acquire reply");
         let stage = match &reply.body {
@@ -130,11 +138,15 @@ impl AcquireCall {
             } else {
                 Win::Acquired { sent, token, remaining, number }
             })),
+            AcquireReply::Free { .. } => Some(Stage::Won(Win::Passed)),
+            // The message that this waiter has passed has overtaken the reply with its ticket.
+            AcquireReply::Queued { ticket, .. } if has_passed(*ticket) => Some(Stage::Won(Win::Passed)),
             AcquireReply::Queued { ticket, position, contention, .. } => {
                 pending.queued = matches!(pending.stage, Stage::Waiting);
-                pending.busy = pending
-                    .wants_busy
-                    .then(|| Box::new(Busy { place: Some(position + 1), ..contention.clone() }));
+                if pending.wants_busy {
+                    pending
+                        .note_busy(Busy { place: Some(position + 1), ..contention.clone() }, context.now());
+                }
                 table.set_ticket(owner, *ticket);
                 if keys.kind() == Kind::Barrier {
                     table.confirm_queued(keys, owner, reply.at.0);
@@ -161,12 +173,12 @@ impl AcquireCall {
             }
             AcquireReply::Busy(contention) => {
                 pending.wrote_nothing();
-                pending.busy = Some(Box::new(contention.clone()));
+                pending.note_busy(contention.clone(), context.now());
                 foreign_data_error(contention).map(Stage::Foreign)
             }
             AcquireReply::QueueFull(contention) => {
                 pending.wrote_nothing();
-                pending.busy = Some(Box::new(Busy { queue_full: true, ..contention.clone() }));
+                pending.note_busy(Busy { queue_full: true, ..contention.clone() }, context.now());
                 Some(Stage::QueueFull)
             }
             AcquireReply::OwnerEnded => Some(Stage::Tombstoned),

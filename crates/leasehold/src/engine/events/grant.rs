@@ -4,7 +4,7 @@ use tracing::{debug, trace};
 
 use super::{timers, withdrawal};
 use crate::backend::api::{Grant, Reply};
-use crate::base::{Keys, Kind, Moment};
+use crate::base::{Keys, Moment};
 use crate::engine::context::Context;
 use crate::engine::state::{ReleaseJob, Stage, Table, Win};
 use crate::lease::{GrantSource, GrantedLease};
@@ -62,8 +62,8 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
 /// Returns the lock of a grant that must be released because its owner has finished. If that release is lost, the
 /// grant expires after its claim time.
 fn orphaned_lock(table: &Table, grant: &Grant, source: GrantSource) -> Option<Keys> {
-    // The server stores nothing for a waiter that passes a latch or a barrier.
-    if table.get(grant.owner.count).is_some() || matches!(grant.kind, Kind::Latch | Kind::Barrier) {
+    // The server stores nothing for a waiter that only passes, and reports the token 0.
+    if table.get(grant.owner.count).is_some() || grant.token == 0 {
         return None;
     }
     let keys = Keys::from_key(&grant.lock)?.of_kind(grant.kind);

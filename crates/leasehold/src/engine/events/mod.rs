@@ -3,6 +3,7 @@
 pub(super) mod acquire_reply;
 pub(super) mod grant;
 pub(super) mod loss;
+mod passing;
 pub(super) mod push;
 pub(super) mod renewal_reply;
 pub(super) mod timers;

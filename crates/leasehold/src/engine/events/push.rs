@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::{debug, info, warn};
 
-use super::{grant, loss, timers};
+use super::{grant, loss, passing, timers};
 use crate::backend::api::{Push, PushHandler};
 use crate::base::{Keys, Kind, LostReason, Moment, panic};
 use crate::engine::context::Context;
@@ -69,6 +69,11 @@ fn handle(context: &Context, push: Push) {
             warn!(lock, %owner, "the lock's fencing counter is invalid");
             // The recheck fails with an error that the waiter can return.
             timers::recheck_now(context, |keys| keys.name() == lock);
+        }
+        Push::Free { lock, passed } => {
+            if let Some(keys) = Keys::from_key(&lock) {
+                passing::handle(context, &keys, passed);
+            }
         }
         Push::MinHoldPending { lock, remaining } => {
             if let Some(keys) = Keys::from_key(&lock) {

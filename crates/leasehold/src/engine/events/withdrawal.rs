@@ -16,6 +16,7 @@ use crate::base::OwnerId;
 use crate::engine::context::Context;
 use crate::engine::state::{Abandoned, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win};
 use crate::lease::GrantedLease;
+use crate::types::{Busy, Holder};
 
 /// Withdraws a waiter whose time limit has passed, unless it has a result to handle.
 pub(crate) fn begin(context: &Context, owner: OwnerId) {
@@ -32,6 +33,20 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
     table.set_stage(owner.count, Stage::Withdrawing);
     drop(table);
     context.queue_release(job);
+}
+
+/// Records what blocked a waiter when the server ran its withdrawal, if anything did.
+pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&Busy>) {
+    let mut table = context.table();
+    let Some(pending) = table.pending(owner.count) else { return };
+    // The waiter's own grant is no blocker. It is reported as a grant, unless the client has already given up on it.
+    let is_own = |busy: &Busy| {
+        busy.holder().and_then(Holder::client).is_some_and(|holder| holder.owner() == owner.to_string())
+    };
+    match blocker.filter(|busy| !is_own(busy)) {
+        Some(busy) => pending.note_busy(busy.clone(), context.now()),
+        None => pending.sighting = None,
+    }
 }
 
 /// Applies the result of a withdrawal, after the grants in its reply. Unless the server has `removed` the owner from
@@ -71,7 +86,7 @@ pub(crate) fn abandon(
         drop(table);
         return context.queue_release(job);
     }
-    job.pending = Some(context.releases.register(&job.keys));
+    job.pending = Some(context.releases.register_departure(&job.keys));
     table.abandon(owner.count, Abandoned { spec: pending.spec.clone(), release: job, is_offered: false });
     if let Some(grant) = grant {
         offer(context, table, owner.count, grant);

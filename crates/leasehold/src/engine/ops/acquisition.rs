@@ -43,6 +43,10 @@ pub(crate) struct Acquisition<'a> {
     /// The phase to report in errors.
     pub(crate) phase: Phase,
     pub(super) limit: TimeLimit,
+    /// When the limit passes, on the client's clock.
+    pub(super) limit_at: Moment,
+    /// The lock was found busy, and the client is checking that the replicas are there.
+    pub(super) is_confirming: bool,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     started: Moment,
@@ -63,6 +67,8 @@ impl<'a> Acquisition<'a> {
             owner: context.new_owner(),
             phase: Phase::Acquire,
             limit: TimeLimit::default(),
+            limit_at: Moment::NEVER,
+            is_confirming: false,
             is_blocked: false,
             started: context.now(),
             registered: false,
@@ -70,6 +76,12 @@ impl<'a> Acquisition<'a> {
         };
         acquisition.register(PendingAcquire::new(spec.clone()))?;
         Ok(acquisition)
+    }
+
+    /// Sets a time limit that counts from now.
+    pub(super) fn limit_to(&mut self, within: Option<Duration>) {
+        self.limit = TimeLimit::after(within);
+        self.limit_at = within.map_or(Moment::NEVER, |within| self.started + within);
     }
 
     fn register(&mut self, pending: PendingAcquire) -> Result<(), Error> {
@@ -155,6 +167,11 @@ impl<'a> Acquisition<'a> {
     /// Sends one acquire request. Its result is reflected in [`stage`](Self::stage).
     pub(crate) async fn send(&self, purpose: Purpose) {
         let ready = self.context.ready(&self.spec.keys).await;
+        self.send_if_ready(purpose, ready).await;
+    }
+
+    /// Like [`send`](Self::send), for a caller that has already waited for a connection.
+    pub(super) async fn send_if_ready(&self, purpose: Purpose, ready: Result<(), BackendError>) {
         if let Some(call) = AcquireCall::begin(self.context, self.owner, purpose) {
             let result = match ready {
                 Ok(()) => call.send(self.context).await,
@@ -170,6 +187,10 @@ impl<'a> Acquisition<'a> {
         result.ok_or_else(|| self.closed_error())
     }
 
+    pub(super) fn is_first_request(&self) -> bool {
+        !self.is_blocked && self.with_pending(|pending| pending.is_new()).unwrap_or(false)
+    }
+
     pub(crate) fn stage(&self) -> Result<Stage, Error> {
         self.with_pending(|pending| pending.stage.clone())
     }
@@ -181,20 +202,7 @@ impl<'a> Acquisition<'a> {
 
     /// Returns the latest information about the holder.
     pub(crate) fn busy(&self) -> Option<Busy> {
-        self.with_pending(|pending| pending.busy.as_deref().cloned()).ok()?
-    }
-
-    /// Returns `busy` as the result, unless the required replicas are missing. The holder may then be another contender
-    /// that will never get its guard.
-    pub(crate) async fn confirm_busy<T>(&self, busy: Busy) -> Result<Acquired<T>, Error> {
-        let Context { backend, settings, .. } = self.context;
-        if backend.capabilities().ack_timeout.is_some()
-            && let Err(error) = backend.probe(&self.spec.keys, settings.command_timeout).await
-            && error.kind == BackendErrorKind::Unacknowledged
-        {
-            return Err(self.error(error));
-        }
-        Ok(Acquired::Busy(busy))
+        self.with_pending(|pending| pending.busy().cloned()).ok()?
     }
 
     /// Returns the error of the latest request, if it failed.

@@ -3,7 +3,7 @@
 use tracing::debug;
 
 use super::acquisition::{Accepted, Acquisition};
-use crate::backend::api::{Backend, BackendErrorKind, Ownership};
+use crate::backend::api::{Backend, BackendError, BackendErrorKind, Ownership};
 use crate::base::{Kind, Moment};
 use crate::engine::state::{Spec, Win};
 use crate::lease::{self, EarlyStart, GrantedLease};
@@ -15,6 +15,7 @@ pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> R
         Win::Acquired { sent, token, remaining, number } => {
             acquisition.accept(sent, token, remaining, number)
         }
+        Win::Passed => Err(acquisition.error(BackendError::unexpected_reply("acquire"))),
         Win::Granted(grant) => match early_start(acquisition, &grant) {
             Some(EarlyStart { deadline, claim_at }) => {
                 acquisition.start_hold(grant.token, None, claim_at, deadline, true).map(Accepted::Held)

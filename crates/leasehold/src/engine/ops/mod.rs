@@ -1,14 +1,18 @@
 //! Operations that run in the caller's task.
 
 pub(super) mod acquisition;
+mod busy;
 pub(super) mod change;
 pub(super) mod claim;
 pub(super) mod confirm;
 pub(super) mod hand_off;
 pub(super) mod health;
 pub(super) mod inspect;
+mod join;
 pub(super) mod listing;
 pub(super) mod multi;
+pub(super) mod pass;
+pub(super) mod queue;
 pub(super) mod release;
 pub(super) mod retry;
 pub(super) mod slot;

@@ -72,7 +72,10 @@ pub(crate) async fn try_acquire_all(
                         .get(index)
                         .unwrap_or(&all[0])
                         .annotate(Error::new(ErrorKind::Foreign, message))),
-                    None => all[0].confirm_busy(contention).await,
+                    None => {
+                        let lock = specs.get(index).unwrap_or(first).keys.full_name();
+                        all[0].confirm_busy(contention.with_lock(lock)).await
+                    }
                 };
             }
             Ok(AcquireAllReply::Refused(index, error)) => {

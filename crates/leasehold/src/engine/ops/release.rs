@@ -6,7 +6,7 @@ use super::retry::retry;
 use crate::backend::api::{BackendError, Release, ReleaseReply, TOMBSTONE_TTL, Target};
 use crate::base::{Class, HoldState, Keys, LostReason, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
-use crate::engine::events::{grant, loss, timers, work};
+use crate::engine::events::{grant, loss, timers, withdrawal, work};
 use crate::engine::state::{IfAbandoned, Record, ReleaseJob};
 use crate::types::{Error, Phase};
 
@@ -96,6 +96,9 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         body @ ReleaseReply::NotHeld { .. } => {
             trace!(lock = keys.name(), %owner, ?body, "nothing to release");
         }
+    }
+    if job.is_withdrawal {
+        withdrawal::note_blocker(context, owner, reply.blocker.as_deref());
     }
     grant::handle_reply_grants(context, keys, &reply, sent);
     Ok(reply.body)

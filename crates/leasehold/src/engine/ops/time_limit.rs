@@ -6,7 +6,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout, timeout_at};
 
 use crate::base::Keys;
 use crate::engine::context::Context;
@@ -18,9 +18,35 @@ const GRACE: Duration = Duration::from_millis(500);
 /// is blocked or saturated, and cannot read a reply, does not count against the server.
 const GRACE_TICKS: u32 = 50;
 
+/// A server counts as answering if it has replied to any request within this time. It is shorter than the grace period,
+/// so a server that has been silent since the limit does not extend the call.
+const RECENT_REPLY: Duration = Duration::from_millis(400);
+
 /// The most round trips that can follow the limit: this client's earlier releases, the acquire request, the withdrawal,
 /// and the claim, which can take two on a quorum.
 const GRACE_ROUND_TRIPS: u32 = 5;
+
+/// How long the calls of a handle wait for their lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Patience {
+    Unlimited,
+    /// The call ends within this time and the grace period. With zero, it does not join the queue.
+    Limited(Duration),
+    /// The call does not join the queue. It has no time limit, so each request gets its full timeout and its retries.
+    NoWait,
+}
+
+impl Patience {
+    /// Returns how long a call may wait for other holders.
+    pub(crate) fn max_wait(self) -> Option<Duration> {
+        if self == Self::NoWait { Some(Duration::ZERO) } else { self.time_limit() }
+    }
+
+    /// Returns the time after which the grace period begins.
+    pub(crate) fn time_limit(self) -> Option<Duration> {
+        if let Self::Limited(limit) = self { Some(limit) } else { None }
+    }
+}
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct TimeLimit(Option<Instant>);
@@ -71,6 +97,20 @@ impl TimeLimit {
         }
         // The round trip is read only now, because the call may have opened the first connection.
         let round_trips = context.backend.status(keys).round_trip * GRACE_ROUND_TRIPS;
-        timeout(round_trips + context.backend.capabilities().ack_timeout.unwrap_or_default(), call).await.ok()
+        let for_replies = round_trips + context.backend.capabilities().ack_timeout.unwrap_or_default();
+        if let Ok(output) = timeout(for_replies, &mut call).await {
+            return Some(output);
+        }
+        // A server that answers other requests is slow, but has no outage. The request then gets its whole timeout.
+        let while_server_replies = async {
+            while context.backend.last_reply(keys).is_some_and(|at| context.now().since(at) < RECENT_REPLY) {
+                sleep(GRACE / GRACE_TICKS).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            output = timeout(context.settings.command_timeout, call) => output.ok(),
+            () = while_server_replies => None,
+        }
     }
 }

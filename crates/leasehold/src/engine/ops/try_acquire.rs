@@ -1,6 +1,8 @@
 //! Acquires a lock without waiting for it.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tracing::debug;
 
@@ -13,18 +15,37 @@ use crate::engine::state::{Purpose, Spec, Stage};
 use crate::types::{Error, ErrorKind};
 
 /// Acquires the lock if it is free, and otherwise reports its holder.
-pub(crate) async fn try_acquire(context: &Context, spec: &Arc<Spec>) -> Result<Acquired, Error> {
+///
+/// `within` is `Some` for a call that has no time left, which gets only the grace period for its requests.
+pub(crate) async fn try_acquire(
+    context: &Context,
+    spec: &Arc<Spec>,
+    within: Option<Duration>,
+) -> Result<Acquired, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
-    context.earlier_releases(&spec.keys).await;
+    acquisition.limit_to(within);
+    let limit = acquisition.limit;
+    let call = async {
+        context.earlier_releases(&spec.keys).await;
+        try_now(&mut acquisition).await
+    };
+    let result = limit.run_with_grace(context, &spec.keys, pin!(call)).await;
+    acquisition.result_of_limited_call(result)
+}
+
+/// Sends the request, and repeats it after a temporary failure.
+pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired, Error> {
+    let Acquisition { context, spec, .. } = *acquisition;
     let mut retry = 0;
     loop {
         acquisition.send(Purpose::Try).await;
         match acquisition.stage()? {
             Stage::Waiting => {
                 let malformed = || acquisition.error(BackendError::unexpected_reply("acquire"));
-                return acquisition.confirm_busy(acquisition.busy().ok_or_else(malformed)?).await;
+                let busy = acquisition.busy().ok_or_else(malformed)?;
+                return acquisition.confirm_busy(busy).await;
             }
-            Stage::Won(win) => match accept_win(&mut acquisition, win).await? {
+            Stage::Won(win) => match accept_win(acquisition, win).await? {
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),
                 Accepted::Unconfirmed if may_retry(retry) => {}
                 Accepted::Unusable if may_retry(retry) => {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 
-use super::pending_releases::PendingRelease;
+use super::pending_requests::PendingRequest;
 use super::record::Record;
 use crate::base::{Class, Keys, LostReason, Moment, OwnerId};
 
@@ -15,13 +15,15 @@ pub(crate) struct ReleaseJob {
     pub(crate) tombstone: bool,
     /// Only a queue entry is removed, and a grant is reported instead of released. It is attempted once.
     pub(crate) is_withdrawal: bool,
+    /// The owner never got a guard.
+    pub(crate) is_departure: bool,
     pub(crate) min_hold: Duration,
     /// The class and deadline of a hold whose guard was dropped. If the release finds the hold missing before that
     /// deadline, the cleanup task reports the loss.
     pub(crate) report_loss: Option<(Class, Moment)>,
     pub(crate) not_before: Option<Moment>,
     /// Kept until the release is answered or has failed twice.
-    pub(crate) pending: Option<PendingRelease>,
+    pub(crate) pending: Option<PendingRequest>,
 }
 
 impl ReleaseJob {
@@ -33,6 +35,7 @@ impl ReleaseJob {
             owner,
             tombstone,
             is_withdrawal: false,
+            is_departure: true,
             min_hold,
             report_loss: None,
             not_before: None,
@@ -49,7 +52,11 @@ impl ReleaseJob {
         // `min_hold` does not apply to an expired lease, although the server still has it for a moment.
         let expired = matches!(record.lost_reason(), Some(LostReason::Expired | LostReason::Unreachable));
         let min_hold = if expired { Duration::ZERO } else { record.min_hold() };
-        Self { min_hold, ..Self::for_owner(&record.keys, record.owner, record.needs_tombstone) }
+        Self {
+            min_hold,
+            is_departure: false,
+            ..Self::for_owner(&record.keys, record.owner, record.needs_tombstone)
+        }
     }
 }
 

@@ -34,8 +34,8 @@ pub(crate) struct PendingAcquire {
     pub(crate) granted_token: Option<u64>,
     pub(crate) waker: Option<Waker>,
     /// The latest information about the holder.
-    pub(crate) busy: Option<Box<Busy>>,
-    /// Whether to store `busy` while queued. Most waiters never read it, and there may be many of them.
+    pub(crate) sighting: Option<Box<Sighting>>,
+    /// Whether to store a sighting while queued. Most waiters never read it, and there may be many of them.
     pub(crate) wants_busy: bool,
     /// The error of the latest request, if it failed.
     pub(crate) error: Option<Box<BackendError>>,
@@ -43,6 +43,13 @@ pub(crate) struct PendingAcquire {
     pub(crate) shares_grants: bool,
     /// The caller has taken this owner and its grant over from a dropped call.
     pub(crate) has_offered_grant: bool,
+}
+
+/// What a reply has shown of the holder, and when that reply arrived.
+#[derive(Clone)]
+pub(crate) struct Sighting {
+    pub(crate) busy: Busy,
+    pub(crate) at: Moment,
 }
 
 /// An owner whose call was dropped, and whose grant another waiter could use. No release has been sent for it.
@@ -60,6 +67,8 @@ pub(crate) enum Purpose {
     Try,
     /// The caller acquires the lock or joins the queue.
     Wait,
+    /// The same, before the client has subscribed to its messages.
+    WaitUnsubscribed,
     /// The recheck task repeats a waiter's request.
     Recheck,
 }
@@ -108,6 +117,18 @@ pub(crate) enum Win {
     Acquired { sent: Moment, token: u64, remaining: Duration, number: Option<u16> },
     /// A hand-over gave the owner a short lease, which must be claimed.
     Granted(GrantedLease),
+    /// The owner has asked for no hold, and the server has let it pass.
+    Passed,
+}
+
+impl Win {
+    /// Returns `true` if the server stores a hold. Where it reports a pass as a grant, the token is 0.
+    pub(crate) fn is_hold(self) -> bool {
+        match self {
+            Self::Acquired { token, .. } | Self::Granted(GrantedLease { token, .. }) => token > 0,
+            Self::Passed => false,
+        }
+    }
 }
 
 impl PendingAcquire {
@@ -125,7 +146,7 @@ impl PendingAcquire {
             unanswered_since: Moment::NEVER,
             granted_token: None,
             waker: None,
-            busy: None,
+            sighting: None,
             wants_busy: true,
             error: None,
             shares_grants: false,
@@ -137,8 +158,9 @@ impl PendingAcquire {
     /// the latest holder and error in case the caller times out before the next reply.
     pub(crate) fn successor(&self) -> Self {
         let Self { is_waiter, ticket, wants_busy, shares_grants, .. } = *self;
-        let (busy, error) = (self.busy.clone(), self.error.clone());
-        Self { is_waiter, ticket, busy, wants_busy, error, shares_grants, ..Self::new(self.spec.clone()) }
+        let sighting = self.sighting.clone();
+        let error = self.error.clone();
+        Self { is_waiter, ticket, sighting, wants_busy, error, shares_grants, ..Self::new(self.spec.clone()) }
     }
 
     /// Returns the state with which this owner's caller continues as an abandoned owner.
@@ -147,10 +169,32 @@ impl PendingAcquire {
         Self { stage: Stage::Won(Win::Granted(grant)), residue, has_offered_grant: true, ..self.successor() }
     }
 
+    /// Returns the state with which a waiter that has reached its limit tries the lock once more.
+    pub(super) fn into_try(self) -> Self {
+        // The owner is still queued if its withdrawal has failed. A busy reply to the try must not hide that.
+        let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
+        Self { residue, ..Self::new(self.spec) }
+    }
+
+    pub(crate) fn busy(&self) -> Option<&Busy> {
+        self.sighting.as_ref().map(|sighting| &sighting.busy)
+    }
+
+    /// Records what a reply that arrived at `now` has shown of the holder.
+    pub(crate) fn note_busy(&mut self, busy: Busy, now: Moment) {
+        let busy = busy.with_lock(self.spec.keys.full_name());
+        self.sighting = Some(Box::new(Sighting { busy, at: now }));
+    }
+
+    /// Whether this owner has neither sent a request nor had an error.
+    pub(crate) fn is_new(&self) -> bool {
+        self.ticket.is_none() && self.error.is_none() && self.residue == ServerResidue::None
+    }
+
     /// Whether a grant could cross this owner's departure: it is queued for a share on a server that replies.
     pub(crate) fn can_withdraw(&self) -> bool {
         let is_waiting = matches!(self.stage, Stage::Waiting | Stage::Withdrawing | Stage::Offered { .. });
-        is_waiting && self.queued && self.error.is_none() && self.spec.share.count > 0
+        is_waiting && self.queued && self.error.is_none() && self.spec.share.is_hold()
     }
 
     pub(crate) fn begin_withdrawal(&mut self) {
@@ -203,7 +247,7 @@ impl PendingAcquire {
     pub(crate) fn last_contact(&self, now: Moment) -> LastContact {
         if self.queued_at > 0 {
             LastContact::QueuedAt(self.queued_at)
-        } else if self.spec.share.count == 0 && self.ticket.is_none() && self.unanswered_since <= now {
+        } else if !self.spec.share.is_hold() && self.ticket.is_none() && self.unanswered_since <= now {
             LastContact::Unanswered(now.since(self.unanswered_since))
         } else {
             LastContact::None

@@ -169,6 +169,20 @@ impl Table {
         self.update_pending(owner, |pending| pending.is_waiter = true);
     }
 
+    /// Turns a waiter that has withdrawn into a call that tries the lock. It gets no further grants or rechecks.
+    pub(crate) fn stop_waiting(&mut self, owner: u64) {
+        if self.pending(owner).is_some()
+            && let Some(OwnerState::Pending(pending)) = self.remove(owner)
+        {
+            self.insert_pending(owner, pending.into_try());
+        }
+    }
+
+    /// Returns `true` if one of this client's waiters has a place in the lock's queue.
+    pub(crate) fn has_queued_waiter(&self, keys: &Keys) -> bool {
+        self.waiters.get(keys).is_some_and(|lock| lock.waiting.range(..position(None, 0)).next().is_some())
+    }
+
     pub(crate) fn set_stage(&mut self, owner: u64, stage: Stage) {
         self.update_pending(owner, |pending| pending.stage = stage);
     }

@@ -36,12 +36,19 @@ pub(crate) struct AwaitedLock {
     pub(crate) released_at: Moment,
     missed_push_at: Moment,
     pub(crate) anchors: Anchors,
+    /// The highest ticket with which a caller that waits until the lock is free is known to have passed.
+    pub(crate) passed: Option<Ticket>,
 }
 
 impl AwaitedLock {
     /// Returns the owners whose stage is `Waiting`, in queue order.
     pub(crate) fn waiting(&self) -> impl DoubleEndedIterator<Item = u64> {
         self.waiting.iter().map(|(_, owner)| *owner)
+    }
+
+    /// Returns those of the [waiting](Self::waiting) owners whose ticket is at most `last`.
+    pub(crate) fn waiting_up_to(&self, last: Ticket) -> impl Iterator<Item = u64> {
+        self.waiting.range(..=position(Some(last), u64::MAX)).map(|(_, owner)| *owner)
     }
 
     pub(crate) fn shortest_claim_time(&self) -> Option<Duration> {
@@ -175,5 +182,6 @@ impl Waiters {
         lock.queue_uncertain |= keys.kind() == Kind::Barrier;
         // The client may now be connected to another server.
         lock.anchors = Anchors::default();
+        lock.passed = None;
     }
 }

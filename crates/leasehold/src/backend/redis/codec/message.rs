@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | `g` | grant of an exclusive lock | ` ?` if the script could not count subscribers |
 //! | `g` and a kind's letter | grants of a shared primitive | ` <owner> <token> <TTL in ms>` for each further grant |
+//! | `f` | the lock was free, and the waiters for that have passed up to the ticket in place of the token | |
 //! | `e` | forced release | |
 //! | `s` | request to stop | ` q<reason>`, percent-encoded |
 //! | `c` | unusable fencing counter | |
@@ -18,7 +19,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::fields::stop_reason;
-use crate::backend::api::{Grant, Push};
+use crate::backend::api::{Grant, Push, Ticket};
 use crate::base::{Kind, OwnerId};
 use crate::lease::{RunId, Stamp};
 
@@ -41,6 +42,7 @@ pub(crate) fn decode(message: &str, client: Uuid, sender: Option<RunId>) -> Opti
                 sender.filter(|_| !suffix.starts_with(" ?")).map(|process| Stamp { run_id: process, at });
             Push::Grants(vec![Grant { lock, kind: Kind::Lock, owner, token, remaining, stamp }])
         }
+        "f" => Push::Free { lock, passed: Ticket(token) },
         "e" => Push::Evicted { lock, owner, token },
         "s" => Push::StopRequested { lock, owner, reason: stop_reason(suffix)? },
         "c" => Push::CounterBroken { lock, owner },

@@ -26,9 +26,10 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
     if !value.is_array() {
         return Ok(acquired_at(ServerTime(token(&string(value)?)), request.lease));
     }
-    let (Reply { at, mut grants, more_to_grant, body: tag }, mut fields) = header(value, request.keys)?;
+    let (Reply { at, mut grants, more_to_grant, body: tag, .. }, mut fields) = header(value, request.keys)?;
     let body = match &*tag {
         "void" => AcquireReply::OwnerEnded,
+        "free" => AcquireReply::Free { passed: Ticket(fields.number()?) },
         "held" => AcquireReply::Held {
             token: fields.number()?,
             remaining: fields.duration()?,
@@ -56,7 +57,7 @@ pub(crate) fn acquire(value: Value, request: &Acquire<'_>) -> Result<Reply<Acqui
         }
         _ => return Err(unknown(&tag)),
     };
-    Ok(Reply { at, grants, more_to_grant, body })
+    Ok(Reply { at, grants, more_to_grant, blocker: None, body })
 }
 
 /// Returns the reply for a lock that was acquired on the fast path, where the token is the server's time.
@@ -193,7 +194,7 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
         let at = if reply == "released" { 0 } else { reply.parse().map_err(|_| unknown(&reply))? };
         return Ok(Reply::new(ServerTime(at), ReleaseReply::RELEASED));
     }
-    let (Reply { at, mut grants, more_to_grant, body: tag }, mut fields) = header(value, keys)?;
+    let (Reply { at, mut grants, more_to_grant, body: tag, .. }, mut fields) = header(value, keys)?;
     let mut body = match &*tag {
         "released" => {
             let broken_key = Some(fields.string()?.to_string()).filter(|key| !key.is_empty());
@@ -216,33 +217,46 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
             *min_hold_remaining = fields.duration()?;
         }
     }
-    Ok(Reply { at, grants, more_to_grant, body })
+    let mut blocker = None;
+    if matches!(body, ReleaseReply::NotHeld { .. }) && fields.len() > 0 {
+        let busy = Busy::new(fields.remaining()?, fields.holder(at)?);
+        let place = Some(fields.number()?).filter(|place| *place > 0);
+        blocker = Some(Box::new(Busy { place, ..busy }));
+    }
+    Ok(Reply { at, grants, more_to_grant, blocker, body })
 }
 
-/// Decodes the reply to a batch of `count` operations: the server's time, then `y` or `n` for each. Returns that
-/// time for each operation that was applied.
-pub(crate) fn batch(value: Value, count: usize) -> Result<Vec<Option<ServerTime>>> {
+/// What a batch did with one operation.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Batched {
+    Applied(ServerTime),
+    /// The operation must be sent individually. If the batch ran, the ticket is the place that a waiter would have got.
+    Skipped(Option<Ticket>),
+}
+
+/// Decodes the reply to a batch of `count` operations: the server's time, then `y` or `n` for each.
+pub(crate) fn batch(value: Value, count: usize) -> Result<Vec<Batched>> {
     let reply = string(value)?;
     let (at, results) =
         reply.split_at_checked(reply.len().wrapping_sub(count)).ok_or_else(|| unknown(&reply))?;
     let at = ServerTime(at.parse().map_err(|_| unknown(&reply))?);
-    let decode = |result| match result {
-        'y' => Ok(Some(at)),
-        'n' => Ok(None),
+    let decode = |(result, index)| match result {
+        'y' => Ok(Batched::Applied(at)),
+        'n' => Ok(Batched::Skipped(Some(Ticket(at.0.saturating_add(index))))),
         _ => Err(unknown(results)),
     };
-    results.chars().map(decode).collect()
+    results.chars().zip(0..).map(decode).collect()
 }
 
 pub(crate) fn change(value: Value, keys: &Keys) -> Result<Reply<ChangeReply>> {
-    let (Reply { at, grants, more_to_grant, body: tag }, mut fields) = header(value, keys)?;
+    let (Reply { at, grants, more_to_grant, body: tag, .. }, mut fields) = header(value, keys)?;
     let body = match &*tag {
         "yes" => ChangeReply::Applied(fields.number()?),
         "busy" => ChangeReply::Busy,
         "no" => ChangeReply::NotHeld,
         _ => return Err(unknown(&tag)),
     };
-    Ok(Reply { at, grants, more_to_grant, body })
+    Ok(Reply { at, grants, more_to_grant, blocker: None, body })
 }
 
 pub(crate) fn inspect(value: Value) -> Result<Seen> {

@@ -118,7 +118,8 @@ impl Encoder {
             args.word(self.channel.lock().as_str())
         };
         match request.keys.kind() {
-            Kind::Lock => args,
+            Kind::Lock if request.share.is_hold() => args,
+            Kind::Lock => args.arg("free"),
             kind => {
                 let args = args.arg(kind.letter()).arg(request.share.count).arg(request.share.capacity);
                 match request.last_contact {

@@ -152,6 +152,12 @@ impl Links {
         Duration::from_micros(self.round_trip.load(Ordering::Relaxed))
     }
 
+    /// Returns when the server last replied on either connection.
+    pub(crate) fn last_reply(&self) -> Option<Moment> {
+        let state = self.state.lock();
+        state.sessions.iter().flatten().map(|session| session.last_reply()).max()
+    }
+
     /// Makes `session` the connection of `link`.
     ///
     /// All requests must go to one server process. If the links disagree, the newer connection wins and the

@@ -23,10 +23,11 @@ use crate::backend::api::{
 use crate::backend::api::{
     BackendErrorKind, Describe, Page, RequestStop, ScanStep, SlotOp, SlotReply, SlotRequest,
 };
+use crate::backend::redis::codec::reply::Batched;
 use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
-use crate::base::{Keys, Kind, OwnerId};
+use crate::base::{Keys, Kind, Moment, OwnerId};
 use crate::types::Topology;
 use crate::types::{Inspection, Seen, SeenShares};
 use fred::bytes::Bytes;
@@ -187,10 +188,10 @@ impl Drop for RedisNode {
 
 #[async_trait]
 impl Backend for RedisNode {
-    async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
+    async fn acquire(&self, mut request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
         let (state, Acquire { keys, owner, lease, mode, .. }) = (&*self.state, request);
 
-        if mode != Mode::Try {
+        if mode != Mode::Try && !request.is_unsubscribed {
             state.push.note_needed(Duration::ZERO);
         }
         let link = state.links.nearest();
@@ -198,22 +199,31 @@ impl Backend for RedisNode {
         // The batch script issues clock tokens only, and knows no tickets.
         if in_flight.under_load
             && keys.kind() == Kind::Lock
+            && request.share.is_hold()
             && matches!(mode, Mode::Try | Mode::Wait(None))
             && !state.config.fence_ttl.is_zero()
             && batch::accepts(state, link, keys)
         {
             let op =
                 BatchOp { keys: keys.clone(), owner, acquire: Some((lease, request.holder_info.to_owned())) };
-            if let Some(at) = batch::submit(state, link, op, timeout).await? {
-                return Ok(reply::acquired_at(at, lease));
+            match batch::submit(state, link, op, timeout).await? {
+                Batched::Applied(at) => return Ok(reply::acquired_at(at, lease)),
+                // Later calls are no longer batched, and would overtake this one if it had no ticket. A ticket would
+                // exempt it from `max_waiters`.
+                Batched::Skipped(ticket) if mode != Mode::Try && request.max_waiters == 0 => {
+                    request.mode = Mode::Wait(ticket);
+                }
+                Batched::Skipped(_) => {}
             }
         }
-        let args = || state.encoder.acquire(&request, self.polls(keys));
+        let args = || state.encoder.acquire(&request, request.is_unsubscribed || self.polls(keys));
         let sent = Instant::now();
         let value = state.call(link, &SCRIPTS.of(keys.kind()).acquire, timeout, args).await?;
         let reply = reply::acquire(value, &request)?;
         if let AcquireReply::Queued { subscribers, contention, .. } = &reply.body {
-            self.note_queued(keys, *subscribers, sent);
+            if !request.is_unsubscribed {
+                self.note_queued(keys, *subscribers, sent);
+            }
             if contention.is_foreign() {
                 tracking::track_foreign(state, keys);
             }
@@ -240,7 +250,7 @@ impl Backend for RedisNode {
             && batch::accepts(state, link, keys)
         {
             let op = BatchOp { keys: keys.clone(), owner, acquire: None };
-            if batch::submit(state, link, op, timeout).await?.is_some() {
+            if let Batched::Applied(_) = batch::submit(state, link, op, timeout).await? {
                 return Ok(Reply::new(ServerTime(0), ReleaseReply::RELEASED));
             }
         }
@@ -324,6 +334,10 @@ impl Backend for RedisNode {
             return None;
         }
         Some(Box::pin(self.state.open_push(|status| status != PushStatus::Closed)))
+    }
+
+    fn last_reply(&self, _: &Keys) -> Option<Moment> {
+        self.state.links.last_reply()
     }
 
     fn status(&self, keys: &Keys) -> ShardStatus {

@@ -25,6 +25,7 @@ use tokio::sync::oneshot;
 use super::batch_queue::{BatchResult, PendingResult, QueuedOp};
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::backend::redis::codec::reply::Batched;
 use crate::backend::redis::codec::{BatchOp, cluster, reply};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::SCRIPTS;
@@ -64,14 +65,14 @@ pub(super) async fn submit(state: &NodeState, link: Link, op: BatchOp, timeout: 
             queue.full.notify_one();
         }
     }
-    let applied_at = tokio::time::timeout(state.adapt(timeout), &mut pending.receiver)
+    let result = tokio::time::timeout(state.adapt(timeout), &mut pending.receiver)
         .await
         .map_err(|_| BackendError::timed_out(state.address()))?
         .map_err(|_| BackendError { may_have_run: true, ..BackendError::closed() })??;
-    if applied_at.is_none() {
+    if let Batched::Skipped(_) = result {
         queue.contended.set(&keys, true);
     }
-    Ok(applied_at)
+    Ok(result)
 }
 
 /// Sends the queued operations of one link, until the node is closed.
@@ -130,7 +131,7 @@ async fn send(state: &NodeState, link: Link, mut ops: Vec<QueuedOp>) {
             if (error.kind == BackendErrorKind::Denied || error.redirect.is_some())
                 && !error.may_have_run =>
         {
-            Ok(vec![None; ops.len()])
+            Ok(vec![Batched::Skipped(None); ops.len()])
         }
         results => results,
     };

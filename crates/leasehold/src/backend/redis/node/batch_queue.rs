@@ -12,8 +12,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use crate::backend::api::{Result, ServerTime};
+use crate::backend::api::Result;
 use crate::backend::redis::codec::BatchOp;
+use crate::backend::redis::codec::reply::Batched;
 use crate::base::Keys;
 
 /// An operation is batched only if at least this many others are in flight, and in a cluster have its hash slot.
@@ -25,8 +26,7 @@ const MIN_BATCH_SIZE: usize = 32;
 /// Bounds the time for which a batch blocks the server.
 const MAX_BATCH_SIZE: usize = 128;
 
-/// The server's time if the batch applied the operation, or `None` if it must be sent individually.
-pub(super) type BatchResult = Result<Option<ServerTime>>;
+pub(super) type BatchResult = Result<Batched>;
 
 pub(super) struct QueuedOp {
     pub(super) op: BatchOp,

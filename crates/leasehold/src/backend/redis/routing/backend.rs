@@ -17,7 +17,7 @@ use crate::backend::api::{
 };
 use crate::backend::api::{Capabilities, Describe, Key, Page, RequestStop, ScanStep, SlotReply, SlotRequest};
 use crate::backend::redis::node::backend::RedisNode;
-use crate::base::{Keys, Kind, OwnerId};
+use crate::base::{Keys, Kind, Moment, OwnerId};
 use crate::types::{Ack, Inspection, Seen, SeenShares};
 
 /// The backend of a [`Client`](crate::Client). Dropping it ends its tasks and closes its connections.
@@ -119,7 +119,7 @@ impl Backend for Router {
             self.call(keys, timeout, |node| async move { node.acquire(request, timeout).await }).await?;
         // A grant is acknowledged with its claim, and the server stores nothing for a waiter at a latch or barrier.
         if self.requires_ack()
-            && share.count > 0
+            && share.is_hold()
             && matches!(reply.body, AcquireReply::Held { unclaimed: false, .. })
         {
             let (token, remaining, number) =
@@ -243,6 +243,11 @@ impl Backend for Router {
         Some(Box::pin(
             self.call(keys, timeout, move |node| async move { finish(node.subscribe(keys, timeout)).await }),
         ))
+    }
+
+    fn last_reply(&self, keys: &Keys) -> Option<Moment> {
+        let map = self.routes.map.borrow();
+        map.owner(keys)?.opened()?.last_reply(keys)
     }
 
     fn status(&self, keys: &Keys) -> ShardStatus {

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 20] = [
+const LIBRARY: [&str; 21] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
@@ -37,6 +37,7 @@ const LIBRARY: [&str; 20] = [
     include_str!("lib/shared_record.lua"),
     include_str!("lib/success.lua"),
     include_str!("lib/token.lua"),
+    include_str!("lib/until_free.lua"),
     include_str!("lib/waiters.lua"),
 ];
 

@@ -208,6 +208,7 @@ fn acquire_request(keys: &Keys, owner: OwnerId, mode: Mode) -> Acquire<'_> {
         mode,
         max_recheck_delay: LEASE,
         last_contact: crate::backend::api::LastContact::None,
+        is_unsubscribed: false,
         max_waiters: 0,
         holder_info: "wtest",
     }

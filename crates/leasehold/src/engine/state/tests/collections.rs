@@ -79,7 +79,7 @@ fn bucket_shrinks_when_holds_leave() {
 
 #[test]
 fn waits_only_for_earlier_releases_of_the_same_name() {
-    let (releases, a) = (Arc::new(PendingReleases::default()), keys("a"));
+    let (releases, a) = (Arc::new(PendingRequests::default()), keys("a"));
     let (first, second, _other) =
         (releases.register(&a), releases.register(&a), releases.register(&keys("b")));
     let attempted = releases.attempted(&a.clone().of_kind(Kind::Semaphore)).unwrap();

@@ -31,6 +31,7 @@ impl Calls {
             mode,
             max_recheck_delay: LONG,
             last_contact: LastContact::None,
+            is_unsubscribed: false,
             max_waiters: 0,
             holder_info: "wtest",
         };

@@ -104,6 +104,7 @@ fn attempt(keys: &Keys) -> Acquire<'_> {
         mode: Mode::Try,
         max_recheck_delay: LEASE,
         last_contact: crate::backend::api::LastContact::None,
+        is_unsubscribed: false,
         max_waiters: 0,
         holder_info: "p1@host/",
     }

@@ -19,6 +19,7 @@ fn acquire_encodes_every_field() {
         mode: Mode::Wait(Some(Ticket(5))),
         max_recheck_delay: Duration::from_secs(3),
         last_contact: crate::backend::api::LastContact::None,
+        is_unsubscribed: false,
         max_waiters: 4,
         holder_info: "p1@a/",
     };

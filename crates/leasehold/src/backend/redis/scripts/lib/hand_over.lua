@@ -70,7 +70,8 @@ local function find_next_waiter(ctx, cache)
   return live or late, truncated
 end
 
--- Grants a free lock to the next waiter. `caller` is the calling owner if it is queued, and gets the lock if a
+-- Grants a free lock to the next waiter, after those that only wait until it is free have passed.
+-- `caller` is the calling owner if it is queued, and gets the lock if a
 -- truncated scan finds no other waiter. The result is one of:
 --   a grant    the result of grant_lock, with the waiter's client and channel
 --   a failure  {failure, channel, message}. No token can be issued, so the lock stays free and the waiter stays queued.
@@ -79,8 +80,17 @@ end
 local function hand_over(ctx, caller)
   local cache = new_client_cache(ctx, 512)
   local waiter, truncated = find_next_waiter(ctx, cache)
+  -- Beyond this budget, a waiter that only waits until the lock is free gets a grant, whose release continues.
+  local may_pass = 4096
+  while waiter and may_pass > 0 and waits_until_free(waiter.entry) do
+    --@include pass_adjacent_waiters
+    may_pass = may_pass - pass_adjacent_waiters(ctx, waiter.owner, may_pass)
+    waiter, truncated = find_next_waiter(ctx, cache)
+  end
   if not waiter and truncated and caller then
-    waiter = {owner = caller, entry = redis.call('HGET', ctx.waiters, 'w:' .. caller)}
+    -- The caller has no entry if it has just passed.
+    local entry = redis.call('HGET', ctx.waiters, 'w:' .. caller)
+    waiter = entry and {owner = caller, entry = entry}
   end
   if not waiter then
     return {truncated = truncated}

@@ -5,6 +5,7 @@
 --       Only the slow path needs the options, so they share one argument, separated by spaces:
 --         claim time (ms), try | wait, ticket (0: none), check_max (longest recheck interval, ms),
 --         max_waiters (0: no limit), client, c (subscribed) | p (polling), channel
+--       A caller that only waits until the lock is free adds the argument `free`. See lib/until_free.lua.
 -- Replies, which may grow at the end
 --   metadata, as a string                 acquired on the first fast path, for the full lease
 --   held now token remaining unclaimed    unclaimed is 1 for a grant that still needs a claim
@@ -13,6 +14,7 @@
 --                                         subscribers counts those of the client's channel, or is -1
 --   busy now remaining HOLDER
 --   full now remaining HOLDER             not queued, because of max_waiters
+--   free now ticket                       the caller may pass, and so may such waiters up to this ticket
 --   void now                              the owner has a tombstone
 --   kind now letter                       another kind uses the name
 --   HOLDER is the four results of describe_holder. If remaining is -2, the lock is free but was not handed over, and
@@ -22,6 +24,7 @@
 --   The DEL of an abandoned shared record comes before these.
 local name, fence, queue, waiters = KEYS[1], KEYS[2], KEYS[3], KEYS[4]
 local owner, lease, fence_ttl, who = ARGV[1], ARGV[2], ARGV[3], ARGV[4] ~= '' and ARGV[4]
+local until_free = ARGV[6] ~= nil
 
 --@include server_time try_clock_token format_metadata write_holder
 local now, stamp = server_time()
@@ -33,7 +36,7 @@ if existing_keys == 1 and redis.pcall('TYPE', waiters).ok == 'hash' then
   -- The waiters hash outlives the last waiter by a minute. Only a tombstone or an unclaimed grant in it matters here.
   uncontended = redis.call('HEXISTS', waiters, 'v:' .. owner) == 0 and redis.call('HEXISTS', waiters, 'g') == 0
 end
-if uncontended and try_clock_token(fence, fence_ttl, now, stamp) then
+if uncontended and not until_free and try_clock_token(fence, fence_ttl, now, stamp) then
   local metadata = format_metadata(stamp, stamp, lease)
   write_holder(name, owner, metadata, who, lease)
   return metadata
@@ -88,8 +91,21 @@ if not free then
   end
 end
 
+-- A new ticket must be above those that have passed, even if the server's clock has been stepped back.
+local min_ticket
+if until_free then
+  --@include read_passed_ticket free_reply remove_waiters
+  local passed = read_passed_ticket(waiters)
+  if request.ticket and tonumber(request.ticket) <= passed then
+    -- The caller is still queued if the hand-over skipped it, because its client was unreachable.
+    remove_waiters(ctx, {owner})
+    return free_reply(ctx, passed)
+  end
+  min_ticket = passed + 1
+end
+
 -- Second fast path: a new waiter queues behind one of this library's holders.
-if state == 'ours' and not (request.ticket or fields[2]) and request.max_waiters == 0 then
+if state == 'ours' and not (request.ticket or fields[2] or until_free) and request.max_waiters == 0 then
   --@include append_waiter own_subscribers
   local rank = append_waiter(ctx, request, remaining, existing_keys == 1)
   if rank then
@@ -103,8 +119,12 @@ if queue_failure then
   return queue_failure
 end
 
--- Makes the caller the holder. Returns the reply, or nil and an error reply.
+-- Makes the caller the holder, or lets it pass. Returns the reply, or nil and an error reply.
 local function acquire_free_lock()
+  if until_free then
+    --@include free_reply
+    return free_reply(ctx, 0), nil
+  end
   --@include issue_token format_int
   local token, failure = issue_token(fence, fence_ttl, now)
   if not token then
@@ -137,7 +157,7 @@ if full then
   return {'full', now, remaining, state, holder, metadata, holder_who}
 end
 local stored = {ticket = queued_ticket, entry = fields[2]}
-local ticket = enqueue(ctx, request, '1', stored, free, gone)
+local ticket = enqueue(ctx, request, until_free and '0' or '1', stored, free, gone, min_ticket)
 
 local result = {}
 if free then
@@ -146,6 +166,9 @@ if free then
   result = hand_over(ctx, request.waits and owner)
   if result.owner == owner then
     return {'held', now, result.token, result.ttl, 1}
+  elseif until_free and ticket and tonumber(ticket) <= (ctx.passed or 0) then
+    publish(result.channel, result.message)
+    return {'free', now, ctx.passed}
   elseif result.owner then
     remaining, state, holder, metadata = result.ttl, 'ours', result.owner, result.metadata
   elseif not (request.waits or result.failure or result.truncated) then

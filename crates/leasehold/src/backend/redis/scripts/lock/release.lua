@@ -16,7 +16,10 @@
 --   released now broken NEXT delay        broken is '', or the side key or channel that kept waiters from being served;
 --                                         delay is the ms until min_hold or a yield ends, or 0
 --   not now found queued before NEXT      found is absent, other or foreign; queued is 1 if a wait was cancelled;
---                                         before is 1 if this owner had already released
+--                                         before is 1 if this owner had already released.
+--                                         For the target `waiter`, unless the lock is free, the reply continues with
+--                                         `remaining` and HOLDER as in lock/acquire.lua, and the place in the queue
+--                                         that the owner had, from 1, or 0.
 --   kind now letter                       the foreign target is a shared record, and was left alone
 --   NEXT is the owner, metadata and remaining time of the holder if that is an owner of the calling client.
 --   Otherwise it is '', '', 0.
@@ -62,9 +65,10 @@ if head then
   --@include count_subscribers
   local head_client = string.sub(head, 1, 36)
   local entries = redis.pcall('HMGET', waiters, 'w:' .. head, 'c:' .. head_client)
-  local lease, claim, kind = parse_waiter(entries[1])
+  local lease, claim, kind, share = parse_waiter(entries[1])
   local deadline, mode, channel = parse_liveness(entries[2])
-  local subscribers = kind == 'x' and mode == 'c' and (head_client == client and 1 or count_subscribers(channel)) or 0
+  local wants_grant = kind == 'x' and share ~= '0' and mode == 'c'
+  local subscribers = wants_grant and (head_client == client and 1 or count_subscribers(channel)) or 0
   if subscribers > 0 and client_status(deadline, mode, subscribers, now) == 'live' then
     redis.call('DEL', name)
     -- If no token can be issued, the slow path finishes the release and notifies the waiter.
@@ -150,7 +154,9 @@ if request.target ~= 'own' and request.target ~= 'waiter' then
   return {'not', now, found_instead(name, record), 0, 0, '', '', 0}
 end
 
---@include cancel_wait expire_grant short_field belongs_to
+--@include cancel_wait expire_grant short_field belongs_to yield_left
+local is_withdrawal = request.target == 'waiter'
+local rank = is_withdrawal and redis.pcall('ZRANK', queue, owner)
 local cancelled, failure = cancel_wait(ctx, request)
 if failure then
   return failure
@@ -158,14 +164,27 @@ end
 -- A record that names this owner but lacks its field is resting after this owner's release.
 local released_before = cancelled.released_before or (record.has_prefix and record.owner == owner)
 local found = found_instead(name, record)
+local grant_field = found == 'absent' and short_field(waiters, 'g')
+-- During a yield the lock is left free for Redisson. The waiting clients recheck when the yield ends.
+local yield_ms = yield_left(grant_field, now)
 local next_owner, metadata, remaining = '', '', 0
-if found == 'absent' and redis.call('EXISTS', queue) == 1 then
-  expire_grant(ctx, short_field(waiters, 'g'))
+if found == 'absent' and not yield_ms and redis.call('EXISTS', queue) == 1 then
+  expire_grant(ctx, grant_field)
   local result = hand_over(ctx, nil)
   publish(result.channel, result.message)
   next_owner, metadata, remaining = next_holder(result)
+  record = result.owner and read_lock_record(name) or record
 elseif found == 'other' and belongs_to(record.owner, client) then
   -- The grant may have crossed a withdrawal, or been in the lost reply to an earlier copy of this release.
   next_owner, metadata, remaining = record.owner, record.metadata, redis.call('PTTL', name)
 end
-return {'not', now, found, cancelled.queued, released_before and 1 or 0, next_owner, metadata, remaining}
+
+local reply = {'not', now, found, cancelled.queued, released_before and 1 or 0, next_owner, metadata, remaining}
+local blocked_for = is_withdrawal and (yield_ms or redis.call('PTTL', name))
+if blocked_for and blocked_for ~= -2 then
+  --@include describe_holder
+  reply[9] = blocked_for
+  reply[10], reply[11], reply[12], reply[13] = describe_holder(name, record)
+  reply[14] = type(rank) == 'number' and rank + 1 or 0
+end
+return reply

@@ -195,6 +195,7 @@ impl Run<'_> {
             self.harness.clients[client].server.acquire(request, CALL_TIMEOUT).await.map_err(describe)?;
         let (mut contention, mut new_ticket) = (None, None);
         let actual = match reply.body {
+            AcquireReply::Free { .. } => unreachable!("every owner of the model asks for a hold"),
             AcquireReply::OwnerEnded => ModelReply::OwnerEnded,
             AcquireReply::Held { token, remaining, unclaimed, .. } => {
                 if outcome.granted.contains(&idx) {

@@ -1,0 +1,60 @@
+-- Waiters that only wait until an exclusive lock is free. They have the share 0, and never get a hold: a hand-over lets
+-- them pass, and continues with the next waiter.
+--
+-- The field `passed` of the waiters hash has the highest ticket that has passed. A client that polls or has missed the
+-- message finds it at its next recheck. The scripts of 0.4.0 and earlier grant the lock to such a waiter instead, and
+-- its client then releases it.
+
+local function waits_until_free(entry)
+  local _, _, kind, share = parse_waiter(entry)
+  return kind == 'x' and share == '0'
+end
+
+-- Returns the highest ticket that has passed, or 0.
+local function read_passed_ticket(waiters)
+  return tonumber(short_field(waiters, 'passed') or '') or 0
+end
+
+-- Returns the reply for a caller that has found the lock free, or whose ticket is at most `passed`.
+local function free_reply(ctx, passed)
+  require_writable(ctx.name)
+  return {'free', ctx.now, passed}
+end
+
+-- Lets the waiter `first` pass, and those that follow it directly and also wait until the lock is free, up to about
+-- `limit`. Sends one message to each of their clients. Sets `ctx.passed` to the last ticket, and returns their number.
+local function pass_adjacent_waiters(ctx, first, limit)
+  local rank = redis.call('ZRANK', ctx.queue, first)
+  local passing = {}
+  local at_end = false
+  while not at_end and #passing < limit do
+    local owners, entries = read_queue_page(ctx, rank + #passing)
+    at_end = #owners == 0
+    for i = 1, #owners do
+      if not waits_until_free(entries[i]) then
+        at_end = true
+        break
+      end
+      passing[#passing + 1] = owners[i]
+    end
+  end
+
+  -- A waiter that was skipped earlier can pass after waiters with higher tickets.
+  local last_ticket = tonumber(redis.call('ZSCORE', ctx.queue, passing[#passing]))
+  ctx.passed = math.max(last_ticket, read_passed_ticket(ctx.waiters))
+  local ticket_str = format_int(ctx.passed)
+  -- Set before the entries are deleted. Otherwise the hash could become empty and be recreated without its expiry.
+  redis.call('HSET', ctx.waiters, 'passed', ticket_str)
+  remove_waiters(ctx, passing)
+
+  local notified = {}
+  for _, owner in ipairs(passing) do
+    local client = client_of(owner)
+    if not notified[client] then
+      notified[client] = true
+      local _, mode, channel = parse_liveness(redis.call('HGET', ctx.waiters, 'c:' .. client))
+      publish(mode == 'c' and channel or nil, format_message(ctx, 'f', owner, ticket_str, '0'))
+    end
+  end
+  return #passing
+end

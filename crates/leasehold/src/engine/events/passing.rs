@@ -1,0 +1,26 @@
+//! Wakes the callers that wait until a lock is free, once the server has let them pass.
+
+use std::task::Waker;
+
+use crate::backend::api::Ticket;
+use crate::base::Keys;
+use crate::engine::context::Context;
+use crate::engine::state::{Stage, Win};
+
+/// Handles the news that all such waiters with tickets up to `passed` have passed.
+pub(super) fn handle(context: &Context, keys: &Keys, passed: Ticket) {
+    let mut table = context.table();
+    let Some(lock) = table.waiters.get_mut(keys) else { return };
+    // Kept for waiters whose reply, and thus ticket, has not been read yet.
+    lock.passed = lock.passed.max(Some(passed));
+    let owners: Vec<u64> = lock.waiting_up_to(passed).collect();
+    let mut wakers = Vec::new();
+    for owner in owners {
+        if let Some(pending) = table.pending(owner).filter(|pending| !pending.spec.share.is_hold()) {
+            wakers.extend(pending.waker.take());
+            table.set_stage(owner, Stage::Won(Win::Passed));
+        }
+    }
+    drop(table);
+    wakers.into_iter().for_each(Waker::wake);
+}

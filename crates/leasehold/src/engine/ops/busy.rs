@@ -1,0 +1,99 @@
+//! Decides whether a call that ends without the lock reports a busy lock or an outage.
+//!
+//! A lock is busy only if a reply from about the time of the limit shows that. An earlier reply proves nothing, because
+//! the holder may have left while the network was silent.
+
+use std::time::Duration;
+
+use super::acquisition::{Acquired, Acquisition};
+use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::base::Kind;
+use crate::engine::state::Stage;
+use crate::types::{Busy, Error, ErrorKind, Phase};
+
+/// How long before the limit a reply may have arrived, and still describe the moment of the limit.
+const MAX_AGE: Duration = Duration::from_millis(100);
+
+impl Acquisition<'_> {
+    /// Returns what blocked the caller at its time limit, or `None` if no reply from about that time shows it.
+    ///
+    /// Fails with the error of the latest request, if that failed.
+    pub(super) fn busy_at_limit(&self) -> Result<Option<Busy>, Error> {
+        if let Some(error) = self.last_error() {
+            return Err(self.error(error));
+        }
+        self.with_pending(|pending| {
+            let sighting = pending.sighting.as_ref()?;
+            (sighting.at + MAX_AGE >= self.limit_at).then(|| sighting.busy.clone())
+        })
+    }
+
+    /// Returns `busy` as the result, unless the required replicas are missing. The holder may then be another contender
+    /// that will never get its guard.
+    pub(super) async fn confirm_busy<T>(&mut self, busy: Busy) -> Result<Acquired<T>, Error> {
+        if self.needs_confirmation() {
+            // A grant must not wait for the check.
+            self.leave();
+            self.is_confirming = true;
+            let timeout = self.context.settings.command_timeout;
+            if let Err(error) = self.context.backend.probe(&self.spec.keys, timeout).await
+                && error.kind == BackendErrorKind::Unacknowledged
+            {
+                return Err(self.error(error));
+            }
+        }
+        Ok(Acquired::Busy(busy))
+    }
+
+    fn needs_confirmation(&self) -> bool {
+        let has_holders = !matches!(self.spec.keys.kind(), Kind::Latch | Kind::Barrier);
+        has_holders && self.context.backend.capabilities().ack_timeout.is_some()
+    }
+
+    /// Returns what a call with a time limit reports. `result` is `None` if its grace period has ended first.
+    pub(super) fn result_of_limited_call<T>(
+        &self,
+        result: Option<Result<Acquired<T>, Error>>,
+    ) -> Result<Acquired<T>, Error> {
+        match result {
+            // A caller with a time limit already handles `Busy`, so a full queue is not an error for it.
+            Some(Err(error)) if error.kind() == ErrorKind::QueueFull => {
+                self.busy().map(Acquired::Busy).ok_or(error)
+            }
+            Some(result) => result,
+            None => self.busy_after_grace().map(Acquired::Busy),
+        }
+    }
+
+    fn busy_after_grace(&self) -> Result<Busy, Error> {
+        if self.is_confirming {
+            // The server has just replied, so it is the replicas that are late.
+            let message = "the replicas did not acknowledge a write before the time limit";
+            return Err(self.error(BackendError::not_applied(BackendErrorKind::Unacknowledged, message)));
+        }
+        let busy = self.busy_at_limit()?;
+        // With a short limit, the reply that queued the caller is recent enough, although the withdrawal has none.
+        let is_withdrawing = matches!(self.stage()?, Stage::Withdrawing);
+        busy.filter(|_| is_withdrawing && !self.needs_confirmation()).ok_or_else(|| self.no_reply_error())
+    }
+
+    /// Prepares a waiter that has reached its limit for a last try.
+    pub(super) fn leave_queue_and_try(&mut self) -> Result<(), Error> {
+        self.phase = Phase::Wait;
+        // The same owner finds a grant that the client has missed. It cannot be used if one of its requests may still
+        // arrive, or on a quorum, where an owner gets one attempt.
+        let needs_new_owner = self.context.backend.capabilities().failed_attempts_end_owner
+            || self.with_pending(|pending| pending.needs_tombstone())?;
+        if needs_new_owner {
+            self.restart()?;
+        }
+        self.context.table().stop_waiting(self.owner.count);
+        Ok(())
+    }
+
+    pub(super) fn no_reply_error(&self) -> Error {
+        let server = self.context.backend.address_of(&self.spec.keys);
+        let message = format!("{server} did not reply before the time limit");
+        self.error(BackendError::maybe_applied(BackendErrorKind::TimedOut, message))
+    }
+}

@@ -1,0 +1,110 @@
+//! Sends the first request of each wait in the order in which the calls began.
+//!
+//! Nearly every call sends its request when it is first polled, which keeps that order. A call that has to wait first,
+//! for a connection or for a release, takes a place in a line. Later calls for the same lock then line up behind it.
+
+use std::future::poll_fn;
+use std::pin::pin;
+
+use super::acquisition::Acquisition;
+use crate::backend::api::BackendError;
+use crate::base::Kind;
+use crate::engine::context::Context;
+use crate::engine::state::{PendingRequest, Purpose, Spec, Stage};
+use crate::types::Error;
+
+/// Permission to send a wait's request now.
+pub(super) struct Join {
+    /// Keeps later calls waiting until the request has been sent. `None` if this call did not have to wait.
+    place: Option<PendingRequest>,
+    /// The result of waiting for a connection.
+    ready: Result<(), BackendError>,
+    /// An earlier call for the lock was still in the line, so the lock is probably not free.
+    follows_another_call: bool,
+}
+
+impl Join {
+    /// Waits until the client's earlier calls for this lock have sent their requests, and this one can follow.
+    pub(super) async fn after_earlier_calls(acquisition: &Acquisition<'_>) -> Self {
+        let Acquisition { context, spec, .. } = *acquisition;
+        let mut join = Self { place: None, ready: Ok(()), follows_another_call: false };
+        if !acquisition.is_first_request() {
+            // The call has its ticket, or has lost its place in an outage.
+            join.ready = context.ready(&spec.keys).await;
+            return join;
+        }
+        let earlier_calls = context.delayed_calls.attempted(&spec.keys);
+        let releases = conflicting_releases(context, spec);
+        let connection = context.backend.ready(&spec.keys, context.settings.command_timeout);
+        if earlier_calls.is_none() && releases.is_none() && connection.is_none() {
+            return join;
+        }
+        join.place = Some(context.delayed_calls.register(&spec.keys));
+        join.follows_another_call = earlier_calls.is_some();
+        if let Some(connection) = connection {
+            join.ready = connection.await;
+        }
+        if join.ready.is_ok() {
+            context.until_attempted(&spec.keys, releases).await;
+            context.until_attempted(&spec.keys, earlier_calls).await;
+        }
+        join
+    }
+
+    /// Sends the request, and lets the next call follow as soon as it is on its way.
+    pub(super) async fn send(self, acquisition: &Acquisition<'_>, purpose: Purpose) {
+        let mut place = self.place;
+        let mut request = pin!(acquisition.send_if_ready(purpose, self.ready));
+        poll_fn(|task| {
+            let reply = request.as_mut().poll(task);
+            drop(place.take());
+            reply
+        })
+        .await;
+    }
+
+    /// Sends the request of a client that has not subscribed yet.
+    pub(super) async fn send_unsubscribed(mut self, acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
+        let Acquisition { context, spec, .. } = *acquisition;
+        // On a quorum, a try acquires a free lock in one round trip, and a request to wait needs two.
+        let tries_first = context.backend.capabilities().failed_attempts_end_owner
+            && spec.share.is_hold()
+            && !self.follows_another_call
+            && acquisition.with_pending(|pending| pending.ticket.is_none())?;
+        if tries_first {
+            // Later calls must not join the queue while this one is still trying.
+            self.place.get_or_insert_with(|| context.delayed_calls.register(&spec.keys));
+            if acquisition.with_pending(|pending| pending.needs_tombstone())? {
+                // The previous attempt is still being undone, and its tombstones would hide the real error.
+                acquisition.restart()?;
+            }
+            acquisition.send_if_ready(Purpose::Try, self.ready.clone()).await;
+            if !matches!(acquisition.stage()?, Stage::Waiting) {
+                return Ok(());
+            }
+            // Servers outside the majority may have tombstoned this owner, so its hold would have no redundancy.
+            acquisition.restart()?;
+        }
+        self.send(acquisition, Purpose::WaitUnsubscribed).await;
+        Ok(())
+    }
+}
+
+/// Returns a token for the client's pending releases that a new wait must not overtake.
+fn conflicting_releases(context: &Context, spec: &Spec) -> Option<tokio_util::sync::CancellationToken> {
+    let all = context.releases.attempted(&spec.keys)?;
+    if spec.keys.kind() == Kind::Barrier {
+        // A party that has left would otherwise be counted together with the new one.
+        return Some(all);
+    }
+    if context.table().has_queued_waiter(&spec.keys) {
+        // The call has to queue in any case.
+        return None;
+    }
+    if spec.max_waiters > 0 {
+        // Waiters that have left would otherwise count towards the limit.
+        return Some(all);
+    }
+    // The call would queue behind this client's dropped guard, or be refused because of another kind's waiter.
+    context.releases.attempted_except_departures(&spec.keys)
+}

@@ -1,0 +1,86 @@
+//! Waits without taking a hold: until a lock is free, or until a latch or barrier opens.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::acquisition::{Acquired, Acquisition};
+use super::queue::{OnWait, Progress, recover, wait_for_turn};
+use super::release::send_release;
+use super::retry::may_retry;
+use super::time_limit::Patience;
+use crate::base::Kind;
+use crate::engine::context::Context;
+use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Win};
+use crate::types::Error;
+
+/// Waits until the server lets the caller pass, which the result reports as `Held(())`.
+pub(crate) async fn pass(
+    context: &Context,
+    spec: &Arc<Spec>,
+    patience: Patience,
+    on_wait: Option<&OnWait>,
+) -> Result<Acquired<()>, Error> {
+    let mut acquisition = Acquisition::new(context, spec)?;
+    acquisition.limit_to(patience.time_limit());
+    acquisition.become_waiter();
+    let limit = acquisition.limit;
+    let mut progress = on_wait.map(Progress::new);
+    let call = async {
+        if patience.max_wait() == Some(Duration::ZERO) {
+            return Box::pin(pass_now(&mut acquisition)).await;
+        }
+        if let Some(win) = wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut 0).await? {
+            return finish(&acquisition, win).await;
+        }
+        match acquisition.busy_at_limit()? {
+            Some(busy) => Box::pin(acquisition.confirm_busy(busy)).await,
+            None => Err(acquisition.no_reply_error()),
+        }
+    };
+    let result = limit.run_with_grace(context, &spec.keys, pin!(call)).await;
+    if patience == Patience::Unlimited {
+        return result.unwrap_or_else(|| Err(acquisition.no_reply_error()));
+    }
+    acquisition.result_of_limited_call(result)
+}
+
+/// Asks with one request whether the caller may pass. At a barrier, it counts as an arrival until its reply is read.
+async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Error> {
+    let Acquisition { context, spec, .. } = *acquisition;
+    let purpose = if spec.keys.kind() == Kind::Lock { Purpose::Try } else { Purpose::Wait };
+    context.earlier_releases(&spec.keys).await;
+    let mut retry = 0;
+    loop {
+        acquisition.send(purpose).await;
+        match acquisition.stage()? {
+            Stage::Won(win) => return finish(acquisition, win).await,
+            Stage::Waiting => {
+                let busy = acquisition.busy().ok_or_else(|| acquisition.no_reply_error())?;
+                return acquisition.confirm_busy(busy).await;
+            }
+            Stage::Failed(error) if !may_retry(retry) => return Err(acquisition.error(error)),
+            stage => recover(acquisition, stage, &mut retry).await?,
+        }
+    }
+}
+
+/// Ends the acquisition of a caller that has passed. The server stores nothing for it, so no release is needed.
+///
+/// The exception is a hand-over by a client of version 0.4.0 or earlier, which grants the lock to any waiter. That grant
+/// is released in the caller's task, because the caller may try to acquire the lock next.
+async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>, Error> {
+    let Acquisition { context, spec, owner, .. } = *acquisition;
+    let needs_tombstone = acquisition.with_pending(|pending| pending.needs_tombstone())?;
+    if spec.keys.kind() == Kind::Lock && win.is_hold() {
+        let job = ReleaseJob::for_owner(&spec.keys, owner, needs_tombstone);
+        if Box::pin(async move { send_release(context, &job).await }).await.is_err() {
+            // Dropping the acquisition queues another release.
+            return Ok(Acquired::Held(()));
+        }
+    } else if spec.keys.kind() == Kind::Lock && context.backend.capabilities().failed_attempts_end_owner {
+        // A quorum remembers each owner, and may have queued it on several servers, until it is released.
+        return Ok(Acquired::Held(()));
+    }
+    acquisition.leave_without_release().map(Acquired::Held)
+}

@@ -1,0 +1,228 @@
+//! The steps that all waits have in common: joining the queue, sleeping, and recovering from errors.
+//!
+//! A client may have 100,000 sleeping waiters, so the steps before and after the sleep are boxed to keep their
+//! futures small.
+
+use std::future::poll_fn;
+use std::task::Poll;
+
+use tracing::{debug, warn};
+
+use super::acquisition::Acquisition;
+use super::join::Join;
+use crate::backend::api::{BackendError, BackendErrorKind};
+use crate::base::{Kind, LostReason};
+use crate::engine::events::withdrawal;
+use crate::engine::state::{Purpose, Stage, Win};
+use crate::types::{Busy, ClientHolder, Error, ErrorKind, Holder, Phase};
+
+/// A callback that reports who holds the lock while the caller waits.
+pub(crate) type OnWait = dyn Fn(&Busy) + Send + Sync;
+
+/// Joins the queue and sleeps until it is the owner's turn. Returns `None` at the time limit.
+pub(super) async fn wait_for_turn(
+    acquisition: &mut Acquisition<'_>,
+    mut progress: Option<&mut Progress<'_>>,
+    retry: &mut u32,
+) -> Result<Option<Win>, Error> {
+    loop {
+        Box::pin(join_queue(acquisition)).await?;
+        if !matches!(acquisition.stage()?, Stage::Won(_)) {
+            acquisition.mark_blocked();
+        }
+        if acquisition.limit.is_set() {
+            Box::pin(withdraw_at_limit(acquisition, progress.as_deref_mut())).await?;
+        }
+        let recovery = match next_stage(acquisition, progress.as_deref_mut()).await? {
+            Stage::Won(win) => return Ok(Some(win)),
+            Stage::Offered { owner, grant } => {
+                return acquisition.take_over(owner, *grant).map(|()| Some(Win::Granted(*grant)));
+            }
+            Stage::Withdrawn => return Ok(None),
+            stage => Box::pin(recover(acquisition, stage, retry)),
+        };
+        recovery.await?;
+    }
+}
+
+/// Acquires the lock or joins its queue, at the old ticket if there is one.
+///
+/// A client that has not subscribed yet joins at once, as a client that polls. It subscribes only if it has to wait.
+/// It then repeats the request, which asks for messages from now on and reports a grant that was made meanwhile.
+async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
+    let Acquisition { context, spec, .. } = *acquisition;
+    let subscribe = || context.backend.subscribe(&spec.keys, context.settings.command_timeout);
+    let mut retry = 0;
+    acquisition.phase = Phase::Acquire;
+    while !is_out_of_time(acquisition)? {
+        let join = Join::after_earlier_calls(acquisition).await;
+        if subscribe().is_none() {
+            acquisition.become_waiter();
+            join.send(acquisition, Purpose::Wait).await;
+            break;
+        }
+        join.send_unsubscribed(acquisition).await?;
+        if !matches!(acquisition.stage()?, Stage::Waiting) {
+            break;
+        }
+        acquisition.mark_blocked();
+        acquisition.phase = Phase::Subscribe;
+        if let Some(subscription) = subscribe() {
+            // This client's own release reports a grant in its reply, so the turn can come before the subscription.
+            let subscribed_or_served = async {
+                tokio::select! {
+                    biased;
+                    _ = next_stage(acquisition, None) => Ok(()),
+                    result = subscription => result,
+                }
+            };
+            if let Some(Err(error)) = acquisition.limit.run(subscribed_or_served).await {
+                back_off_or_fail(acquisition, error, &mut retry).await?;
+            }
+        }
+        acquisition.phase = Phase::Acquire;
+        if !matches!(acquisition.stage()?, Stage::Waiting) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Whether the call must not queue again: its time limit has passed, and it has a result for the caller.
+fn is_out_of_time(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
+    Ok(acquisition.limit.has_passed()
+        && acquisition.with_pending(|pending| pending.sighting.is_some() || pending.error.is_some())?)
+}
+
+/// Sleeps until the owner's stage needs action, and begins its withdrawal if the time limit passes first.
+async fn withdraw_at_limit(
+    acquisition: &Acquisition<'_>,
+    progress: Option<&mut Progress<'_>>,
+) -> Result<(), Error> {
+    if acquisition.limit.run(next_stage(acquisition, progress)).await.is_some() {
+        return Ok(());
+    }
+    // A withdrawal cannot tell whether a waiter without a hold has passed. Its message may have been lost, and a party
+    // that a barrier has counted must pass.
+    if !acquisition.spec.share.is_hold() && acquisition.last_error().is_none() {
+        acquisition.send(Purpose::Wait).await;
+        // Nothing was sent if a recheck is in flight, whose reply serves just as well.
+        until_no_request_is_in_flight(acquisition).await?;
+    }
+    withdrawal::begin(acquisition.context, acquisition.owner);
+    Ok(())
+}
+
+async fn until_no_request_is_in_flight(acquisition: &Acquisition<'_>) -> Result<(), Error> {
+    poll_fn(|task| {
+        let is_in_flight = acquisition.with_pending(|pending| {
+            pending.waker = Some(task.waker().clone());
+            pending.in_flight.is_some() && matches!(pending.stage, Stage::Waiting)
+        })?;
+        if is_in_flight { Poll::Pending } else { Poll::Ready(Ok(())) }
+    })
+    .await
+}
+
+/// Sleeps until the owner's stage needs action, and returns that stage.
+fn next_stage(
+    acquisition: &Acquisition<'_>,
+    mut progress: Option<&mut Progress<'_>>,
+) -> impl Future<Output = Result<Stage, Error>> {
+    poll_fn(move |task| {
+        let mut table = acquisition.context.table();
+        let Some(pending) = table.pending(acquisition.owner.count) else {
+            return Poll::Ready(Err(acquisition.closed_error()));
+        };
+        match pending.stage {
+            Stage::Waiting | Stage::Withdrawing => {}
+            // The reply to the request in flight may make the claim unnecessary.
+            Stage::Won(Win::Granted(_)) if pending.in_flight.is_some() => {}
+            _ => return Poll::Ready(Ok(pending.stage.clone())),
+        }
+        pending.waker = Some(task.waker().clone());
+        if let Some(progress) = &mut progress
+            && let Some(busy) = pending.busy().cloned()
+        {
+            // The callback may call into the client.
+            drop(table);
+            progress.report(&busy);
+        }
+        Poll::Pending
+    })
+}
+
+/// Prepares the acquisition for another request, or returns the error that ends the wait.
+pub(super) async fn recover(
+    acquisition: &mut Acquisition<'_>,
+    stage: Stage,
+    retry: &mut u32,
+) -> Result<(), Error> {
+    fail_if_forgotten(acquisition, &stage)?;
+    match stage {
+        Stage::Failed(error) => {
+            if error.kind == BackendErrorKind::Unacknowledged {
+                acquisition.restart()?;
+            }
+            back_off_or_fail(acquisition, error, retry).await?;
+            acquisition.resume_waiting();
+            Ok(())
+        }
+        Stage::Foreign(message) => Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message))),
+        Stage::QueueFull => {
+            let message = acquisition.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
+            Err(acquisition.annotate(Error::new(ErrorKind::QueueFull, message)))
+        }
+        _ => acquisition.restart(),
+    }
+}
+
+/// Fails for a barrier party that may or may not have passed. If it queued again, it could count towards two groups.
+fn fail_if_forgotten(acquisition: &Acquisition<'_>, stage: &Stage) -> Result<(), Error> {
+    if !matches!(stage, Stage::Tombstoned) || acquisition.spec.keys.kind() != Kind::Barrier {
+        return Ok(());
+    }
+    let message =
+        "this party was out of contact with the server for too long to learn whether the barrier opened";
+    Err(acquisition.annotate(Error::lost_with(LostReason::Unreachable, message).with_may_have_run(true)))
+}
+
+/// Sleeps before a retry. Fails if the error is permanent or the client is closed meanwhile.
+async fn back_off_or_fail(
+    acquisition: &Acquisition<'_>,
+    error: BackendError,
+    retry: &mut u32,
+) -> Result<(), Error> {
+    let (lock, owner) = (acquisition.spec.keys.name(), acquisition.owner);
+    if !error.is_temporary() {
+        return Err(acquisition.error(error));
+    } else if *retry == 0 {
+        warn!(lock, %owner, fault = %error, "the server is unavailable; retrying");
+    } else {
+        debug!(lock, %owner, fault = %error, retry, "the server is still unavailable");
+    }
+    acquisition.limit.run(acquisition.context.back_off(*retry)).await;
+    *retry += 1;
+    acquisition.with_pending(|_| ())
+}
+
+/// Calls the `on_wait` callback when the holder or the waiter's place changes.
+pub(super) struct Progress<'a> {
+    callback: &'a OnWait,
+    /// Whether the lock had a holder, the holder's token, and the waiter's place.
+    reported: Option<(bool, Option<u64>, Option<u64>)>,
+}
+
+impl<'a> Progress<'a> {
+    pub(super) fn new(callback: &'a OnWait) -> Box<Self> {
+        Box::new(Self { callback, reported: None })
+    }
+
+    fn report(&mut self, busy: &Busy) {
+        let token = busy.holder().and_then(Holder::client).map(ClientHolder::token);
+        let current = (busy.holder().is_some(), token, busy.place());
+        if self.reported.replace(current) != Some(current) {
+            (self.callback)(busy);
+        }
+    }
+}

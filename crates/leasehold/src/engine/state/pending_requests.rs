@@ -1,0 +1,111 @@
+//! Requests that have not been attempted yet, in order for each name, so that other requests can wait for them.
+//!
+//! A client has two such lists. One has its background releases. A new acquisition of the same name waits for them, or
+//! it would find the lock held by its own client. A runtime that shuts down does too, or the process would exit before
+//! they are sent. The other list has the waits that could not send their first request at once.
+
+use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+use tokio_util::sync::CancellationToken;
+
+use crate::base::{Keys, Kind};
+
+#[derive(Default)]
+pub(crate) struct PendingRequests {
+    state: Mutex<State>,
+    finished: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    next_id: u64,
+    unfinished: BTreeSet<u64>,
+    /// Oldest first. An entry stays until it and all earlier ones of its name have finished. The kind of lock is
+    /// ignored, because a hold of one kind also blocks the others.
+    by_name: HashMap<Arc<str>, VecDeque<Entry>>,
+}
+
+struct Entry {
+    id: u64,
+    /// Set if the request only removes a call that never got its guard, for a lock of this kind.
+    departure: Option<Kind>,
+    /// Cancelled when the entry is removed. Created by the first task that waits for it.
+    removed: Option<CancellationToken>,
+}
+
+/// One pending request. Dropping it marks the request as attempted.
+pub(crate) struct PendingRequest {
+    all: Arc<PendingRequests>,
+    name: Arc<str>,
+    id: u64,
+}
+
+impl PendingRequests {
+    pub(crate) fn register(self: &Arc<Self>, keys: &Keys) -> PendingRequest {
+        self.push(keys, None)
+    }
+
+    /// Registers the release of a call that has ended without a guard.
+    pub(crate) fn register_departure(self: &Arc<Self>, keys: &Keys) -> PendingRequest {
+        self.push(keys, Some(keys.kind()))
+    }
+
+    fn push(self: &Arc<Self>, keys: &Keys, departure: Option<Kind>) -> PendingRequest {
+        let mut state = self.state.lock();
+        let id = state.next_id;
+        state.next_id += 1;
+        state.unfinished.insert(id);
+        state.by_name.entry(keys.shared_name()).or_default().push_back(Entry {
+            id,
+            departure,
+            removed: None,
+        });
+        PendingRequest { all: Arc::clone(self), name: keys.shared_name(), id }
+    }
+
+    /// Returns a token that is cancelled when the requests now pending for this name have been attempted, or `None`
+    /// if there are none. Later requests do not delay it.
+    pub(crate) fn attempted(&self, keys: &Keys) -> Option<CancellationToken> {
+        let mut state = self.state.lock();
+        let newest = state.by_name.get_mut(keys.name())?.back_mut()?;
+        Some(newest.removed.get_or_insert_default().clone())
+    }
+
+    /// Like [`attempted`](Self::attempted), but does not wait for the latest departures from a lock of the same kind.
+    pub(crate) fn attempted_except_departures(&self, keys: &Keys) -> Option<CancellationToken> {
+        let mut state = self.state.lock();
+        let entries = state.by_name.get_mut(keys.name())?;
+        let newest = entries.iter_mut().rfind(|entry| entry.departure != Some(keys.kind()))?;
+        Some(newest.removed.get_or_insert_default().clone())
+    }
+
+    /// Blocks the thread until all requests now pending have been attempted, for at most `limit`.
+    pub(crate) fn block_until_attempted(&self, limit: Duration) {
+        let mut state = self.state.lock();
+        let end = state.next_id;
+        let pending = |state: &mut State| state.unfinished.first().is_some_and(|oldest| *oldest < end);
+        self.finished.wait_while_for(&mut state, pending, limit);
+    }
+}
+
+impl Drop for PendingRequest {
+    fn drop(&mut self) {
+        let mut state = self.all.state.lock();
+        let State { unfinished, by_name, .. } = &mut *state;
+        unfinished.remove(&self.id);
+        let mut removed = Vec::new();
+        if let Some(entries) = by_name.get_mut(&self.name) {
+            let finished = entries.iter().take_while(|entry| !unfinished.contains(&entry.id)).count();
+            removed.extend(entries.drain(..finished).filter_map(|entry| entry.removed));
+            if entries.is_empty() {
+                by_name.remove(&self.name);
+            }
+        }
+        drop(state);
+        removed.iter().for_each(CancellationToken::cancel);
+        self.all.finished.notify_all();
+    }
+}
