@@ -280,3 +280,32 @@ async fn minimum_hold_time_applies_to_both_versions() {
     })
     .await;
 }
+
+/// The old scripts grant the lock to every waiter, and the new client then passes it on.
+#[tokio::test]
+async fn wait_until_free_keeps_its_place_between_old_waiters() {
+    Pair::per_release(async |Pair { mut old, new, .. }| {
+        let job = Resource::lock("job");
+        let until_free = || {
+            let lock = new.lock("job").unwrap();
+            async move { lock.wait_until_free().await.unwrap() }
+        };
+        let (holder, _) = old.acquire(&job).await;
+        let first = spawn_waiter(&mut old, &job, until_free()).await;
+        let second = spawn_waiter(&mut old, &job, until_free()).await;
+        let waiter = old.enqueue(&job).await;
+        let last = spawn_waiter(&mut old, &job, until_free()).await;
+
+        assert!(old.release(&holder).await);
+        join(first).await;
+        join(second).await;
+        assert_eq!(old.message().await.owner, waiter.id);
+        assert!(old.claim(&waiter).await.is_some());
+        assert!(!last.is_finished());
+
+        assert!(old.release(&waiter).await);
+        join(last).await;
+        assert!(new.lock("job").unwrap().inspect().await.unwrap().is_free());
+    })
+    .await;
+}

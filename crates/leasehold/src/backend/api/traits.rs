@@ -105,8 +105,9 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// when they can.
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>>;
 
-    /// Returns when the lock's server last replied to any request, or on a quorum, when a majority had.
-    fn last_reply(&self, keys: &Keys) -> Option<Moment>;
+    /// Returns when the lock's server would reply to a request that was sent at its latest reply, and took as long. On a
+    /// quorum, returns when a majority would have replied.
+    fn next_reply_due(&self, keys: &Keys) -> Option<Moment>;
 
     /// Returns `None` if a waiter for this lock can receive messages or has to poll, and keeps an idle subscription open for it.
     /// Otherwise returns a call that opens the subscription when polled, and completes once the server has

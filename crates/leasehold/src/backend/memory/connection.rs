@@ -214,7 +214,7 @@ impl Backend for Connection {
         None
     }
 
-    fn last_reply(&self, _: &Keys) -> Option<Moment> {
+    fn next_reply_due(&self, _: &Keys) -> Option<Moment> {
         // The store replies at once or not at all, so no reply is ever late.
         None
     }

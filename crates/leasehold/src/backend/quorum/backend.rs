@@ -225,9 +225,9 @@ impl Backend for Quorum {
         }))
     }
 
-    fn last_reply(&self, keys: &Keys) -> Option<Moment> {
+    fn next_reply_due(&self, keys: &Keys) -> Option<Moment> {
         let mut times: Vec<_> =
-            self.backends(self.state.all()).map(|backend| backend.last_reply(keys)).collect();
+            self.backends(self.state.all()).map(|backend| backend.next_reply_due(keys)).collect();
         times.sort_unstable();
         times.into_iter().nth_back(self.state.majority - 1)?
     }

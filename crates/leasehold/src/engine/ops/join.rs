@@ -79,7 +79,7 @@ impl Join {
                 acquisition.restart()?;
             }
             acquisition.send_if_ready(Purpose::Try, self.ready.clone()).await;
-            if !matches!(acquisition.stage()?, Stage::Waiting) {
+            if !matches!(acquisition.stage()?, Stage::Waiting) || acquisition.limit.has_passed() {
                 return Ok(());
             }
             // Servers outside the majority may have tombstoned this owner, so its hold would have no redundancy.

@@ -80,8 +80,9 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
                 back_off_or_fail(acquisition, error, &mut retry).await?;
             }
         }
+        let stage = acquisition.stage().map_err(|closed| acquisition.annotate(closed))?;
         acquisition.phase = Phase::Acquire;
-        if !matches!(acquisition.stage()?, Stage::Waiting) {
+        if !matches!(stage, Stage::Waiting) {
             break;
         }
     }

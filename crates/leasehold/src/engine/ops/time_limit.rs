@@ -18,9 +18,9 @@ const GRACE: Duration = Duration::from_millis(500);
 /// is blocked or saturated, and cannot read a reply, does not count against the server.
 const GRACE_TICKS: u32 = 50;
 
-/// A server counts as answering if it has replied to any request within this time. It is shorter than the grace period,
-/// so a server that has been silent since the limit does not extend the call.
-const RECENT_REPLY: Duration = Duration::from_millis(400);
+/// A server counts as answering until its next reply is overdue by this time. It is shorter than the grace period, so a
+/// server that has been silent since the limit does not extend the call.
+const MAX_SILENCE: Duration = Duration::from_millis(400);
 
 /// The most round trips that can follow the limit: this client's earlier releases, the acquire request, the withdrawal,
 /// and the claim, which can take two on a quorum.
@@ -103,7 +103,11 @@ impl TimeLimit {
         }
         // A server that answers other requests is slow, but has no outage. The request then gets its whole timeout.
         let while_server_replies = async {
-            while context.backend.last_reply(keys).is_some_and(|at| context.now().since(at) < RECENT_REPLY) {
+            while context
+                .backend
+                .next_reply_due(keys)
+                .is_some_and(|due| context.now().since(due) < MAX_SILENCE)
+            {
                 sleep(GRACE / GRACE_TICKS).await;
             }
         };

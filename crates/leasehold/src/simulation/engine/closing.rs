@@ -56,7 +56,7 @@ fn close_does_not_wait_for_a_cancelled_release_that_was_resent() {
 #[test]
 fn closing_during_a_request_reports_a_possible_change() {
     Rig::run(async |rig| {
-        rig.plan("try", [DelayReply(SHORT)]);
+        rig.plan("acquire", [DelayReply(SHORT)]);
         let lock = rig.lock.no_wait();
         let error = join!(lock.acquire(), rig.client.close_within(LEASE)).0.unwrap_err();
         assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::Closed, true));

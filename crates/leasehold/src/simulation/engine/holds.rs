@@ -7,7 +7,7 @@ use crate::backend::api::Share;
 #[test]
 fn lease_counts_from_the_request() {
     Rig::run(async |rig| {
-        rig.plan("try", [DelayReply(SECOND)]);
+        rig.plan("acquire", [DelayReply(SECOND)]);
         assert!(rig.hold("a", SECOND * 4).await.remaining() < SECOND * 3);
     });
 }
@@ -15,7 +15,7 @@ fn lease_counts_from_the_request() {
 #[test]
 fn resent_request_is_not_a_reentry() {
     Rig::run(async |rig| {
-        rig.plan("try", [LoseReply]);
+        rig.plan("acquire", [LoseReply]);
         let guard = hold(&rig.lock).await;
         assert_eq!(rig.sent(), ["try 1"; 2]);
         release(guard).await;

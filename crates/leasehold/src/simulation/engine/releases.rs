@@ -19,7 +19,7 @@ fn hand_over_continues_after_the_grant_limit() {
     Rig::run(async |rig| {
         rig.plan("release", [Fault::Reply("released|1|1||".to_owned())]);
         drop(rig.client.rw_lock("a").unwrap().write().await.unwrap());
-        assert_eq!(rig.sent_within(SHORT).await, ["try 1", "release 1", "release 2"]);
+        assert_eq!(rig.sent_within(SHORT).await, ["wait 1", "release 1", "release 2"]);
     });
 }
 

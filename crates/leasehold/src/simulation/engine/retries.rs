@@ -85,7 +85,7 @@ fn try_waits_three_times_for_a_connection_and_sends_nothing() {
 #[test]
 fn nearly_expired_lease_is_released_before_each_of_three_attempts() {
     Rig::run(async |rig| {
-        rig.plan("try", repeat(Fault::Reply("held|1|7|10000|0".to_owned())));
+        rig.plan("acquire", repeat(Fault::Reply("held|1|7|10000|0".to_owned())));
         assert_eq!(rig.lock.no_wait().acquire().await.unwrap_err().kind(), ErrorKind::TimedOut);
         assert_eq!(
             rig.sent_within(SHORT).await,
@@ -125,7 +125,7 @@ fn nearly_expired_multi_lock_is_released_before_each_of_three_attempts() {
 #[test]
 fn slow_reply_is_attempted_three_times() {
     Rig::run(async |rig| {
-        rig.plan("try", repeat(DelayRequest(SECOND)));
+        rig.plan("acquire", repeat(DelayRequest(SECOND)));
         let error = rig.lock.clone().renewed(SHORT).unwrap().no_wait().acquire().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::TimedOut);
         assert_eq!(rig.sent(), ["try 1"; 3]);

@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// Brings a waiter in a cluster to the point where it is resubscribing while its recheck is in flight. The lock is then
-/// free, and the recheck arrives within [`SHORT`].
+/// Brings a waiter in a cluster to the point where its client is resubscribing while its request is in flight. The lock
+/// is then free, and the request arrives within [`SHORT`].
 async fn recheck_during_resubscription(rig: &Rig, subscription: Fault) -> Waiter {
     rig.dead_holder(LEASE).await;
     let waiter = rig.queue(&rig.lock).await;
@@ -15,7 +15,7 @@ async fn recheck_during_resubscription(rig: &Rig, subscription: Fault) -> Waiter
     rig.until("claim").await;
     rig.reset_push_connection();
     rig.until("wait").await;
-    assert_eq!(rig.sent(), ["claim 1", "try 1", "wait 1"]);
+    assert_eq!(rig.sent(), ["claim 1", "wait 1"]);
     rig.admin(&["DEL", "a", &rig.queue_key()]);
     waiter
 }
@@ -35,10 +35,7 @@ fn owner_has_one_request_in_flight() {
 fn recheck_acquires_although_the_subscription_fails() {
     Rig::run_with(Layout::Cluster, identity, async |rig| {
         let waiter = recheck_during_resubscription(&rig, Ignore).await;
-        sleep(SHORT + ms(10)).await;
-        assert!(waiter.is_empty(), "the waiter is still subscribing");
-        rig.reset_push_connection();
-        assert!(ends_within(SHORT, waiter).await.unwrap().is_held());
+        assert!(ends_within(SHORT + ms(10), waiter).await.unwrap().is_held());
     });
 }
 
@@ -51,7 +48,7 @@ fn requests_the_lock_again_after_subscribing() {
         rig.until("subscribe").await;
         release(holder).await;
         assert!(ends_within(SHORT, waiter).await.unwrap().is_held());
-        assert_eq!(rig.sent(), ["try 1", "wait 1"]);
+        assert_eq!(rig.sent(), ["wait 1", "wait 1"]);
     });
 }
 
@@ -65,7 +62,7 @@ fn permanent_failure_of_the_subscription_ends_the_wait() {
         rig.client.close_within(LEASE).await;
         let error = ends_within(ms(1), waiter).await.unwrap_err();
         assert_eq!((error.kind(), error.phase()), (ErrorKind::Closed, Some(Phase::Subscribe)));
-        assert_eq!(rig.sent(), ["try 1"]);
+        assert_eq!(rig.sent(), ["wait 1", "release 1"]);
     });
 }
 
@@ -94,8 +91,8 @@ fn cancelled_waiter_leaves_the_queue() {
 #[test]
 fn timeout_without_a_reply_is_an_error() {
     Rig::run(async |rig| {
-        rig.plan("try", [Ignore]);
-        assert_eq!(rig.lock.wait_for_turn(Some(SHORT)).await.unwrap_err().kind(), ErrorKind::TimedOut);
+        rig.plan("acquire", [Ignore]);
+        assert_eq!(rig.lock.max_wait(SHORT).wait_until_free().await.unwrap_err().kind(), ErrorKind::TimedOut);
     });
 }
 
@@ -104,7 +101,7 @@ fn timeout_while_subscribing_reports_the_lock_as_held() {
     Rig::run(async |rig| {
         let _holder = rig.holder(LEASE).await;
         rig.plan("subscribe", [Ignore]);
-        assert!(!rig.lock.wait_for_turn(Some(ms(100))).await.unwrap());
-        assert_eq!(rig.sent(), ["try 1"]);
+        assert_eq!(rig.lock.max_wait(ms(100)).acquire().await.unwrap_err().kind(), ErrorKind::Busy);
+        assert_eq!(rig.sent(), ["wait 1", "withdraw 1"]);
     });
 }

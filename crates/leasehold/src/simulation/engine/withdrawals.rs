@@ -28,7 +28,7 @@ fn limited_wait_leaves_with_one_request() {
         let _holder = rig.holder(LEASE).await;
         assert_eq!(rig.lock.max_wait(SHORT).acquire().await.unwrap_err().kind(), ErrorKind::Busy);
         assert!(!rig.exists(&rig.queue_key()));
-        assert_eq!(rig.sent_within(SHORT).await, ["try 1", "wait 1", "withdraw 1"]);
+        assert_eq!(rig.sent_within(SHORT).await, ["wait 1", "wait 1", "withdraw 1"]);
     });
 }
 
@@ -60,14 +60,15 @@ fn recheck_that_follows_the_withdrawal_does_not_stay_queued() {
 
 #[test]
 fn silent_server_extends_a_call_only_by_the_grace_period() {
-    for (request, kind) in
-        [("try", ErrorKind::TimedOut), ("wait", ErrorKind::TimedOut), ("withdraw", ErrorKind::Busy)]
+    // The client repeats its first request when it has subscribed.
+    for (request, faults) in
+        [("wait", vec![Ignore]), ("wait", vec![Fault::Pass, Ignore]), ("withdraw", vec![Ignore])]
     {
         Rig::run(async |rig| {
             let (_holder, started) = (rig.holder(LEASE).await, Instant::now());
-            rig.plan(request, [Ignore]);
+            rig.plan(request, faults.clone());
             let error = rig.lock.max_wait(SHORT).acquire().await.unwrap_err();
-            assert_eq!((error.kind(), started.elapsed()), (kind, SHORT + GRACE), "{request}");
+            assert_eq!((error.kind(), started.elapsed()), (ErrorKind::TimedOut, SHORT + GRACE), "{request}");
             sleep(SHORT).await;
             assert!(!rig.exists(&rig.queue_key()));
         });

@@ -40,8 +40,10 @@ pub(in crate::simulation) struct Tap {
     pub(in crate::simulation) channel: String,
 }
 
+/// Whether `request` has all the words of `pattern`. The word `acquire` stands for `try` or `wait`.
 fn matches(request: &str, pattern: &str) -> bool {
-    pattern.split(' ').all(|word| request.split(' ').any(|other| other == word))
+    let has = |word: &str| request.split(' ').any(|other| other == word);
+    pattern.split(' ').all(|word| if word == "acquire" { has("try") || has("wait") } else { has(word) })
 }
 
 impl Tap {

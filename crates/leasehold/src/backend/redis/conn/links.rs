@@ -45,6 +45,8 @@ pub(crate) struct Links {
     /// The round trip in microseconds. Handshakes and probes set it, and any faster reply lowers it.
     /// Slower replies do not raise it, because they include time spent in queues and in a blocked runtime.
     round_trip: AtomicU64,
+    /// How long the latest reply took, in microseconds. Unlike `round_trip`, it rises as soon as the link becomes slow.
+    latest_delay: AtomicU64,
     /// Notified at every sign that the server may have been replaced.
     trouble: Arc<Notify>,
     clock: Clock,
@@ -77,6 +79,7 @@ impl Links {
             state: Mutex::default(),
             changed: Notify::new(),
             round_trip: AtomicU64::new(0),
+            latest_delay: AtomicU64::new(0),
             trouble,
         }
     }
@@ -152,10 +155,11 @@ impl Links {
         Duration::from_micros(self.round_trip.load(Ordering::Relaxed))
     }
 
-    /// Returns when the server last replied on either connection.
-    pub(crate) fn last_reply(&self) -> Option<Moment> {
+    /// Returns the time of the latest reply on either connection, plus the time that it took.
+    pub(crate) fn next_reply_due(&self) -> Option<Moment> {
         let state = self.state.lock();
-        state.sessions.iter().flatten().map(|session| session.last_reply()).max()
+        let last_reply = state.sessions.iter().flatten().map(|session| session.last_reply()).max()?;
+        Some(last_reply + Duration::from_micros(self.latest_delay.load(Ordering::Relaxed)))
     }
 
     /// Makes `session` the connection of `link`.
@@ -214,7 +218,9 @@ impl Links {
     /// Records the reply to a request sent at `sent`.
     pub(crate) fn note_reply(&self, session: &Session, sent: Moment) {
         let now = self.clock.now();
-        self.round_trip.fetch_min(micros(now.since(sent)), Ordering::Relaxed);
+        let delay = micros(now.since(sent));
+        self.round_trip.fetch_min(delay, Ordering::Relaxed);
+        self.latest_delay.store(delay, Ordering::Relaxed);
         if session.note_reply(now) {
             self.changed.notify_waiters();
         }

@@ -336,8 +336,8 @@ impl Backend for RedisNode {
         Some(Box::pin(self.state.open_push(|status| status != PushStatus::Closed)))
     }
 
-    fn last_reply(&self, _: &Keys) -> Option<Moment> {
-        self.state.links.last_reply()
+    fn next_reply_due(&self, _: &Keys) -> Option<Moment> {
+        self.state.links.next_reply_due()
     }
 
     fn status(&self, keys: &Keys) -> ShardStatus {

@@ -245,9 +245,9 @@ impl Backend for Router {
         ))
     }
 
-    fn last_reply(&self, keys: &Keys) -> Option<Moment> {
+    fn next_reply_due(&self, keys: &Keys) -> Option<Moment> {
         let map = self.routes.map.borrow();
-        map.owner(keys)?.opened()?.last_reply(keys)
+        map.owner(keys)?.opened()?.next_reply_due(keys)
     }
 
     fn status(&self, keys: &Keys) -> ShardStatus {

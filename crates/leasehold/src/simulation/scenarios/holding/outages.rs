@@ -111,7 +111,7 @@ fn unreliable_link_never_hides_a_loss() {
 #[test]
 fn acquire_cancelled_while_disconnected_is_never_renewed() {
     Rig::run(async |rig| {
-        rig.plan("try", [Fault::DelayReply(SECOND)]);
+        rig.plan("acquire", [Fault::DelayReply(SECOND)]);
         timeout(SOON, rig.lock.acquire()).await.unwrap_err();
         cut_link(&rig);
         assert!(rig.exists("a"));

@@ -6,15 +6,15 @@ use crate::simulation::world::World;
 use crate::{AllGuard, Client, Evicted, Guard, LostReason};
 
 /// Three clients, and their locks `a`.
-struct Fleet {
+pub(super) struct Fleet {
     clients: [Client; 3],
-    locks: [Lock; 3],
+    pub(super) locks: [Lock; 3],
     hosts: [Host; 3],
     world: World,
     store: Option<Store>,
 }
 
-fn on_both(test: impl AsyncFn(Rig, Fleet)) {
+pub(super) fn on_both(test: impl AsyncFn(Rig, Fleet)) {
     for in_memory in [false, true] {
         println!("in memory: {in_memory}");
         Rig::run(async |rig| {

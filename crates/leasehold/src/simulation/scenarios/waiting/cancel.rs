@@ -29,7 +29,7 @@ fn cancel_while_the_request_is_delayed() {
 #[test]
 fn cancel_while_the_reply_is_delayed() {
     Rig::run(async |rig| {
-        rig.plan("try", repeat(DelayReply(SECOND)));
+        rig.plan("acquire", repeat(DelayReply(SECOND)));
         for lock in [rig.lock.clone(), rig.lock.no_wait(), rig.lock.max_wait(LEASE)] {
             timeout(SHORT, lock.acquire()).await.unwrap_err();
             assert!(rig.exists("a"));
@@ -43,7 +43,7 @@ fn cancel_while_the_reply_is_delayed() {
 fn timed_out_acquire_is_undone() {
     for limit in [Duration::ZERO, SHORT] {
         Rig::run(async |rig| {
-            rig.plan("try", repeat(DelayReply(LEASE)));
+            rig.plan("acquire", repeat(DelayReply(LEASE)));
             let error = rig.lock.max_wait(limit).acquire().await.unwrap_err();
             assert_eq!((error.kind(), error.may_have_changed_server()), (ErrorKind::TimedOut, true));
             assert!(error.to_string().contains("may have been applied"), "{error}");
@@ -191,7 +191,7 @@ fn late_reply_never_yields_an_expired_guard() {
             let lock = with_lease(rig.lock.clone(), ms(200)).unwrap();
             for lock in [lock.no_wait(), lock] {
                 for delay in (0..=300).step_by(25) {
-                    rig.plan("try", [DelayReply(ms(delay))]);
+                    rig.plan("acquire", [DelayReply(ms(delay))]);
                     let guard = lock.acquire().await.unwrap();
                     assert!((ms(1)..ms(200)).contains(&guard.remaining()), "{delay} ms: {guard:?}");
                     release(guard).await;

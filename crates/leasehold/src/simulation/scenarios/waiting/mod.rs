@@ -2,13 +2,17 @@
 
 #[cfg(feature = "memory")]
 mod both_backends;
+mod busy;
 mod cancel;
 mod cost;
 mod groups;
 mod outage;
 mod polling;
 mod push;
+mod redisson;
 mod unresponsive;
+#[cfg(feature = "memory")]
+mod until_free;
 
 use std::convert::identity;
 use std::iter::repeat;

@@ -95,7 +95,7 @@ fn wait_on_a_dead_server_backs_off() {
 #[test]
 fn wait_on_a_rejecting_server_backs_off() {
     Rig::run(async |rig| {
-        rig.plan("try", repeat(Fail("NOREPLICAS Not enough good replicas to write.")));
+        rig.plan("acquire", repeat(Fail("NOREPLICAS Not enough good replicas to write.")));
         let error = rig.lock.max_wait(SHORT).acquire().await.unwrap_err();
         assert!(
             error.kind() == ErrorKind::Unavailable && error.to_string().contains("NOREPLICAS"),
@@ -112,13 +112,13 @@ fn wait_on_a_rejecting_server_backs_off() {
 
 #[test]
 fn timeout_applies_before_the_waiter_is_queued() {
-    for (request, kind) in [("try", ErrorKind::TimedOut), ("subscribe", ErrorKind::Busy)] {
+    for (request, kind) in [("wait", ErrorKind::TimedOut), ("subscribe", ErrorKind::Busy)] {
         Rig::run(async |rig| {
             let (_holder, started) = (rig.holder(LEASE).await, Instant::now());
             rig.plan(request, [Ignore]);
             let error = rig.lock.max_wait(ms(100)).acquire().await.unwrap_err();
             assert!(error.kind() == kind && (ms(100)..SECOND).contains(&started.elapsed()), "{error}");
-            assert!(request != "try" || error.phase() == Some(Phase::Acquire), "{error:?}");
+            assert!(request != "wait" || error.phase() == Some(Phase::Acquire), "{error:?}");
         });
     }
 }

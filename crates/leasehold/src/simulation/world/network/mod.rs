@@ -77,6 +77,8 @@ struct ClientHost {
 pub(in crate::simulation) struct Network {
     /// The time that a packet takes, in milliseconds. It must be at least 1, so that time passes in every exchange.
     pub(in crate::simulation) latency: RangeInclusive<u64>,
+    /// Clients whose packets take longer by this time, in each direction.
+    pub(in crate::simulation) distances: Vec<(Host, Duration)>,
     /// Pairs of hosts that cannot reach each other. `None` stands for every other host.
     pub(in crate::simulation) partitions: Vec<(Host, Option<Host>)>,
     pub(in crate::simulation) machines: Vec<Machine>,
@@ -98,6 +100,7 @@ impl Network {
     pub(super) fn new(rng: fastrand::Rng) -> Self {
         Self {
             latency: 1..=1,
+            distances: Vec::new(),
             partitions: Vec::new(),
             machines: Vec::new(),
             attempts: 0,
@@ -172,6 +175,8 @@ impl Network {
             (one == from && other.is_none_or(|other| other == to))
                 || (one == to && other.is_none_or(|other| other == from))
         };
+        let distance = self.distances.iter().find(|(host, _)| [from, to].contains(host));
+        let earliest = earliest + distance.map_or(Duration::ZERO, |(_, distance)| *distance);
         match to {
             _ if self.partitions.iter().any(separates) => None,
             Host::Server(index) if self.machines[index].is_frozen => None,
