@@ -93,6 +93,7 @@ fn callers_of_a_polling_client_pass_together() {
         release(holder).await;
         // One poll is enough for all of them.
         assert_pass_within(CLAIM_TIME / 3 + PROMPT, observers).await;
+        assert_eq!(rig.count("release"), 0);
         assert_clean(&rig);
     });
 }
