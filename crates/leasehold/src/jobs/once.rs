@@ -52,6 +52,9 @@ impl Lock {
     /// # Ok(()) }
     /// ```
     ///
+    /// [`max_wait`](Self::max_wait) ends when the call has the lock. The request that starts the attempt is then retried
+    /// for as long as the hold lasts, because giving up could use an attempt without running `work`.
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted) if all attempts of the slot have failed. See also

@@ -12,11 +12,10 @@ use super::state::QuorumState;
 use super::votes::{Dissent, Votes};
 use super::{inspect, repair, voting};
 use crate::backend::api::{
-    Acquire, AcquireReply, BackendError, BackendErrorKind, Claim, Found, Ownership, Reply, Result,
+    Acquire, AcquireReply, BackendError, BackendErrorKind, Claim, Found, Mode, Ownership, Reply, Result,
     ServerTime, Ticket, Timeout,
 };
 use crate::base::Keys;
-use crate::types::{Busy, Holder, Seen};
 
 /// A server that has not replied for this long is probed before a waiter counts it as reachable.
 const PROBE_AFTER: Duration = Duration::from_secs(1);
@@ -73,32 +72,9 @@ pub(super) async fn try_acquire(
     }
 }
 
-/// Reports whether the lock is free, for a caller that takes no hold.
-pub(super) async fn check_free(
-    quorum: &Arc<QuorumState>,
-    request: Acquire<'_>,
-    timeout: Duration,
-) -> Result<Reply<AcquireReply>> {
-    let holder = holder_of_majority(quorum, request.keys, timeout).await?;
-    let body = holder.map_or(AcquireReply::Free { passed: Ticket(0) }, AcquireReply::Busy);
-    Ok(Reply::new(ServerTime::default(), body))
-}
-
-async fn holder_of_majority(
-    quorum: &Arc<QuorumState>,
-    keys: &Keys,
-    timeout: Duration,
-) -> Result<Option<Busy>> {
-    let (remaining, holder) = match inspect::inspect(quorum, keys, timeout).await? {
-        Seen::Free { .. } => return Ok(None),
-        Seen::Held(hold) => (hold.remaining, Holder::Client(hold.holder)),
-        Seen::Resting(hold) => (hold.remaining, Holder::Resting(hold.holder)),
-        Seen::Foreign(value) => (value.remaining(), Holder::Foreign { kind: value.kind().to_owned() }),
-    };
-    Ok(Some(Busy::new(remaining, Some(holder))))
-}
-
 /// Joins the queue of the first server that replies. If the lock is free there, requests the other votes.
+///
+/// A caller that takes no hold also sends its try this way, because only the leader knows the earlier waiters.
 pub(super) async fn enqueue(
     quorum: &Arc<QuorumState>,
     request: Acquire<'_>,
@@ -116,7 +92,8 @@ pub(super) async fn enqueue(
         }
         let member = &quorum.members[leader];
         let Some(backend) = member.backend() else { continue };
-        if !request.is_unsubscribed
+        if request.mode != Mode::Try
+            && !request.is_unsubscribed
             && let Err(error) = subscribe_on(quorum, leader, keys, timeout).await
         {
             failures.record_error(leader, error);
@@ -170,11 +147,11 @@ pub(super) async fn enqueue(
             // A server that has lost the record must not let the caller pass a holder that still has a majority. After
             // a hand-over that let it pass, the holder is a later one.
             AcquireReply::Free { passed: Ticket(0) }
-                if holder_of_majority(quorum, keys, timeout).await?.is_some() =>
+                if inspect::is_held_by_majority(quorum, keys, timeout).await? =>
             {
                 continue;
             }
-            AcquireReply::QueueFull(_) => {
+            AcquireReply::Busy(_) | AcquireReply::QueueFull(_) => {
                 // The engine will not release this owner, but an earlier request may still enqueue it elsewhere.
                 for server in quorum.owners.remove(owner).unwrap_or_default().unconfirmed.iter() {
                     MemberCleanup::new(quorum, keys, owner).run_in_background(server);

@@ -125,9 +125,8 @@ impl Drop for Quorum {
 impl Backend for Quorum {
     async fn acquire(&self, request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
         match request.mode {
-            Mode::Try if !request.share.is_hold() => acquire::check_free(&self.state, request, timeout).await,
-            Mode::Try => acquire::try_acquire(&self.state, request, timeout).await,
-            Mode::Wait(_) => acquire::enqueue(&self.state, request, timeout).await,
+            Mode::Try if request.share.is_hold() => acquire::try_acquire(&self.state, request, timeout).await,
+            Mode::Try | Mode::Wait(_) => acquire::enqueue(&self.state, request, timeout).await,
         }
     }
 

@@ -39,6 +39,35 @@ pub(super) async fn inspect(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Dur
     combine(quorum, &views, &failures)
 }
 
+/// Returns whether one holder has a majority. Unlike [`inspect`], it waits only for the replies that decide that.
+pub(super) async fn is_held_by_majority(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Duration) -> Result<bool> {
+    let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
+        let keys = keys.clone();
+        async move { backend.inspect(&keys, timeout).await }
+    });
+    let mut unknown = quorum.members.len();
+    let mut votes: HashMap<String, usize> = HashMap::new();
+    let mut failures = Votes::default();
+    while let Some((server, result)) = replies.next().await {
+        match result {
+            Ok(Seen::Free { .. }) => {}
+            Ok(Seen::Held(hold) | Seen::Resting(hold)) => *votes.entry(hold.holder.owner).or_default() += 1,
+            // All foreign values count as one holder.
+            Ok(Seen::Foreign(_)) => *votes.entry(String::new()).or_default() += 1,
+            Err(error) => {
+                failures.record_error(server, error);
+                continue;
+            }
+        }
+        unknown -= 1;
+        let most_votes = votes.values().copied().max().unwrap_or(0);
+        if most_votes >= quorum.majority || most_votes + unknown < quorum.majority {
+            return Ok(most_votes >= quorum.majority);
+        }
+    }
+    Err(no_majority(&quorum.members, &failures).without_effect())
+}
+
 /// Like [`inspect`], with the waiters of the longest queue. Another kind of primitive is reported if it
 /// leaves no majority for a lock.
 pub(super) async fn describe(

@@ -97,13 +97,13 @@ fn conflicting_releases(context: &Context, spec: &Spec) -> Option<tokio_util::sy
         // A party that has left would otherwise be counted together with the new one.
         return Some(all);
     }
-    if context.table().has_queued_waiter(&spec.keys) {
-        // The call has to queue in any case.
-        return None;
-    }
     if spec.max_waiters > 0 {
         // Waiters that have left would otherwise count towards the limit.
         return Some(all);
+    }
+    if context.table().has_queued_waiter(&spec.keys) {
+        // The call has to queue in any case.
+        return None;
     }
     // The call would queue behind this client's dropped guard, or be refused because of another kind's waiter.
     context.releases.attempted_except_departures(&spec.keys)

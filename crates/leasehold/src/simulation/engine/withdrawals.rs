@@ -148,3 +148,15 @@ fn failed_withdrawal_is_followed_by_a_release() {
         assert_eq!(rig.sent_within(SHORT).await, ["withdraw 1", "release 1"]);
     });
 }
+
+#[test]
+fn dropped_call_does_not_fill_the_queue_for_the_next_call() {
+    Rig::run(async |rig| {
+        let lock = rig.lock.clone().max_waiters(2).unwrap();
+        let _queue = drop_first(&rig, [&lock]).await;
+        let next = rig.spawn(&lock);
+        sleep(SECOND * 2).await;
+        assert!(next.is_empty());
+        assert_eq!(lock.inspect().await.unwrap().held().unwrap().waiters(), 2);
+    });
+}

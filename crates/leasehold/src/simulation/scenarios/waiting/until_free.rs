@@ -5,7 +5,6 @@ use tokio::sync::oneshot;
 use super::both_backends::on_both;
 use super::*;
 use crate::Error;
-use crate::simulation::world::{Deployment, Process, World};
 
 type Observer = oneshot::Receiver<Result<(), Error>>;
 
@@ -98,20 +97,63 @@ fn callers_of_a_polling_client_pass_together() {
     });
 }
 
+/// A hand-over skips the waiters of a client whose push connection is down, and lets a later caller pass.
+#[test]
+fn a_skipped_caller_stays_behind_the_earlier_waiter_of_its_client() {
+    Rig::run(async |rig| {
+        let holder = rig.holder(LEASE).await;
+        let waiter = rig.queue(&rig.lock).await;
+        let skipped = observe(&rig, std::slice::from_ref(&rig.lock), 1).await;
+        let later = observe(&rig, &[other_lock(&rig).await], 1).await;
+        rig.plan("subscribe", [DelayRequest(SHORT)]);
+        rig.reset_push_connection();
+        sleep(PROMPT).await;
+
+        release(holder).await;
+        assert_pass_within(PROMPT, later).await;
+        let holder = ends_within(SECOND, waiter).await.unwrap();
+        sleep(LEASE * 2).await;
+        assert!(skipped[0].is_empty());
+        release(holder).await;
+        assert_pass_within(PROMPT, skipped).await;
+    });
+}
+
 #[test]
 fn callers_pass_together_on_a_quorum() {
-    World::run(0, async |world| {
-        let deployment = Deployment::start(&world, Layout::Quorum(3));
-        let builder = deployment.quorum_builder().settle(Duration::ZERO);
-        let process = Process::start(&world, "client", 1.0);
-        let client = builder.connect_in(process.environment(true)).await.unwrap();
-        let lock = client.lock("a").unwrap();
+    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+        let lock = rig.quorum_lock().await;
         let holder = hold(&lock).await;
-        let mut observers = Box::pin(try_join_all((0..100).map(|_| lock.wait_until_free())));
-        timeout(SECOND, &mut observers).await.unwrap_err();
+        let observers = observe(&rig, &[lock], 100).await;
         release(holder).await;
-        timeout(PROMPT * 3, observers).await.unwrap().unwrap();
+        assert_pass_within(PROMPT, observers).await;
         sleep(SECOND).await;
-        assert_eq!(deployment.leftovers(&["a"]), [""; 0]);
+        assert_clean(&rig);
+    });
+}
+
+/// Until its claim, the waiter has the lock only on the leader.
+#[test]
+fn a_try_on_a_quorum_does_not_pass_a_waiter_that_was_granted_the_lock() {
+    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+        let lock = rig.quorum_lock().await;
+        let other = rig.quorum_lock().await;
+        let holder = hold(&lock).await;
+        let _waiter = rig.spawn(&other);
+        sleep(SHORT).await;
+        lose_pushes(&rig);
+        release(holder).await;
+        assert_eq!(lock.no_wait().wait_until_free().await.unwrap_err().kind(), ErrorKind::Busy);
+    });
+}
+
+#[test]
+fn a_silent_minority_does_not_delay_a_caller_on_a_free_quorum_lock() {
+    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+        let lock = rig.quorum_lock().await;
+        rig.world.network().machines[2].is_frozen = true;
+        for limit in [Duration::ZERO, SHORT, Duration::ZERO] {
+            timeout(PROMPT, lock.max_wait(limit).wait_until_free()).await.unwrap().unwrap();
+        }
     });
 }

@@ -80,11 +80,14 @@ end
 local function hand_over(ctx, caller)
   local cache = new_client_cache(ctx, 512)
   local waiter, truncated = find_next_waiter(ctx, cache)
-  -- Beyond this budget, a waiter that only waits until the lock is free gets a grant, whose release continues.
+  -- A waiter that only waits until the lock is free still gets a grant in two cases, and its release then continues:
+  -- beyond this budget, and behind a skipped waiter, whose ticket must not count as passed.
   local may_pass = 4096
-  while waiter and may_pass > 0 and waits_until_free(waiter.entry) do
+  while waiter and may_pass > 0 and waits_until_free(waiter.entry)
+    and redis.call('ZRANK', ctx.queue, waiter.owner) == 0
+  do
     --@include pass_adjacent_waiters
-    may_pass = may_pass - pass_adjacent_waiters(ctx, waiter.owner, may_pass)
+    may_pass = may_pass - pass_adjacent_waiters(ctx, may_pass)
     waiter, truncated = find_next_waiter(ctx, cache)
   end
   if not waiter and truncated and caller then

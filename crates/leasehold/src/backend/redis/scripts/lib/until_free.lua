@@ -21,14 +21,13 @@ local function free_reply(ctx, passed)
   return {'free', ctx.now, passed}
 end
 
--- Lets the waiter `first` pass, and those that follow it directly and also wait until the lock is free, up to about
--- `limit`. Sends one message to each of their clients. Sets `ctx.passed` to the last ticket, and returns their number.
-local function pass_adjacent_waiters(ctx, first, limit)
-  local rank = redis.call('ZRANK', ctx.queue, first)
+-- Lets the waiters at the head of the queue pass that wait until the lock is free, up to about `limit`. Sends one message
+-- to each of their clients. Sets `ctx.passed` to the last ticket, and returns their number.
+local function pass_adjacent_waiters(ctx, limit)
   local passing = {}
   local at_end = false
   while not at_end and #passing < limit do
-    local owners, entries = read_queue_page(ctx, rank + #passing)
+    local owners, entries = read_queue_page(ctx, #passing)
     at_end = #owners == 0
     for i = 1, #owners do
       if not waits_until_free(entries[i]) then
@@ -39,9 +38,7 @@ local function pass_adjacent_waiters(ctx, first, limit)
     end
   end
 
-  -- A waiter that was skipped earlier can pass after waiters with higher tickets.
-  local last_ticket = tonumber(redis.call('ZSCORE', ctx.queue, passing[#passing]))
-  ctx.passed = math.max(last_ticket, read_passed_ticket(ctx.waiters))
+  ctx.passed = tonumber(redis.call('ZSCORE', ctx.queue, passing[#passing]))
   local ticket_str = format_int(ctx.passed)
   -- Set before the entries are deleted. Otherwise the hash could become empty and be recreated without its expiry.
   redis.call('HSET', ctx.waiters, 'passed', ticket_str)

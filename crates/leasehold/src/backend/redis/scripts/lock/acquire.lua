@@ -94,11 +94,9 @@ end
 -- A new ticket must be above those that have passed, even if the server's clock has been stepped back.
 local min_ticket
 if until_free then
-  --@include read_passed_ticket free_reply remove_waiters
+  --@include read_passed_ticket free_reply
   local passed = read_passed_ticket(waiters)
   if request.ticket and tonumber(request.ticket) <= passed then
-    -- The caller is still queued if the hand-over skipped it, because its client was unreachable.
-    remove_waiters(ctx, {owner})
     return free_reply(ctx, passed)
   end
   min_ticket = passed + 1
