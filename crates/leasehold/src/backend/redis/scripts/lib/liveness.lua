@@ -28,7 +28,7 @@ end
 --   late         It is reachable but missed its deadline. It is served only if no live client is waiting.
 --   unreachable  It has no subscriber, or it polls and missed its deadline. Its waiters are skipped but stay queued.
 --   gone         It has no known subscriber and is a minute overdue. Its waiters are removed, and can queue again with
---                their tickets.
+--                their tickets. See also is_gone_early.
 local function client_status(deadline, mode, subscribers, now)
   local late = deadline <= now
   if subscribers < 1 and deadline + 60000000 <= now then
@@ -37,6 +37,14 @@ local function client_status(deadline, mode, subscribers, now)
     return 'unreachable'
   end
   return late and 'late' or 'live'
+end
+
+-- Returns whether a client counts as gone before its minute has passed: it has lost its subscription, it has missed its
+-- deadline, and the queue is long. Every hand-over would otherwise read all the waiters of a crashed client. A barrier
+-- keeps them, because they may belong to a departing party.
+local function is_gone_early(ctx, deadline, mode, subscribers)
+  return mode == 'c' and subscribers == 0 and deadline <= ctx.now and ctx.kind ~= 'b'
+    and redis.call('ZCARD', ctx.queue) > 64
 end
 
 -- Returns an empty cache of client statuses, which classify_clients fills with up to `limit` clients.
@@ -86,6 +94,10 @@ local function classify_clients(ctx, cache, clients)
     end
     cache.uncounted = cache.uncounted or subscribers == -1
     status[known[n]] = client_status(deadlines[n], modes[n], subscribers, ctx.now)
+    if status[known[n]] == 'unreachable' then
+      --@include is_gone_early
+      status[known[n]] = is_gone_early(ctx, deadlines[n], modes[n], subscribers) and 'gone' or 'unreachable'
+    end
     if modes[n] ~= 'p' then
       cache.channels[known[n]] = channels[n]
     end

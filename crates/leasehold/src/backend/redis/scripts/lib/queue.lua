@@ -41,10 +41,11 @@ local function waiter_fields(owners)
   return fields
 end
 
--- Returns the next owners from rank `from`, and their entries. The first page has one owner, which is nearly always
--- enough, and later pages have 64.
+-- Returns the next owners from rank `from`, and their entries. The first two pages have one owner each, which is
+-- nearly always enough. Later pages double in size, up to 64.
 local function read_queue_page(ctx, from)
-  local owners = redis.call('ZRANGE', ctx.queue, from, from == 0 and 0 or from + 63)
+  local size = math.max(1, math.min(from, 64))
+  local owners = redis.call('ZRANGE', ctx.queue, from, from + size - 1)
   return owners, #owners > 0 and redis.call('HMGET', ctx.waiters, unpack(waiter_fields(owners))) or {}
 end
 
@@ -53,9 +54,39 @@ local function remove_waiters(ctx, owners)
   call_in_chunks('HDEL', ctx.waiters, waiter_fields(owners))
 end
 
+-- Returns how many of `owners` cannot be served, and those among them whose clients are gone.
+local function count_unservable(ctx, owners)
+  local cache, clients = classify_owners(ctx, owners)
+  local count, gone = 0, {}
+  for i = 1, #owners do
+    local status = cache.status[clients[i]]
+    if status == 'gone' then
+      gone[#gone + 1] = owners[i]
+    end
+    if status == 'gone' or status == 'unreachable' then
+      count = count + 1
+    end
+  end
+  return count, gone
+end
+
+-- Returns 32 of the first `length` waiters, in four evenly spaced runs. `length` must be at least 32. Runs also find
+-- the waiters of a client that takes turns with others, which single waiters at regular intervals could all miss.
+local function sample_queue(ctx, length)
+  local sample = {}
+  for run = 0, 3 do
+    local from = math.floor(run * (length - 8) / 3)
+    for _, owner in ipairs(redis.call('ZRANGE', ctx.queue, from, from + 7)) do
+      sample[#sample + 1] = owner
+    end
+  end
+  return sample
+end
+
 -- Returns whether the request's max_waiters keeps it out of the queue, and the waiters whose clients are gone. The
 -- limit does not apply to a waiter that has or had a ticket. Among the first 512 waiters, those that cannot be served
--- do not count. This function writes nothing, so that a full server still rejects a new waiter.
+-- do not count. Rejections are frequent under overload, so a long queue is only read if a sample has such a waiter.
+-- This function writes nothing, so that a full server still rejects a new waiter.
 local function queue_is_full(ctx, request, queued_ticket)
   if not request.waits or queued_ticket or request.ticket or request.max_waiters == 0 then
     return false, nil
@@ -64,19 +95,13 @@ local function queue_is_full(ctx, request, queued_ticket)
   if waiting < request.max_waiters then
     return false, nil
   end
-  --@include classify_owners
-  local owners, gone = redis.call('ZRANGE', ctx.queue, 0, 511), {}
-  local cache, clients = classify_owners(ctx, owners)
-  for i = 1, #owners do
-    local status = cache.status[clients[i]]
-    if status == 'gone' then
-      gone[#gone + 1] = owners[i]
-    end
-    if status == 'gone' or status == 'unreachable' then
-      waiting = waiting - 1
-    end
+  --@include count_unservable sample_queue
+  local considered = math.min(waiting, 512)
+  if considered > 32 and count_unservable(ctx, sample_queue(ctx, considered)) == 0 then
+    return true, nil
   end
-  return waiting >= request.max_waiters, gone
+  local unservable, gone = count_unservable(ctx, redis.call('ZRANGE', ctx.queue, 0, considered - 1))
+  return waiting - unservable >= request.max_waiters, gone
 end
 
 -- Adds the caller to the queue or refreshes its entry. A request that does not wait is not added. Returns the ticket.

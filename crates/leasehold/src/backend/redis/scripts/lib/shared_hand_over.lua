@@ -21,6 +21,12 @@ local function parse_shared_waiter(ctx, owner, entry)
   }
 end
 
+-- Like parse_shared_waiter, but reads the entry. A waiters key of the wrong type has no entries.
+local function read_shared_waiter(ctx, owner)
+  local entry = redis.pcall('HGET', ctx.waiters, 'w:' .. owner)
+  return type(entry) == 'string' and parse_shared_waiter(ctx, owner, entry)
+end
+
 local function ticket_of(ctx, waiter)
   return tonumber(redis.call('ZSCORE', ctx.queue, waiter.owner))
 end
@@ -28,7 +34,11 @@ end
 -- Serves `waiter` if its share fits. Returns whether the hand-over may continue with the next waiter.
 local function offer_share(ctx, record, outcome, waiter)
   local capacity = effective_capacity(ctx, record, waiter.capacity)
-  if waiter.share > capacity then
+  if record.size and record.used >= record.size then
+    -- The semaphore is paused or full. Its size applies to all waiters, so the rest of the queue need not be read.
+    outcome.blocked = true
+    return false
+  elseif waiter.share > capacity then
     -- This waiter needs a resize. It stays queued and does not block the others.
     return true
   end
@@ -105,7 +115,10 @@ local function scan_shared_queue(ctx, record, outcome, cache, party)
       end
     end
     from = from + #owners
-    if scanning and not is_barrier and from >= 4096 then
+    if party and arrived[65] and ticket_of(ctx, arrived[65]) <= tonumber(party) then
+      -- The departing party has more waiters left than this script can serve.
+      break
+    elseif scanning and not is_barrier and from >= 4096 then
       outcome.truncated, scanning = redis.call('ZCARD', ctx.queue) > from, false
     elseif scanning and without_entry >= 4096 then
       -- A barrier scans all its own waiters, but these members are foreign. The next script continues.
@@ -165,7 +178,7 @@ local function serve_queue(ctx, record, caller)
     end
   end
   if outcome.truncated and #outcome.served == 0 and caller then
-    local waiter = parse_shared_waiter(ctx, caller, redis.call('HGET', ctx.waiters, 'w:' .. caller))
+    local waiter = read_shared_waiter(ctx, caller)
     if waiter then
       offer_share(ctx, record, outcome, waiter)
     end
@@ -178,4 +191,14 @@ local function serve_queue(ctx, record, caller)
   store_grants(ctx, outcome)
   remove_waiters(ctx, gone)
   return outcome
+end
+
+-- Returns whether a `waiter` that has left the queue would have to wait if it returned after the hand-over `outcome`.
+local function is_blocked(ctx, record, outcome, waiter)
+  -- A barrier would have served the waiter if its party were complete. A share that fits may be reserved for the queue.
+  if ctx.kind == 'b' or outcome.blocked then
+    return true
+  end
+  local fits, failure = has_room(ctx, record, waiter.share, effective_capacity(ctx, record, waiter.capacity))
+  return not fits and not failure
 end

@@ -88,10 +88,37 @@ local function purge_expired(ctx, record)
   return holds
 end
 
--- Returns all holds if there are at most `limit`, and an empty list otherwise.
-local function holds_if_few(ctx, record, limit)
+-- Returns all holds if there are few, and an empty list otherwise. The limit is low, because most requests read them.
+-- It is higher if `may_have_missed_grants`: the request suggests that the client has lost a reply or a message.
+local function holds_if_few(ctx, record, may_have_missed_grants)
+  local limit = may_have_missed_grants and 256 or 16
   local fixed_fields = ctx.kind == 's' and 5 or ctx.kind == 'n' and 5 + limit or 4
   return record.first and redis.call('HLEN', ctx.name) <= limit + fixed_fields and purge_expired(ctx, record) or {}
+end
+
+-- Returns `remaining` and HOLDER for the hold that expires first. The client rechecks at that expiry, in case the
+-- holder has crashed. `holds` is the result of holds_if_few. If nothing expires, `remaining` is `otherwise`.
+local function describe_blocker(ctx, record, holds, otherwise)
+  local first = holds[1]
+  for i = 2, #holds do
+    if holds[i].expires < first.expires then
+      first = holds[i]
+    end
+  end
+  if first then
+    return ms_until(first.expires, ctx.now), 'ours', first.owner, hold_metadata(first), first.who
+  end
+  local next_expiry = record.first
+  if ctx.kind == 'n' then
+    next_expiry = record.next_free
+  end
+  local remaining = next_expiry and ms_until(next_expiry, ctx.now) or otherwise
+  if ctx.kind == 'l' and record.used > 0 then
+    -- A latch with a time limit opens without a message when its key expires.
+    local ttl = redis.call('PTTL', ctx.name)
+    remaining = ttl > 0 and ttl or remaining
+  end
+  return remaining, record.used > 0 and 'several' or '', '', '', ''
 end
 
 -- Returns whether an inspection may read the whole record in one call.

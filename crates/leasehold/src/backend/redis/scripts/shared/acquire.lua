@@ -70,7 +70,10 @@ local own_hold = read_hold(ctx, record, owner)
 if own_hold then
   --@include list_caller_grants new_outcome holds_if_few number_of
   require_writable(name)
-  grants = grants .. ' ' .. list_caller_grants(ctx, new_outcome(), holds_if_few(ctx, record, 256), owner)
+  -- A polling client normally learns of its grant here. Any other client may have missed a reply or a message.
+  local is_in_mailbox = mailbox and string.find(mailbox, ' ' .. owner .. ' ', 1, true)
+  local holds = holds_if_few(ctx, record, not is_in_mailbox)
+  grants = grants .. ' ' .. list_caller_grants(ctx, new_outcome(), holds, owner)
   local unclaimed = own_hold.state == 'g' and 1 or 0
   return {'held', now, 0, grants, own_hold.token, ms_until(own_hold.expires, now), unclaimed, number_of(own_hold)}
 end
@@ -102,33 +105,8 @@ elseif latch_opened or (queued == 0 and has_share and kind ~= 'b') then
   return {'held', now, 0, grants, 0, 0, 0}
 end
 
---@include queue_is_full enqueue write_liveness queue_status holds_if_few hold_metadata serve_queue list_caller_grants
---@include publish_grants
-
--- Returns `remaining` and HOLDER for the hold that expires first. The client rechecks at that expiry, in case the
--- holder has crashed. `holds` is empty if there are too many to read.
-local function describe_blocker(holds)
-  local first = holds[1]
-  for i = 2, #holds do
-    if holds[i].expires < first.expires then
-      first = holds[i]
-    end
-  end
-  if first then
-    return ms_until(first.expires, now), 'ours', first.owner, hold_metadata(first), first.who
-  end
-  local next_expiry = record.first
-  if kind == 'n' then
-    next_expiry = record.next_free
-  end
-  local remaining = next_expiry and ms_until(next_expiry, now) or request.check_max
-  if kind == 'l' and record.used > 0 then
-    -- A latch with a time limit opens without a message when its key expires.
-    local ttl = redis.call('PTTL', name)
-    remaining = ttl > 0 and ttl or remaining
-  end
-  return remaining, record.used > 0 and 'several' or '', '', '', ''
-end
+--@include queue_is_full enqueue write_liveness queue_status holds_if_few describe_blocker serve_queue
+--@include list_caller_grants publish_grants
 
 local will_serve = record.used == 0 and queued > 0
 local full, gone
@@ -136,7 +114,7 @@ if not (will_serve and share <= capacity) then
   full, gone = queue_is_full(ctx, request, queued_ticket)
 end
 if full then
-  return {'full', now, 0, grants, describe_blocker(holds_if_few(ctx, record, 16))}
+  return {'full', now, 0, grants, describe_blocker(ctx, record, holds_if_few(ctx, record, false), request.check_max)}
 end
 local stored = {ticket = queued_ticket, entry = entry}
 local requested = format_int(share) .. '/' .. requested_capacity
@@ -144,7 +122,7 @@ local requested = format_int(share) .. '/' .. requested_capacity
 local ticket = enqueue(ctx, request, requested, stored, will_serve, gone, record.born)
 
 local outcome = serve_queue(ctx, record, request.waits and owner)
-local holds = holds_if_few(ctx, record, 16)
+local holds = holds_if_few(ctx, record, false)
 local more = outcome.more and 1 or 0
 grants = grants .. ' ' .. list_caller_grants(ctx, outcome, holds, owner)
 for _, waiter in ipairs(outcome.served) do
@@ -163,7 +141,7 @@ if not request.waits and share > 0 and fits and not stopped_early then
   return failure or {'held', now, 0, grants, token, lease, 0, record.number}
 end
 
-local remaining, state, holder, metadata, holder_who = describe_blocker(holds)
+local remaining, state, holder, metadata, holder_who = describe_blocker(ctx, record, holds, request.check_max)
 if outcome.truncated and fits then
   remaining = -2
 end

@@ -35,10 +35,10 @@ if failure then
   return failure
 end
 
--- Serves the queue and returns the `yes` reply.
-local function accept(value)
+-- Serves the queue and returns the `yes` reply. If the request `is_repeated`, its first reply may have carried grants.
+local function accept(value, is_repeated)
   local outcome = redis.call('EXISTS', queue) == 1 and serve_queue(ctx, record, nil) or new_outcome()
-  local grants = list_caller_grants(ctx, outcome, holds_if_few(ctx, record, 256), nil)
+  local grants = list_caller_grants(ctx, outcome, holds_if_few(ctx, record, is_repeated), nil)
   publish_grants(ctx, outcome)
   return {'yes', now, outcome.more and 1 or 0, grants, value}
 end
@@ -61,7 +61,7 @@ local function change_share()
   local remaining = ms_until(hold.expires, now)
   local last_change = tonumber(string.match(hold.change, '^/(%d+)') or 0)
   if tonumber(change_number) == last_change and hold.share == amount then
-    return accept(remaining)
+    return accept(remaining, true)
   elseif tonumber(change_number) <= last_change then
     -- A later change has overtaken this one, or this one was already rejected.
     return reject(remaining)
@@ -79,7 +79,7 @@ end
 
 local function change_size()
   if tombstone then
-    return accept(0)
+    return accept(0, true)
   elseif amount == '' then
     unlink(size_key)
     record.size = false
@@ -99,7 +99,7 @@ end
 local function change_latch()
   local was_closed = record.used > 0
   if tombstone then
-    return string.find(tombstone, '^busy') and reject(record.used) or accept(record.used)
+    return string.find(tombstone, '^busy') and reject(record.used) or accept(record.used, true)
   elseif operation == 'set' and was_closed then
     -- Lets a full server accept the tombstone.
     require_writable(name)

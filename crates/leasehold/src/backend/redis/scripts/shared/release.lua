@@ -5,8 +5,11 @@
 -- ARGV  all eight of lock/release.lua, then kind. The target is own, waiter or seen, and min_hold is ignored.
 -- Replies
 --   released now more grants broken
---   not now more grants found queued before
---   See shared/acquire.lua for more and grants, and lock/release.lua for the other fields.
+--   not now more grants found queued before [remaining HOLDER place]
+--   Only the target `waiter` gets the fields in brackets. They are omitted if the owner's share is available, or if the
+--   owner had already left the queue. place is the place in the queue that the owner had, from 1. remaining is -1 if
+--   nothing will expire.
+--   See shared/acquire.lua for more, grants, remaining and HOLDER, and lock/release.lua for the other fields.
 -- First write
 --   HDEL, DEL, ZREM or PEXPIRE, all of which a full server accepts. The script does not depend on the HSET that a purge
 --   may try before them.
@@ -21,7 +24,7 @@ local record, wrong_kind = load_record(ctx, has_field(name, owner))
 local hold = not wrong_kind and read_hold(ctx, record, owner)
 local found = wrong_kind and 'foreign' or 'absent'
 
-local has_queue, broken, cancelled, failure
+local has_queue, broken, withdrawn, rank, cancelled, failure
 if hold and request.target == 'waiter' then
   --@include require_writable format_grant ms_until
   require_writable(name)
@@ -49,7 +52,12 @@ elseif hold and (request.target == 'own' or hold.token == request.expected) then
     return {'released', now, 0, '', broken}
   end
 elseif request.target ~= 'seen' then
-  --@include cancel_wait
+  --@include read_shared_waiter cancel_wait
+  if request.target == 'waiter' and not wrong_kind then
+    -- cancel_wait removes both, and reports a side key of the wrong type.
+    withdrawn = read_shared_waiter(ctx, owner)
+    rank = redis.pcall('ZRANK', queue, owner)
+  end
   cancelled, failure = cancel_wait(ctx, request)
   if failure then
     return failure
@@ -62,14 +70,22 @@ else
   return {'not', now, 0, '', found, 0, 0}
 end
 
---@include serve_queue new_outcome holds_if_few list_caller_grants list_new_grants publish_grants
+--@include serve_queue new_outcome list_new_grants publish_grants
 local outcome = has_queue and serve_queue(ctx, record, nil) or new_outcome()
 local more = outcome.more and 1 or 0
 if cancelled then
-  -- This may be a repeated release whose first reply, which carried grants, was lost.
-  local grants = list_caller_grants(ctx, outcome, holds_if_few(ctx, record, 256), nil)
+  --@include holds_if_few list_caller_grants is_blocked describe_blocker
+  -- If the owner neither held nor waited, this may be a repeated request whose first reply carried grants and was lost.
+  local was_queued = cancelled.queued == 1
+  local holds = holds_if_few(ctx, record, not was_queued)
+  local grants = list_caller_grants(ctx, outcome, holds, nil)
+  local reply = {'not', now, more, grants, found, cancelled.queued, cancelled.released_before and 1 or 0}
+  if withdrawn and was_queued and is_blocked(ctx, record, outcome, withdrawn) then
+    reply[8], reply[9], reply[10], reply[11], reply[12] = describe_blocker(ctx, record, holds, -1)
+    reply[13] = rank + 1
+  end
   publish_grants(ctx, outcome)
-  return {'not', now, more, grants, found, cancelled.queued, cancelled.released_before and 1 or 0}
+  return reply
 end
 broken = publish_grants(ctx, outcome) or broken
 notify_evicted(ctx, request)

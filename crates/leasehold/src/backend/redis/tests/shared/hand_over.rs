@@ -254,3 +254,22 @@ async fn enforces_max_waiters() {
     assert!(expect_held(&reply).2);
     client.release(&keys, writer).await;
 }
+
+/// The script reads only a sample of a long queue, unless that has a waiter which cannot be served.
+#[tokio::test]
+async fn unreachable_waiters_late_in_a_long_queue_do_not_count_towards_max_waiters() {
+    let server = TestServer::start().await;
+    let keys = rw(&server, "long");
+    let (mut client, mut unsubscribed) = (Client::new(&server).await, Client::new(&server).await);
+    client.hold_share(&keys, Share::WRITER).await;
+    for place in 0..100 {
+        let waiting = if place > 60 && place % 4 == 0 { &mut unsubscribed } else { &mut client };
+        waiting.enqueue_share(&keys, Share::READER).await;
+    }
+    for admitted in 0..=9 {
+        let request = acquire_request(&keys, client.new_owner(), Mode::Wait(None));
+        let request = Acquire { share: Share::READER, max_waiters: 100, ..request };
+        let reply = client.server.acquire(request, TIMEOUT).await.unwrap();
+        assert_eq!(matches!(reply.body, AcquireReply::QueueFull(_)), admitted == 9, "{:?}", reply.body);
+    }
+}

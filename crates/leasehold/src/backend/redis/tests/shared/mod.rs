@@ -1,11 +1,14 @@
 //! The scripts for read-write locks, semaphores, latches and barriers.
 
+mod cost;
 mod duplicates;
 mod failures;
 mod hand_over;
 mod holds;
 mod latch_barrier;
 mod long_queue;
+mod lost_replies;
+mod withdrawals;
 
 use super::*;
 use crate::backend::api::{Change, ChangeOp, ChangeReply};
