@@ -13,6 +13,7 @@ mod held;
 mod loss;
 mod message;
 mod overload;
+mod overload_shared;
 mod peers;
 mod probe;
 mod requests;
@@ -56,13 +57,14 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 14] = [
+pub(crate) const BENCHMARKS: [Benchmark; 15] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
     Benchmark::new("failures", 80, |results| Box::pin(failures::measure(results))).installing(),
     Benchmark::new("requests", 280, |results| Box::pin(requests::measure(results))).beside(&requests::PEERS),
     Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
+    Benchmark::new("overload_shared", 50, |results| Box::pin(overload_shared::measure(results))),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
     Benchmark::new("capacity", 115, |results| Box::pin(capacity::measure(results))),
