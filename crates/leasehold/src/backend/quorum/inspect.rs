@@ -40,7 +40,11 @@ pub(super) async fn inspect(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Dur
 }
 
 /// Returns whether one holder has a majority. Unlike [`inspect`], it waits only for the replies that decide that.
-pub(super) async fn is_held_by_majority(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Duration) -> Result<bool> {
+pub(super) async fn is_held_by_majority(
+    quorum: &Arc<QuorumState>,
+    keys: &Keys,
+    timeout: Duration,
+) -> Result<bool> {
     let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
         let keys = keys.clone();
         async move { backend.inspect(&keys, timeout).await }
