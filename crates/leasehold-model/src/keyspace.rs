@@ -26,6 +26,20 @@ impl Entry {
         let fields = if let Value::Hash(fields) = &*self.value { &fields[..] } else { &[] };
         fields.iter().map(|(field, _)| field)
     }
+
+    /// Returns the value of a field, if this is a hash that has it.
+    #[must_use]
+    pub fn field(&self, name: &[u8]) -> Option<&[u8]> {
+        let Value::Hash(fields) = &*self.value else { return None };
+        fields.iter().find(|(field, _)| field == name).map(|(_, value)| &value[..])
+    }
+
+    /// Returns the member with the lowest score, if this is a sorted set.
+    #[must_use]
+    pub fn first_member(&self) -> Option<&[u8]> {
+        let Value::SortedSet(members) = &*self.value else { return None };
+        members.first().map(|(_, member)| &member[..])
+    }
 }
 
 #[derive(Debug, Clone, PartialEq)]

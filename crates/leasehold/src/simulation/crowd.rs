@@ -12,6 +12,9 @@ use crate::{AnyClient, Client, Error, ErrorKind, Held};
 
 pub(super) const NAME: &str = "crowd";
 
+/// The other lock of a multi-lock.
+const SECOND_NAME: &str = "second";
+
 pub(super) const HOLD_TIME: Duration = Duration::from_millis(5);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +51,7 @@ pub(super) struct Crowd {
 }
 
 impl Crowd {
-    /// Returns the start and the instance of each hold. Panics at any error except `Busy`.
+    /// Returns the start and the instance of each hold. Panics at any error except a true `Busy`.
     pub(super) async fn run(self, history: &History, instances: &[Instance]) -> Vec<(Duration, usize)> {
         let (start, holds) = (Instant::now() + self.limit * 2, Arc::new(Mutex::new(Vec::new())));
         let mut tasks = Vec::new();
@@ -80,7 +83,9 @@ impl Crowd {
         };
         let mut operation = history.begin(&instance.0, NAME, share);
         let limit_for = |give_up| if self.give_up == give_up { self.limit } else { Duration::MAX };
-        let acquire = Box::pin(self.primitive.acquire(instance, limit_for(GiveUp::MaxWait)));
+        let max_wait = limit_for(GiveUp::MaxWait);
+        let check = history.busy_check(&instance.1, &[NAME, SECOND_NAME], share, max_wait);
+        let acquire = Box::pin(check.run(self.primitive.acquire(instance, max_wait)));
         let (held, _guard) = match timeout(limit_for(GiveUp::DropFuture), acquire).await.ok()? {
             Err(error) if error.kind() == ErrorKind::Busy => return None,
             result => result.unwrap_or_else(|error| panic!("{self:?}: {error:?}")),
@@ -119,7 +124,7 @@ impl Primitive {
                 client().numbered_permits(NAME, 2)?.max_wait(limit).acquire().await?.into_guard()
             }
             Self::MultiLock => {
-                let all = client().all([NAME, "second"])?.max_wait(limit).acquire().await?;
+                let all = client().all([NAME, SECOND_NAME])?.max_wait(limit).acquire().await?;
                 let first = all.holds().next().unwrap().clone();
                 return Ok((first, Box::new(all)));
             }

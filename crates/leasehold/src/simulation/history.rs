@@ -11,9 +11,10 @@ use leasehold_testkit::{Event, Line};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
+use super::busy::BusyCheck;
 use super::world::{Process, World};
 use crate::base::clock::micros;
-use crate::{Error, ErrorKind, Held, HoldState, LostReason};
+use crate::{AnyClient, Error, ErrorKind, Held, HoldState, LostReason};
 
 /// The part of a primitive that a hold takes, and the capacity of the primitive.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,6 +74,17 @@ impl History {
         self.record(started, &id, Event::Acquire { lock: lock.to_owned(), share: share.0, of: share.1 });
         let process = process.clone();
         Operation { history: self.clone(), process, id, started, share, held: None, has_work: false }
+    }
+
+    /// Returns the check for a call that starts now, and waits at most `limit` for `share` of each of `locks`.
+    pub(super) fn busy_check(
+        &self,
+        client: &AnyClient,
+        locks: &[&str],
+        share: Share,
+        limit: Duration,
+    ) -> BusyCheck {
+        BusyCheck::new(&self.world, client, locks, share, limit)
     }
 
     /// Records that the work of a call starts in `scope`.

@@ -15,6 +15,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
 
+mod busy;
 mod crowd;
 mod engine;
 mod history;

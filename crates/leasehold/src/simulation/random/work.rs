@@ -11,6 +11,7 @@ use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
+use crate::simulation::busy::BusyCheck;
 use crate::simulation::history::{History, Operation, Scope, Share, tolerate};
 use crate::simulation::ms;
 use crate::simulation::world::{Process, World};
@@ -30,7 +31,7 @@ pub(super) enum Primitive {
 }
 
 impl Primitive {
-    fn name(&self) -> &str {
+    pub(super) fn name(&self) -> &str {
         match self {
             Self::Lock(lock) => lock.name(),
             Self::RwLock(lock) => lock.name(),
@@ -61,9 +62,9 @@ pub(super) struct Caller {
 
 impl Caller {
     /// Acquires `share`, and runs one kind of work under it.
-    pub(super) async fn call(&self, share: Share) -> Option<()> {
+    pub(super) async fn call(&self, share: Share, check: BusyCheck) -> Option<()> {
         let mut operation = self.history.begin(&self.process, self.primitive.name(), share);
-        let guard = tolerate(self.primitive.acquire(share).await)?;
+        let guard = tolerate(check.run(self.primitive.acquire(share)).await)?;
         operation.acquired(&guard);
         self.work_starts.notify_waiters();
         let mut rng = self.world.rng();

@@ -15,10 +15,11 @@ use super::plan::Plan;
 use super::slots::SlotLog;
 use super::stops::StopLog;
 use super::work::{Caller, Primitive};
+use crate::simulation::busy::BusyCheck;
 use crate::simulation::history::{History, Operation, Share, tolerate};
 use crate::simulation::world::{Process, World};
 use crate::simulation::{crowd, ms};
-use crate::{AnyClient, CancellationToken, Client, ErrorKind, Guard, Held, Kind, Lock, Schedule, Slot};
+use crate::{AnyClient, CancellationToken, Client, ErrorKind, Guard, Held, Kind, Lock, Once, Schedule, Slot};
 
 /// The exclusive locks. In a cluster, the first two share a slot.
 pub(super) const LOCKS: [&str; 3] = ["{a}1", "{a}2", "b"];
@@ -156,6 +157,10 @@ impl Worker {
         self.shared.history.begin(&self.process, lock, share)
     }
 
+    fn busy_check(&self, lock: &str, share: Share, limit: Duration) -> BusyCheck {
+        self.shared.history.busy_check(&self.any, &[lock], share, limit)
+    }
+
     /// Keeps a hold for a moment, or sometimes through several renewals.
     async fn work(&mut self, operation: &mut Operation, held: &Held) {
         operation.acquired(held);
@@ -171,17 +176,17 @@ impl Worker {
 
     async fn take_lock(&mut self) -> Option<()> {
         let (lock, limit) = (self.any_lock(), self.wait_limit());
+        let check = self.busy_check(lock.name(), Share::LOCK, limit);
         let lock = match self.rng.u8(..8) {
             0 => lock.confirm_first(),
             1 => lock.min_hold(Duration::from_millis(300)).unwrap(),
             2 => lock.max_waiters(2).unwrap(),
-            3 => return tolerate(lock.wait_until_free().await),
+            3 => return tolerate(check.run(lock.max_wait(limit).wait_until_free()).await),
             _ => lock,
         };
         let mut operation = self.begin(lock.name(), Share::LOCK);
-        let attempt =
-            if limit == Duration::MAX { lock.acquire().await } else { lock.max_wait(limit).acquire().await };
-        let guard = tolerate(attempt)?;
+        let lock = if limit == Duration::MAX { lock } else { lock.max_wait(limit) };
+        let guard = tolerate(check.run(lock.acquire()).await)?;
         self.work(&mut operation, &guard).await;
         if self.rng.u8(..8) == 0 {
             tolerate(guard.confirm().await);
@@ -202,6 +207,7 @@ impl Worker {
             ),
             _ => (Primitive::Lock(self.any_lock().max_wait(limit)), Share::LOCK),
         };
+        let check = self.busy_check(primitive.name(), share, limit);
         let caller = Caller {
             world: self.shared.world.clone(),
             history: self.shared.history.clone(),
@@ -209,7 +215,7 @@ impl Worker {
             primitive,
             work_starts: self.work_starts.clone(),
         };
-        caller.call(share).await
+        caller.call(share, check).await
     }
 
     /// Acquires so many locks at once that the client batches its calls.
@@ -218,7 +224,8 @@ impl Worker {
         let take = |n| async move {
             let lock = this.any.lock(&format!("{{a}}burst{n}")).unwrap();
             let mut operation = this.begin(lock.name(), Share::LOCK);
-            let guard = tolerate(lock.no_wait().acquire().await)?;
+            let check = this.busy_check(lock.name(), Share::LOCK, Duration::ZERO);
+            let guard = tolerate(check.run(lock.no_wait().acquire()).await)?;
             operation.acquired(&guard);
             operation.work_for(Duration::from_millis(5)).await;
             drop(operation);
@@ -235,7 +242,8 @@ impl Worker {
             let mut rng = this.shared.world.rng();
             let [limit, dropped_after] = [(); 2].map(|()| ms(rng.u64(1..30 * this.shared.plan.max_latency)));
             let mut operation = this.begin(lock.name(), Share::LOCK);
-            let result = timeout(dropped_after, lock.max_wait(limit).acquire()).await.ok()?;
+            let check = this.busy_check(lock.name(), Share::LOCK, limit);
+            let result = timeout(dropped_after, check.run(lock.max_wait(limit).acquire())).await.ok()?;
             let guard = tolerate(result)?;
             operation.acquired(&guard);
             operation.work_for(ms(2)).await;
@@ -248,9 +256,11 @@ impl Worker {
 
     async fn read_or_write(&mut self, client: &Client) -> Option<()> {
         let (lock, limit, writes) = (client.rw_lock("rw").unwrap(), self.wait_limit(), self.rng.u8(..3) == 0);
-        let mut operation = self.begin("rw", if writes { Share::WRITER } else { Share::READER });
-        let attempt =
-            if writes { lock.max_wait(limit).write().await } else { lock.max_wait(limit).read().await };
+        let share = if writes { Share::WRITER } else { Share::READER };
+        let mut operation = self.begin("rw", share);
+        let check = self.busy_check("rw", share, limit);
+        let lock = lock.max_wait(limit);
+        let attempt = if writes { check.run(lock.write()).await } else { check.run(lock.read()).await };
         let guard = tolerate(attempt)?;
         self.work(&mut operation, &guard).await;
         if writes {
@@ -266,8 +276,10 @@ impl Worker {
 
     async fn take_permits(&mut self, client: &Client) -> Option<()> {
         let (count, limit) = (self.rng.u32(1..=PERMITS), self.wait_limit());
-        let mut operation = self.begin("permits", Share(count.into(), PERMITS.into()));
-        let attempt = client.semaphore("permits", PERMITS).unwrap().max_wait(limit).acquire_many(count).await;
+        let share = Share(count.into(), PERMITS.into());
+        let mut operation = self.begin("permits", share);
+        let semaphore = client.semaphore("permits", PERMITS).unwrap().max_wait(limit);
+        let attempt = self.busy_check("permits", share, limit).run(semaphore.acquire_many(count)).await;
         let guard = tolerate(attempt)?;
         self.work(&mut operation, &guard).await;
         self.release(operation, guard).await
@@ -277,8 +289,9 @@ impl Worker {
     async fn take_number(&mut self, client: &Client) -> Option<()> {
         let (size, limit) = (self.rng.u32(1..=PERMITS), self.wait_limit());
         let mut operation = self.begin(NUMBERS, Share(1, PERMITS.into()));
-        let permit =
-            tolerate(client.numbered_permits(NUMBERS, size).unwrap().max_wait(limit).acquire().await)?;
+        let permits = client.numbered_permits(NUMBERS, size).unwrap().max_wait(limit);
+        let check = self.busy_check(NUMBERS, Share(1, size.into()), limit);
+        let permit = tolerate(check.run(permits.acquire()).await)?;
         assert!(permit.number() < size, "{permit:?} is not below {size}");
         operation.acquired(&permit);
         let mut exclusive = operation.for_number(&permit);
@@ -315,9 +328,12 @@ impl Worker {
     }
 
     async fn take_several(&mut self, client: &Client) -> Option<()> {
-        let all = client.all(if self.rng.bool() { &LOCKS[..2] } else { &LOCKS[1..] }).unwrap();
+        let names = if self.rng.bool() { &LOCKS[..2] } else { &LOCKS[1..] };
+        let all = client.all(names).unwrap();
         let mut operations: Vec<_> = all.names().map(|name| self.begin(name, Share::LOCK)).collect();
-        let guard = tolerate(all.max_wait(self.wait_limit()).acquire().await)?;
+        let limit = self.wait_limit();
+        let check = self.shared.history.busy_check(&self.any, names, Share::LOCK, limit);
+        let guard = tolerate(check.run(all.max_wait(limit).acquire()).await)?;
         operations.iter_mut().zip(guard.holds()).for_each(|(operation, held)| operation.acquired(held));
         for operation in &operations {
             operation.work_for(self.millis_up_to(80)).await;
@@ -343,7 +359,9 @@ impl Worker {
     async fn lead(&mut self, client: &Client) -> Option<()> {
         let election = client.election("leader").unwrap();
         let mut operation = self.begin("leader", Share::LOCK);
-        let mut leadership = tolerate(election.max_wait(self.wait_limit()).campaign("new").await)?;
+        let limit = self.wait_limit();
+        let check = self.busy_check("leader", Share::LOCK, limit);
+        let mut leadership = tolerate(check.run(election.max_wait(limit).campaign("new")).await)?;
         self.work(&mut operation, &leadership).await;
         let term = leadership.term().to_string();
         tolerate(leadership.set_value(&term).await);
@@ -378,12 +396,14 @@ impl Worker {
             shared.slots.note_success(&held);
             Ok(())
         };
-        let once = if self.rng.u8(..4) == 0 {
-            lock.no_wait().once(&slot, work).await
-        } else {
-            lock.once(&slot, work).await
-        };
-        shared.slots.note_result(&name, &tolerate(once)?);
+        let (lock, limit) =
+            if self.rng.u8(..4) == 0 { (lock.no_wait(), Duration::ZERO) } else { (lock, Duration::MAX) };
+        let mut check = self.busy_check(JOBS[0], Share::LOCK, limit);
+        let once = tolerate(check.follow(lock.once(&slot, work)).await)?;
+        if let Once::Busy(busy) = &once {
+            check.verify(busy);
+        }
+        shared.slots.note_result(&name, &once);
         Some(())
     }
 

@@ -20,6 +20,7 @@ use tracing::debug;
 use self::describe::{describe, describe_inbound};
 use super::interception::{PushFault, PushHook, RequestFault, RequestHook};
 use super::machine::{ADMIN, Machine};
+use super::occupancy::Occupancy;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::simulation) enum Host {
@@ -82,6 +83,7 @@ pub(in crate::simulation) struct Network {
     pub(in crate::simulation) machines: Vec<Machine>,
     /// The number of connections that clients have begun to open.
     pub(in crate::simulation) attempts: usize,
+    pub(in crate::simulation) occupancy: Occupancy,
     clients: Vec<ClientHost>,
     sockets: BTreeMap<ClientId, Socket>,
     /// The packets in transit, each with its earliest arrival. No queue is empty.
@@ -101,6 +103,7 @@ impl Network {
             partitions: Vec::new(),
             machines: Vec::new(),
             attempts: 0,
+            occupancy: Occupancy::default(),
             clients: Vec::new(),
             sockets: BTreeMap::new(),
             lanes: BTreeMap::new(),

@@ -51,6 +51,9 @@ impl Network {
         let server = machine.server.as_mut()?;
         server.set_time(time);
         let result = access(server);
+        if machine.primary.is_none() {
+            self.occupancy.sample(server, now, time);
+        }
         let (output, changes) = (server.take_output(), server.take_changes());
         for (id, output) in output {
             self.reply(
