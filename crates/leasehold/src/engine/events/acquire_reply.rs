@@ -144,8 +144,7 @@ impl AcquireCall {
             AcquireReply::Queued { ticket, position, contention, .. } => {
                 pending.queued = matches!(pending.stage, Stage::Waiting);
                 if pending.wants_busy {
-                    pending
-                        .note_busy(Busy { place: Some(position + 1), ..contention.clone() }, context.now());
+                    pending.note_busy(Busy { place: Some(position + 1), ..contention.clone() }, sent);
                 }
                 table.set_ticket(owner, *ticket);
                 if keys.kind() == Kind::Barrier {
@@ -173,12 +172,12 @@ impl AcquireCall {
             }
             AcquireReply::Busy(contention) => {
                 pending.wrote_nothing();
-                pending.note_busy(contention.clone(), context.now());
+                pending.note_busy(contention.clone(), sent);
                 foreign_data_error(contention).map(Stage::Foreign)
             }
             AcquireReply::QueueFull(contention) => {
                 pending.wrote_nothing();
-                pending.note_busy(Busy { queue_full: true, ..contention.clone() }, context.now());
+                pending.note_busy(Busy { queue_full: true, ..contention.clone() }, sent);
                 Some(Stage::QueueFull)
             }
             AcquireReply::OwnerEnded => Some(Stage::Tombstoned),

@@ -12,7 +12,7 @@ use parking_lot::MutexGuard;
 use tracing::debug;
 
 use super::timers;
-use crate::base::OwnerId;
+use crate::base::{Moment, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::state::{Abandoned, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win};
 use crate::lease::GrantedLease;
@@ -36,7 +36,7 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
 }
 
 /// Records what blocked a waiter when the server ran its withdrawal, if anything did.
-pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&Busy>) {
+pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&Busy>, sent: Moment) {
     let mut table = context.table();
     let Some(pending) = table.pending(owner.count) else { return };
     // The waiter's own grant is no blocker. It is reported as a grant, unless the client has already given up on it.
@@ -44,7 +44,7 @@ pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&B
         busy.holder().and_then(Holder::client).is_some_and(|holder| holder.owner() == owner.to_string())
     };
     match blocker.filter(|busy| !is_own(busy)) {
-        Some(busy) => pending.note_busy(busy.clone(), context.now()),
+        Some(busy) => pending.note_busy(busy.clone(), sent),
         None => pending.sighting = None,
     }
 }

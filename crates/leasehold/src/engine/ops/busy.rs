@@ -11,7 +11,7 @@ use crate::base::Kind;
 use crate::engine::state::Stage;
 use crate::types::{Busy, Error, ErrorKind, Phase};
 
-/// How long before the limit a reply may have arrived, and still describe the moment of the limit.
+/// How long before the limit a request may have been sent, if its reply is to describe the moment of the limit.
 const MAX_AGE: Duration = Duration::from_millis(100);
 
 impl Acquisition<'_> {

@@ -106,8 +106,12 @@ async fn withdraw_at_limit(
     // that a barrier has counted must pass.
     if !acquisition.spec.share.is_hold() && acquisition.last_error().is_none() {
         acquisition.send(Purpose::Wait).await;
-        // Nothing was sent if a recheck is in flight, whose reply serves just as well.
+        // Nothing was sent if a recheck is in flight.
         until_no_request_is_in_flight(acquisition).await?;
+        if matches!(acquisition.busy_at_limit(), Ok(None)) {
+            // The recheck was sent too long before the limit.
+            acquisition.send(Purpose::Wait).await;
+        }
     }
     withdrawal::begin(acquisition.context, acquisition.owner);
     Ok(())

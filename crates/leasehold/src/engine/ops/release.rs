@@ -98,7 +98,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         }
     }
     if job.is_withdrawal {
-        withdrawal::note_blocker(context, owner, reply.blocker.as_deref());
+        withdrawal::note_blocker(context, owner, reply.blocker.as_deref(), sent);
     }
     grant::handle_reply_grants(context, keys, &reply, sent);
     Ok(reply.body)

@@ -48,6 +48,8 @@ async fn wait_within_limit(
         }
         // The withdrawal has failed or has found the lock free, so no reply shows a holder.
         acquisition.leave_queue_and_try()?;
+        // The call's previous owner may have a grant, which would make the lock look busy.
+        context.earlier_releases(&spec.keys).await;
         Box::pin(try_now(acquisition)).await
     };
     let result = limit.run_with_grace(context, &spec.keys, pin!(call)).await;

@@ -45,7 +45,7 @@ pub(crate) struct PendingAcquire {
     pub(crate) has_offered_grant: bool,
 }
 
-/// What a reply has shown of the holder, and when that reply arrived.
+/// What a reply has shown of the holder, and the earliest moment that it can describe.
 #[derive(Clone)]
 pub(crate) struct Sighting {
     pub(crate) busy: Busy,
@@ -180,10 +180,11 @@ impl PendingAcquire {
         self.sighting.as_ref().map(|sighting| &sighting.busy)
     }
 
-    /// Records what a reply that arrived at `now` has shown of the holder.
-    pub(crate) fn note_busy(&mut self, busy: Busy, now: Moment) {
+    /// Records what the reply to a request that was sent at `sent` has shown of the holder. The time of its arrival
+    /// proves nothing, because the network may have delayed it.
+    pub(crate) fn note_busy(&mut self, busy: Busy, sent: Moment) {
         let busy = busy.with_lock(self.spec.keys.full_name());
-        self.sighting = Some(Box::new(Sighting { busy, at: now }));
+        self.sighting = Some(Box::new(Sighting { busy, at: sent }));
     }
 
     /// Whether this owner has neither sent a request nor had an error.

@@ -2,6 +2,7 @@
 
 mod closing;
 mod early_start;
+mod false_busy;
 mod grants;
 mod holds;
 mod panics;

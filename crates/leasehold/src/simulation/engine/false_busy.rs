@@ -1,0 +1,49 @@
+//! Replies that show a holder, although no other owner has the lock at the time limit.
+
+use super::*;
+use crate::simulation::world::PushFault;
+
+/// Lets another client hold the lock, and makes the rig's client subscribe and then miss its grants.
+async fn holder_whose_release_is_missed(rig: &Rig, lease: Duration) -> Guard {
+    let holder = rig.holder(lease).await;
+    assert_eq!(rig.lock.max_wait(ms(30)).acquire().await.unwrap_err().kind(), ErrorKind::Busy);
+    rig.world.network().on_push(rig.process.host, || Some(PushFault::Lost));
+    holder
+}
+
+#[test]
+fn old_reply_that_arrives_just_before_the_limit_does_not_show_a_busy_lock() {
+    Rig::run(async |rig| {
+        let holder = holder_whose_release_is_missed(&rig, LEASE).await;
+        rig.plan("wait", [DelayReply(SECOND - ms(20))]);
+        rig.plan("withdraw", [Ignore]);
+        let waiter = rig.queue(&rig.lock.max_wait(SECOND)).await;
+        release(holder).await;
+        assert_eq!(ends_within(SECOND * 2, waiter).await.unwrap_err().kind(), ErrorKind::TimedOut);
+    });
+}
+
+#[test]
+fn slow_recheck_at_the_limit_of_a_wait_until_free_is_no_outage() {
+    Rig::run(async |rig| {
+        let _holder = holder_whose_release_is_missed(&rig, SECOND).await;
+        rig.plan("wait", [Pass, DelayReply(SHORT * 2)]);
+        let error = rig.lock.max_wait(SECOND + SHORT).wait_until_free().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Busy);
+    });
+}
+
+/// The unanswered recheck makes the call continue as a new owner after its withdrawal has failed.
+#[test]
+fn last_try_is_not_blocked_by_the_grant_of_its_own_call() {
+    Rig::run(async |rig| {
+        let holder = holder_whose_release_is_missed(&rig, SECOND).await;
+        let waiter = rig.queue(&rig.lock.max_wait(SECOND + SHORT)).await;
+        rig.plan("wait", [Ignore]);
+        rig.plan("withdraw", [RESET]);
+        rig.plan("release", [DelayRequest(ms(20))]);
+        rig.until("wait").await;
+        release(holder).await;
+        release(ends_within(SECOND, waiter).await.unwrap()).await;
+    });
+}
