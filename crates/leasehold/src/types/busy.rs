@@ -32,6 +32,8 @@ pub struct Busy {
     pub(crate) remaining: Remaining,
     pub(crate) place: Option<u64>,
     pub(crate) queue_full: bool,
+    /// A withdrawal has found that the holds are, on average, smaller than the request.
+    pub(crate) has_smaller_holders: bool,
 }
 
 impl Busy {
@@ -41,7 +43,14 @@ impl Busy {
     }
 
     pub(crate) fn new(remaining: Remaining, holder: Option<Holder>) -> Self {
-        Self { lock: Box::default(), holder, remaining, place: None, queue_full: false }
+        Self {
+            lock: Box::default(),
+            holder,
+            remaining,
+            place: None,
+            queue_full: false,
+            has_smaller_holders: false,
+        }
     }
 
     pub(crate) fn with_lock(self, lock: &str) -> Self {

@@ -265,7 +265,12 @@ impl Entry {
     /// Describes what blocks a request for `share` that has left `position` in the queue, unless it could proceed now.
     pub(super) fn blocker_of(&self, share: Share, position: usize, now: Moment) -> Option<Busy> {
         let is_blocked = position > 0 && !self.queue.is_empty() || !self.fits(share);
-        is_blocked.then(|| Busy { place: Some(position as u64 + 1), ..self.busy(now, Duration::ZERO) })
+        let has_smaller_holders = self.used() < share.count.saturating_mul(self.holds.len() as u64);
+        is_blocked.then(|| Busy {
+            place: Some(position as u64 + 1),
+            has_smaller_holders,
+            ..self.busy(now, Duration::ZERO)
+        })
     }
 
     pub(super) fn seen(&self, hold: &Hold, now: Moment) -> SeenHold {

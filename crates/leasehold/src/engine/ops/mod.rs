@@ -7,6 +7,7 @@ pub(super) mod claim;
 pub(super) mod confirm;
 pub(super) mod hand_off;
 pub(super) mod health;
+mod inherit;
 pub(super) mod inspect;
 mod join;
 pub(super) mod listing;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::acquisition::{Accepted, Acquired, Acquisition};
 use super::claim::accept_win;
+use super::inherit;
 use super::queue::{OnWait, Progress, wait_for_turn};
 use super::try_acquire::try_now;
 use crate::engine::context::Context;
@@ -39,11 +40,15 @@ async fn wait_within_limit(
     progress: Option<&mut Progress<'_>>,
 ) -> Result<Acquired, Error> {
     let Acquisition { context, spec, limit, .. } = *acquisition;
+    let is_heir = inherit::take_ticket(acquisition);
     let call = async {
         if let Some(record) = wait_for_hold(acquisition, progress).await? {
             return Ok(Acquired::Held(record));
         }
         if let Some(busy) = acquisition.busy_at_limit()? {
+            if !is_heir {
+                inherit::leave_ticket(acquisition, &busy);
+            }
             return Box::pin(acquisition.confirm_busy(busy)).await;
         }
         // The withdrawal has failed or has found the lock free, so no reply shows a holder.

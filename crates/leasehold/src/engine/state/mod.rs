@@ -17,6 +17,7 @@ mod table;
 mod tests;
 mod tracked;
 mod usage;
+mod vacated;
 mod waiters;
 mod warning_limit;
 mod watches;

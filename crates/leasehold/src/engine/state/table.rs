@@ -10,6 +10,7 @@ use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spec::Spec;
 use super::tracked::Tracked;
+use super::vacated::VacatedTickets;
 use super::waiters::{AwaitedLock, Waiters, position};
 use crate::backend::api::{Renew, Ticket};
 use crate::base::{Clock, Keys, LostReason, Moment, metrics};
@@ -60,6 +61,7 @@ pub(crate) struct Due {
 pub(crate) struct Table {
     owners: BTreeMap<u64, OwnerState>,
     pub(crate) waiters: Waiters,
+    pub(crate) vacated: VacatedTickets,
     renewals: RenewalQueue,
     pub(crate) tracked: Tracked,
     pub(crate) holders: Holders,

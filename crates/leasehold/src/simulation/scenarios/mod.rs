@@ -7,6 +7,7 @@ mod hand_over;
 mod handle;
 mod holding;
 mod jobs;
+mod large_requests;
 mod late_server;
 mod load;
 mod missed_release;

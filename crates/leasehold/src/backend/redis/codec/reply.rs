@@ -221,7 +221,9 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
     if matches!(body, ReleaseReply::NotHeld { .. }) && fields.len() > 0 {
         let busy = Busy::new(fields.remaining()?, fields.holder(at)?);
         let place = Some(fields.number()?).filter(|place| *place > 0);
-        blocker = Some(Box::new(Busy { place, ..busy }));
+        // Only the shared kinds have this field.
+        let has_smaller_holders = fields.len() > 0 && fields.flag()?;
+        blocker = Some(Box::new(Busy { place, has_smaller_holders, ..busy }));
     }
     Ok(Reply { at, grants, more_to_grant, blocker, body })
 }

@@ -1,0 +1,41 @@
+//! Keeps large requests from starving when all waits have time limits.
+//!
+//! In a queue that is too long, every waiter reaches the head with almost no time left. That is enough for a request
+//! that needs one holder to leave, but not for a writer or a request for several permits. If such a request gives up
+//! at the head, the client's next limited call for the same share inherits its ticket.
+//!
+//! The heir is a new call and not an existing waiter, so it has its whole limit for the holders to leave. It therefore
+//! does not matter that smaller requests are served before it arrives.
+//!
+//! Two rules keep the heirs from starving the other waiters. A ticket is inherited only once, because large requests
+//! that never fit would otherwise block the queue indefinitely. And a ticket is kept only if smaller requests hold the
+//! lock, because each heir's hold would otherwise produce the next heir.
+
+use super::acquisition::Acquisition;
+use crate::types::Busy;
+
+/// Gives a new call the ticket of an earlier one, if there is one for it. Returns whether it did.
+pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
+    let Acquisition { context, spec, owner, .. } = *acquisition;
+    let is_large = spec.share.count > 1;
+    // The server does not apply `max_waiters` to a request with a ticket.
+    if !is_large || spec.max_waiters > 0 {
+        return false;
+    }
+    let mut table = context.table();
+    let Some(ticket) = table.vacated.take(spec, context.now()) else { return false };
+    table.set_ticket(owner.count, ticket);
+    true
+}
+
+/// Keeps the ticket of a call that ends with `busy`, if it was at the head of the queue and smaller holds blocked it.
+pub(super) fn leave_ticket(acquisition: &Acquisition<'_>, busy: &Busy) {
+    let Acquisition { context, spec, owner, .. } = *acquisition;
+    if busy.place() != Some(1) || !busy.has_smaller_holders {
+        return;
+    }
+    let mut table = context.table();
+    if let Some(ticket) = table.pending(owner.count).and_then(|pending| pending.ticket) {
+        table.vacated.insert(spec, ticket, context.now());
+    }
+}

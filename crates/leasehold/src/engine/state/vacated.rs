@@ -1,0 +1,48 @@
+//! The tickets of large requests that have reached their time limit at the head of a queue.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::spec::Spec;
+use crate::backend::api::{Share, Ticket};
+use crate::base::{Keys, Moment};
+
+/// How long a ticket is kept for the next call.
+const LIFETIME: Duration = Duration::from_secs(60);
+
+/// The most tickets that are kept, which bounds both the memory and the search. The oldest is dropped first.
+const CAPACITY: usize = 256;
+
+struct Vacated {
+    keys: Keys,
+    share: Share,
+    ticket: Ticket,
+    expires: Moment,
+}
+
+/// Has at most one ticket for each lock and share.
+#[derive(Default)]
+pub(crate) struct VacatedTickets(VecDeque<Vacated>);
+
+impl VacatedTickets {
+    pub(crate) fn insert(&mut self, spec: &Spec, ticket: Ticket, now: Moment) {
+        self.take(spec, now);
+        if self.0.len() == CAPACITY {
+            self.0.pop_front();
+        }
+        self.0.push_back(Vacated {
+            keys: spec.keys.clone(),
+            share: spec.share,
+            ticket,
+            expires: now + LIFETIME,
+        });
+    }
+
+    /// Removes and returns the ticket for the lock and share of `spec`.
+    pub(crate) fn take(&mut self, spec: &Spec, now: Moment) -> Option<Ticket> {
+        self.0.retain(|vacated| now < vacated.expires);
+        let index =
+            self.0.iter().position(|vacated| vacated.share == spec.share && vacated.keys == spec.keys)?;
+        self.0.remove(index).map(|vacated| vacated.ticket)
+    }
+}
