@@ -19,7 +19,7 @@ fn old_reply_that_arrives_just_before_the_limit_does_not_show_a_busy_lock() {
         rig.plan("withdraw", [Ignore]);
         let waiter = rig.queue(&rig.lock.max_wait(SECOND)).await;
         release(holder).await;
-        assert_eq!(ends_within(SECOND * 2, waiter).await.unwrap_err().kind(), ErrorKind::TimedOut);
+        assert_eq!(ends_within(LEASE, waiter).await.unwrap_err().kind(), ErrorKind::TimedOut);
     });
 }
 
