@@ -96,6 +96,15 @@ local function holds_if_few(ctx, record, may_have_missed_grants)
   return record.first and redis.call('HLEN', ctx.name) <= limit + fixed_fields and purge_expired(ctx, record) or {}
 end
 
+-- Returns whether the holds are, on average, smaller than `share`. It counts them without reading them.
+local function has_smaller_holds(ctx, record, share)
+  if share <= 1 then
+    return false
+  end
+  local fixed_fields = ctx.kind == 's' and 5 or 4
+  return record.used < share * (redis.call('HLEN', ctx.name) - fixed_fields)
+end
+
 -- Returns `remaining` and HOLDER for the hold that expires first. The client rechecks at that expiry, in case the
 -- holder has crashed. `holds` is the result of holds_if_few. If nothing expires, `remaining` is `otherwise`.
 local function describe_blocker(ctx, record, holds, otherwise)

@@ -5,10 +5,10 @@
 -- ARGV  all eight of lock/release.lua, then kind. The target is own, waiter or seen, and min_hold is ignored.
 -- Replies
 --   released now more grants broken
---   not now more grants found queued before [remaining HOLDER place]
+--   not now more grants found queued before [remaining HOLDER place smaller]
 --   Only the target `waiter` gets the fields in brackets. They are omitted if the owner's share is available, or if the
 --   owner had already left the queue. place is the place in the queue that the owner had, from 1. remaining is -1 if
---   nothing will expire.
+--   nothing will expire. smaller is 1 if the holds are, on average, smaller than the owner's share.
 --   See shared/acquire.lua for more, grants, remaining and HOLDER, and lock/release.lua for the other fields.
 -- First write
 --   HDEL, DEL, ZREM or PEXPIRE, all of which a full server accepts. The script does not depend on the HSET that a purge
@@ -83,6 +83,8 @@ if cancelled then
   if withdrawn and was_queued and is_blocked(ctx, record, outcome, withdrawn) then
     reply[8], reply[9], reply[10], reply[11], reply[12] = describe_blocker(ctx, record, holds, -1)
     reply[13] = rank + 1
+    --@include has_smaller_holds
+    reply[14] = has_smaller_holds(ctx, record, withdrawn.share) and 1 or 0
   end
   publish_grants(ctx, outcome)
   return reply
