@@ -15,7 +15,7 @@ async fn holder_whose_release_is_missed(rig: &Rig, lease: Duration) -> Guard {
 fn old_reply_that_arrives_just_before_the_limit_does_not_show_a_busy_lock() {
     Rig::run(async |rig| {
         let holder = holder_whose_release_is_missed(&rig, LEASE).await;
-        rig.plan("wait", [DelayReply(SECOND - ms(20))]);
+        rig.plan("wait", [DelayReply(ms(980))]);
         rig.plan("withdraw", [Ignore]);
         let waiter = rig.queue(&rig.lock.max_wait(SECOND)).await;
         release(holder).await;
