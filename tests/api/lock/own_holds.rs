@@ -82,7 +82,10 @@ async fn a_spawned_reader_that_waits_to_write_is_warned() {
         lock.write().await.map(drop)
     });
     Inspector::on(&server).await.wait_for_queue_len("a", 1).await;
-    assert_eq!(log.containing("waiting for a lock that it acquired").len(), 1);
+    // The server has the waiter before the client has read the reply.
+    let warnings = || log.containing("waiting for a lock that it acquired").len();
+    leasehold_testkit::eventually("the warning", leasehold_tests::ms(10_000), async || warnings() > 0).await;
+    assert_eq!(warnings(), 1);
     task.abort();
 }
 

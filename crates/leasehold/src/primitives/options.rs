@@ -151,7 +151,8 @@ impl Lock {
     ///
     /// [`acquire`](Self::acquire) then returns [`ErrorKind::QueueFull`](crate::ErrorKind::QueueFull), or with
     /// [`max_wait`](Self::max_wait) a busy error that has [`is_queue_full`](Busy::is_queue_full) set.
-    /// Waiters of disconnected clients do not count, and queued waiters keep their positions.
+    /// Queued waiters keep their positions. Waiters of disconnected clients do not count, but in a queue of more than 32
+    /// the server finds them by sampling, and can miss a few.
     ///
     /// # Errors
     ///

@@ -266,11 +266,12 @@ impl Entry {
     pub(super) fn blocker_of(&self, share: Share, position: usize, now: Moment) -> Option<Busy> {
         let is_blocked = position > 0 && !self.queue.is_empty() || !self.fits(share);
         let has_smaller_holders = self.used() < share.count.saturating_mul(self.holds.len() as u64);
-        is_blocked.then(|| Busy {
-            place: Some(position as u64 + 1),
-            has_smaller_holders,
-            ..self.busy(now, Duration::ZERO)
-        })
+        let mut busy = self.busy(now, Duration::ZERO);
+        if self.kind != Kind::Lock && self.holds.is_empty() {
+            // A paused semaphore has no hold that could expire.
+            busy.remaining = Remaining::NoExpiry;
+        }
+        is_blocked.then(|| Busy { place: Some(position as u64 + 1), has_smaller_holders, ..busy })
     }
 
     pub(super) fn seen(&self, hold: &Hold, now: Moment) -> SeenHold {

@@ -45,8 +45,6 @@ pub(crate) struct Acquisition<'a> {
     pub(super) limit: TimeLimit,
     /// When the limit passes, on the client's clock.
     pub(super) limit_at: Moment,
-    /// The lock was found busy, and the client is checking that the replicas are there.
-    pub(super) is_confirming: bool,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
     started: Moment,
@@ -68,7 +66,6 @@ impl<'a> Acquisition<'a> {
             phase: Phase::Acquire,
             limit: TimeLimit::default(),
             limit_at: Moment::NEVER,
-            is_confirming: false,
             is_blocked: false,
             started: context.now(),
             registered: false,
@@ -113,6 +110,10 @@ impl<'a> Acquisition<'a> {
     /// Ends the acquisition, which may happen before it is dropped.
     pub(crate) fn leave(&mut self) {
         self.unregister(true);
+    }
+
+    pub(super) fn has_left(&self) -> bool {
+        !self.registered
     }
 
     /// Continues as the abandoned owner whose grant was offered, and abandons the current one.

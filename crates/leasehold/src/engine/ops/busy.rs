@@ -34,7 +34,6 @@ impl Acquisition<'_> {
         if self.needs_confirmation() {
             // A grant must not wait for the check.
             self.leave();
-            self.is_confirming = true;
             let timeout = self.context.settings.command_timeout;
             if let Err(error) = self.context.backend.probe(&self.spec.keys, timeout).await
                 && error.kind == BackendErrorKind::Unacknowledged
@@ -66,8 +65,8 @@ impl Acquisition<'_> {
     }
 
     fn busy_after_grace(&self) -> Result<Busy, Error> {
-        if self.is_confirming {
-            // The server has just replied, so it is the replicas that are late.
+        if self.has_left() {
+            // Only `confirm_busy` waits after leaving. The server has just replied, so it is the replicas that are late.
             let message = "the replicas did not acknowledge a write before the time limit";
             return Err(self.error(BackendError::not_applied(BackendErrorKind::Unacknowledged, message)));
         }

@@ -67,16 +67,12 @@ pub(crate) async fn try_acquire_all(
                 Err(too_late) => return Err(too_late),
             },
             Ok(AcquireAllReply::Busy(index, contention)) => {
-                return match foreign_data_error(&contention) {
-                    Some(message) => Err(all
-                        .get(index)
-                        .unwrap_or(&all[0])
-                        .annotate(Error::new(ErrorKind::Foreign, message))),
-                    None => {
-                        let lock = specs.get(index).unwrap_or(first).keys.full_name();
-                        all[0].confirm_busy(contention.with_lock(lock)).await
-                    }
-                };
+                if let Some(message) = foreign_data_error(&contention) {
+                    let acquisition = all.get(index).unwrap_or(&all[0]);
+                    return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
+                }
+                let lock = specs.get(index).unwrap_or(first).keys.full_name();
+                return all[0].confirm_busy(contention.with_lock(lock)).await;
             }
             Ok(AcquireAllReply::Refused(index, error)) => {
                 return Err(all.get(index).unwrap_or(&all[0]).error(error));

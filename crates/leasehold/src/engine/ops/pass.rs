@@ -25,7 +25,7 @@ pub(crate) async fn pass(
     acquisition.limit_to(patience.time_limit());
     acquisition.become_waiter();
     let limit = acquisition.limit;
-    let mut progress = on_wait.map(Progress::new);
+    let mut progress = on_wait.map(Progress::new).map(Box::new);
     let call = async {
         if patience.max_wait() == Some(Duration::ZERO) {
             return Box::pin(pass_now(&mut acquisition)).await;

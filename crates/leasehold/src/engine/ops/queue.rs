@@ -219,8 +219,8 @@ pub(super) struct Progress<'a> {
 }
 
 impl<'a> Progress<'a> {
-    pub(super) fn new(callback: &'a OnWait) -> Box<Self> {
-        Box::new(Self { callback, reported: None })
+    pub(super) fn new(callback: &'a OnWait) -> Self {
+        Self { callback, reported: None }
     }
 
     fn report(&mut self, busy: &Busy) {

@@ -26,7 +26,7 @@ pub(crate) async fn wait(
         pending.shares_grants = true;
         pending.wants_busy = within.is_some() || on_wait.is_some();
     })?;
-    let mut progress = on_wait.map(Progress::new);
+    let mut progress = on_wait.map(Progress::new).map(Box::new);
     if within.is_some() {
         // Boxed, to keep the future of a waiter without a limit small.
         return Box::pin(wait_within_limit(&mut acquisition, progress.as_deref_mut())).await;

@@ -97,7 +97,7 @@ fn busy_describes_the_holder_at_the_limit() {
             let holder = busy.holder().and_then(Holder::client).unwrap();
             assert_eq!(holder.token(), second.token().sequence());
             assert_eq!((busy.lock(), busy.place()), ("a", Some(1)));
-            let expires_in = rig.world.network().latest_expiry("a").unwrap() - rig.world.now();
+            let expires_in = rig.world.network().latest_expiry("a").unwrap().saturating_sub(rig.world.now());
             let is_current = |remaining: Duration| remaining.abs_diff(expires_in) <= PROMPT;
             assert!(matches!(busy.remaining(), Remaining::For(time) if is_current(time)), "{busy:?}");
             assert_eq!(rig.count("withdraw"), 1);
@@ -175,6 +175,6 @@ async fn fails_after<T>(limit: Duration, call: impl Future<Output = Result<T, Er
     let started = Instant::now();
     let error = Box::pin(call).await.err().unwrap();
     assert_outage(&error);
-    let grace = started.elapsed() - limit;
+    let grace = started.elapsed().saturating_sub(limit);
     assert!(grace < ms(520), "{grace:?} after {limit:?}: {error:?}");
 }

@@ -14,7 +14,7 @@ fn waits_that_end_during_a_yield_leave_the_lock_free_for_redisson() {
         let limited = rig.spawn(&rig.lock.max_wait(SECOND));
         // This is all that a waiting Redisson client leaves on the server.
         rig.admin(&["SUBSCRIBE", "redisson_lock__channel:{a}"]);
-        sleep(SECOND - PROMPT).await;
+        sleep(SECOND.saturating_sub(PROMPT)).await;
 
         release(holder).await;
         drop(dropped);
