@@ -95,7 +95,6 @@ async fn trigger_every_metric(totals: &mut Totals) {
         async move { lock.acquire().await.map(drop) }
     });
     totals.wait_for("leasehold_waiters{class=orders}", 1.0).await;
-    // The push connection is open by the time the waiter is queued.
     inspector.wait_for_queue_len("a", 1).await;
     waiter.abort();
     totals.wait_for("leasehold_waiters{class=orders}", 0.0).await;

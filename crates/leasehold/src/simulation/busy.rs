@@ -10,8 +10,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::history::Share;
 use super::ms;
+use super::share::Share;
 use super::world::{Sample, Samples, World};
 use crate::base::OwnerId;
 use crate::engine::Driver;

@@ -12,19 +12,10 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::busy::BusyCheck;
+pub(super) use super::share::Share;
 use super::world::{Process, World};
 use crate::base::clock::micros;
 use crate::{AnyClient, Error, ErrorKind, Held, HoldState, LostReason};
-
-/// The part of a primitive that a hold takes, and the capacity of the primitive.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Share(pub(super) u64, pub(super) u64);
-
-impl Share {
-    pub(super) const LOCK: Self = Self(1, 1);
-    pub(super) const READER: Self = Self(1, 1_000);
-    pub(super) const WRITER: Self = Self(1_000, 1_000);
-}
 
 /// The history of one simulation, and a fenced store that its holders write to. Cheap to clone.
 #[derive(Clone)]

@@ -21,6 +21,7 @@ mod engine;
 mod history;
 mod random;
 mod scenarios;
+mod share;
 mod world;
 
 use std::ops::Range;
