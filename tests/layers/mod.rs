@@ -33,7 +33,7 @@ const LAYERS: [&str; 29] = [
     "backend::redis::codec",
     "backend::redis::scripts",
     "backend::api",
-    "jobs::records",
+    "job_records",
     "calendar",
     "types",
     "lease",

@@ -82,6 +82,7 @@ mod calendar;
 mod client;
 mod engine;
 mod guard;
+mod job_records;
 pub mod jobs;
 mod lease;
 mod primitives;

@@ -14,7 +14,7 @@ use super::handles::Handles;
 use super::scan::{FoundKey, Scan};
 use crate::backend::api::Search;
 use crate::base::{Kind, glob};
-use crate::jobs::records::JobStatus;
+use crate::job_records::JobStatus;
 use crate::types::{Error, Inspection};
 
 const CONCURRENT_READS: usize = 32;

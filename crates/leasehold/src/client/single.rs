@@ -13,7 +13,7 @@ use crate::client::listing::{self, Listing};
 use crate::client::scan::{self, Scan};
 use crate::engine;
 use crate::guard::Guard;
-use crate::jobs::records::JobStatus;
+use crate::job_records::JobStatus;
 use crate::primitives::{AllLocks, Barrier, Election, Latch, Lock, NumberedPermits, RwLock, Semaphore};
 use crate::types::{Error, HandOff, Health, Inspection, Topology};
 

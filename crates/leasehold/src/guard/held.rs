@@ -13,7 +13,7 @@ use tracing::{Span, info_span};
 use super::turn::Turn;
 use crate::base::{HoldEnd, HoldState, LostReason, States};
 use crate::engine::{self, Driver, Record};
-use crate::jobs::records::SlotAttempt;
+use crate::job_records::SlotAttempt;
 use crate::types::Error;
 
 /// The `tracing` target of the span in which a user's work runs.

@@ -7,10 +7,10 @@ use tracing::{info, warn};
 use super::job::status;
 use super::open_slot::{OpenSlot, SlotState};
 use super::read::SCHEDULE_LOG;
-use super::records::fixed_slot::timestamp;
-use super::records::{FailedAttempt, JobStatus, Pause, Slot, occurrence};
 use crate::backend::api::SlotOp;
 use crate::calendar::Schedule;
+use crate::job_records::fixed_slot::timestamp;
+use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, occurrence};
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind};
 

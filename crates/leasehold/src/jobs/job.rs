@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::records::fixed_slot::KEEP_JOB;
-use super::records::{JobStatus, Slot, Success};
 use crate::backend::api::{SlotOp, SlotRecords};
+use crate::job_records::fixed_slot::KEEP_JOB;
+use crate::job_records::{JobStatus, Slot, Success};
 use crate::primitives::Lock;
 use crate::types::{Error, limits};
 

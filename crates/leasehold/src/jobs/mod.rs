@@ -11,13 +11,14 @@ mod open_slot;
 mod read;
 #[cfg(feature = "schedule")]
 mod reconcile;
-pub(crate) mod records;
 #[cfg(feature = "schedule")]
 pub(crate) mod scheduler;
 
+pub use crate::job_records::{
+    FailedAttempt, JobStatus, Missed, Once, Pause, Ran, Slot, SlotAttempt, Success,
+};
 pub use once::SlotRun;
 pub use open_slot::{OpenSlot, SlotState, Start};
-pub use records::{FailedAttempt, JobStatus, Missed, Once, Pause, Ran, Slot, SlotAttempt, Success};
 #[cfg(feature = "schedule")]
 #[cfg_attr(docsrs, doc(cfg(feature = "schedule")))]
 pub use {crate::calendar::Schedule, scheduler::Scheduler};

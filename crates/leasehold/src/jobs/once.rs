@@ -7,10 +7,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::open_slot::{OpenSlot, SlotState, Start};
-use super::records::{Once, Ran, Slot, SlotAttempt, Success};
 use crate::engine::IfAbandoned;
 use crate::guard::held::SlotWork;
 use crate::guard::{Guard, Held};
+use crate::job_records::{Once, Ran, Slot, SlotAttempt, Success};
 use crate::primitives::Lock;
 use crate::primitives::deadline::Deadline;
 use crate::types::{Error, ErrorKind};

@@ -8,13 +8,13 @@ use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 use super::read::SCHEDULE_LOG;
-use super::records::attempt::{Retry, bounded_error};
-use super::records::fixed_slot::FixedSlot;
-use super::records::{FailedAttempt, Missed, Slot, SlotAttempt, Success};
 use crate::backend::api::{Share, SlotOp, SlotRecords, Worker};
 use crate::base::{Kind, ServerTime};
 use crate::engine::{self, Record};
 use crate::guard::Held;
+use crate::job_records::attempt::{Retry, bounded_error};
+use crate::job_records::fixed_slot::FixedSlot;
+use crate::job_records::{FailedAttempt, Missed, Slot, SlotAttempt, Success};
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind, Phase};
 

@@ -4,10 +4,10 @@ use std::time::SystemTime;
 
 use tracing::warn;
 
-use super::records::fixed_slot::{EARLY_START, FixedSlot, timestamp};
-use super::records::{JobStatus, Slot};
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::engine;
+use crate::job_records::fixed_slot::{EARLY_START, FixedSlot, timestamp};
+use crate::job_records::{JobStatus, Slot};
 use crate::primitives::Lock;
 use crate::types::Error;
 

@@ -3,11 +3,11 @@
 use tracing::warn;
 
 use super::read::SCHEDULE_LOG;
-use super::records::fixed_slot::{FixedSlot, NextRun, SlotId};
-use super::records::{JobStatus, Missed, zone_rules};
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::calendar::Schedule;
 use crate::engine::{self, Record};
+use crate::job_records::fixed_slot::{FixedSlot, NextRun, SlotId};
+use crate::job_records::{JobStatus, Missed, zone_rules};
 use crate::primitives::Lock;
 use crate::types::Error;
 

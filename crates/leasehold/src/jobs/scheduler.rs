@@ -15,10 +15,10 @@ use super::due::{Planner, Step};
 use super::once::SlotRun;
 use super::open_slot::{OpenSlot, Start};
 use super::read::SCHEDULE_LOG;
-use super::records::{Once, Ran, Slot, SlotAttempt};
 use crate::base::{Kind, panic};
 use crate::engine::IfAbandoned;
 use crate::guard::{Guard, Held};
+use crate::job_records::{Once, Ran, Slot, SlotAttempt};
 use crate::primitives::{Lock, RwLock};
 use crate::types::{Error, ErrorKind};
 

@@ -10,7 +10,7 @@ use super::numbered::NumberedPermits;
 use super::rw_lock::RwLock;
 use super::semaphore::Semaphore;
 use crate::guard::{AllAttempt, AllHeld, Attempt, Held, Leadership, Permit};
-use crate::jobs::records::{Once, Slot};
+use crate::job_records::{Once, Slot};
 use crate::types::{Busy, Done, Error};
 
 /// Defines deprecated methods. Each has its note, its signature, the call that replaces it, and a conversion from

@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::error::{BackendError, BackendErrorKind};
 use super::reply::Found;
 use crate::base::{Keys, OwnerId, ServerTime};
-use crate::jobs::records::attempt::Attempts;
-use crate::jobs::records::fixed_slot::FixedSlot;
-use crate::jobs::records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
+use crate::job_records::attempt::Attempts;
+use crate::job_records::fixed_slot::FixedSlot;
+use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
 
 /// A request for the records of an exclusive lock's job, and of one of its slots.
 #[derive(Debug, Clone, Copy)]

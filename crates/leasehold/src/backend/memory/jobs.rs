@@ -5,9 +5,9 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use crate::base::ServerTime;
-use crate::jobs::records::attempt::Attempts;
-use crate::jobs::records::fixed_slot::SlotId;
-use crate::jobs::records::{JobStatus, Success};
+use crate::job_records::attempt::Attempts;
+use crate::job_records::fixed_slot::SlotId;
+use crate::job_records::{JobStatus, Success};
 
 type Name = Arc<str>;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::base::ServerTime;
-use crate::jobs::records::fixed_slot::{FixedSlot, NextRun, ScheduleUse};
-use crate::jobs::records::{JobStatus, Missed};
+use crate::job_records::fixed_slot::{FixedSlot, NextRun, ScheduleUse};
+use crate::job_records::{JobStatus, Missed};
 
 pub(super) fn note_use(job: &mut JobStatus, next: &NextRun, loop_time: Option<Duration>, now: ServerTime) {
     let is_own =

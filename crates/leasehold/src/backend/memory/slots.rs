@@ -9,9 +9,9 @@ use super::schedule;
 use super::state::Shared;
 use crate::backend::api::{ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker};
 use crate::base::Kind;
-use crate::jobs::records::attempt::{Attempts, Retry};
-use crate::jobs::records::fixed_slot::{FixedSlot, KEEP_JOB, SlotId};
-use crate::jobs::records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
+use crate::job_records::attempt::{Attempts, Retry};
+use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB, SlotId};
+use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
 use crate::types::ClientHolder;
 use crate::types::limits::RW_CAPACITY;
 

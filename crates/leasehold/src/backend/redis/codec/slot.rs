@@ -9,9 +9,9 @@ use super::fields::{Fields, client_holder, metadata_item, unknown};
 use crate::backend::api::{BackendError, Result, ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest};
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::Keys;
-use crate::jobs::records::attempt::{Attempts, Retry};
-use crate::jobs::records::fixed_slot::{FixedSlot, KEEP_JOB, Lifetime, NextRun, ScheduleUse, SlotId};
-use crate::jobs::records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
+use crate::job_records::attempt::{Attempts, Retry};
+use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB, Lifetime, NextRun, ScheduleUse, SlotId};
+use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
 
 pub(in crate::backend::redis) fn script(op: SlotOp<'_>) -> &'static Script {
     match op {

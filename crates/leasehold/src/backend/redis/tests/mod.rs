@@ -8,6 +8,8 @@ mod connections;
 mod fast_path;
 mod hand_over;
 mod invalid_counter;
+#[cfg(all(feature = "memory", feature = "schedule"))]
+mod job_rules;
 mod model_based;
 mod raise_token;
 mod rejections;

@@ -35,7 +35,7 @@ pub(super) fn select(schedule: &Schedule, time: ServerTime, allow_early: bool) -
 }
 
 /// Returns the occurrences from `first`, which is one, up to and without `end`.
-pub(in crate::jobs) fn between(schedule: &Schedule, first: ServerTime, end: ServerTime) -> Option<Missed> {
+pub(crate) fn between(schedule: &Schedule, first: ServerTime, end: ServerTime) -> Option<Missed> {
     if first >= end {
         return None;
     }

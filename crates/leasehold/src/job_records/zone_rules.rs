@@ -10,12 +10,12 @@ use crate::base::ServerTime;
 use crate::calendar::Schedule;
 
 /// Returns `true` if `time` is an occurrence of `schedule`.
-pub(in crate::jobs) fn occurs(schedule: &Schedule, time: ServerTime) -> bool {
+pub(crate) fn occurs(schedule: &Schedule, time: ServerTime) -> bool {
     schedule.latest_at(time.into()) == Some(time.into())
 }
 
 /// Returns the run to use for this host's occurrence `own`, if the host that wrote `known` has other rules.
-pub(in crate::jobs) fn shared_run(
+pub(crate) fn shared_run(
     schedule: &Schedule,
     own: &NextRun,
     known: &NextRun,
@@ -48,7 +48,7 @@ pub(in crate::jobs) fn shared_run(
 }
 
 /// Returns the occurrences that were skipped between `known` and `own`, by the rules of the host that wrote `known`.
-pub(in crate::jobs) fn missed(schedule: &Schedule, own: &NextRun, known: &NextRun) -> Option<Missed> {
+pub(crate) fn missed(schedule: &Schedule, own: &NextRun, known: &NextRun) -> Option<Missed> {
     match other_rules(schedule, known) {
         [_, Some(other)] => between(&other, known.due, translate(own, &other)?),
         [_, None] => between(schedule, known.due, own.start),

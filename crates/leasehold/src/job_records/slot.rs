@@ -34,7 +34,7 @@ const RETRY_DELAYS: RangeInclusive<Duration> = Duration::ZERO..=DAY.saturating_m
 pub struct Slot {
     kind: SlotKind,
     retention: Option<Duration>,
-    pub(in crate::jobs) rules: Rules,
+    pub(crate) rules: Rules,
     /// Replaces the server's time in the choice of a period or an occurrence.
     time: Option<ServerTime>,
 }

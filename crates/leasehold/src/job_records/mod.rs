@@ -3,13 +3,13 @@
 pub(crate) mod attempt;
 pub(crate) mod fixed_slot;
 #[cfg(feature = "schedule")]
-pub(super) mod occurrence;
+pub(crate) mod occurrence;
 mod pause;
 mod slot;
 mod status;
 mod success;
 #[cfg(feature = "schedule")]
-pub(super) mod zone_rules;
+pub(crate) mod zone_rules;
 
 pub use attempt::{FailedAttempt, Missed, SlotAttempt};
 pub use pause::Pause;

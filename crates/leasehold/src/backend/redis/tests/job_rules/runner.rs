@@ -1,0 +1,183 @@
+//! Turns the steps of a program into the requests that a client would send.
+
+use std::time::Duration;
+
+use proptest::test_runner::TestCaseError;
+
+use super::step::{Caller, SlotKind, Step};
+use super::stores::Stores;
+use crate::backend::api::{SlotOp, Worker};
+use crate::base::{OwnerId, ServerTime};
+use crate::job_records::attempt::Retry;
+use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB};
+use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, zone_rules};
+use crate::{Schedule, Slot};
+
+/// The stores differ about a record in the very millisecond in which it expires. Steps take whole seconds, so none falls
+/// on the end of this time.
+const RETENTION: Duration = Duration::from_millis(900_500);
+
+const HOLDER_INFO: &str = "p1@host/label";
+
+#[derive(Clone)]
+struct StartRequest {
+    slot: FixedSlot,
+    owner: OwnerId,
+    id: u64,
+    deadline: ServerTime,
+    missed: Option<Missed>,
+}
+
+pub(super) struct Runner {
+    stores: Stores,
+    usual_kind: SlotKind,
+    /// One of each slot that a step has used.
+    slots: Vec<FixedSlot>,
+    last_request: Option<StartRequest>,
+    started: Vec<(StartRequest, SlotAttempt)>,
+    /// The job's record after the previous step.
+    job: Option<JobStatus>,
+    /// The latest pause that a loop would have read.
+    pause: Option<Pause>,
+}
+
+impl Runner {
+    pub(super) async fn run(usual_kind: SlotKind, steps: &[Step]) -> Result<(), TestCaseError> {
+        let mut runner = Self {
+            stores: Stores::new().await,
+            usual_kind,
+            slots: Vec::new(),
+            last_request: None,
+            started: Vec::new(),
+            job: None,
+            pause: None,
+        };
+        runner.stores.acquire().await;
+        for step in steps {
+            runner.apply(*step).await?;
+            runner.job = runner.stores.send(SlotOp::Read(None)).await?.and_then(|records| records.job);
+            runner.pause = runner.job.as_ref().and_then(|job| job.pause.clone()).or(runner.pause);
+        }
+        for slot in &runner.slots {
+            runner.stores.send(SlotOp::Read(Some(slot))).await?;
+        }
+        Ok(())
+    }
+
+    async fn apply(&mut self, step: Step) -> Result<(), TestCaseError> {
+        match step {
+            Step::Wait { seconds } => self.stores.wait(Duration::from_secs(seconds)).await,
+            Step::Acquire => self.stores.acquire().await,
+            Step::Release => self.stores.release(),
+            Step::LoseData => self.stores.lose_data(),
+            Step::Start { caller, is_late } => {
+                let request = self.start_request(caller, is_late);
+                self.start(request).await?;
+            }
+            Step::RepeatStart => {
+                let Some(request) = self.last_request.clone() else { return Ok(()) };
+                self.start(request).await?;
+            }
+            Step::Succeed { age } => {
+                let Some((request, _)) = self.attempt(age) else { return Ok(()) };
+                self.send(SlotOp::Succeed { slot: &request.slot, worker: worker(request.owner) }).await?;
+            }
+            Step::SucceedAtOnce(caller) => {
+                let slot = self.slot(caller);
+                self.send(SlotOp::Succeed { slot: &slot, worker: worker(self.stores.owner) }).await?;
+            }
+            Step::Fail { age, was_stopped } => {
+                let Some((request, mut attempt)) = self.attempt(age) else { return Ok(()) };
+                if was_stopped {
+                    attempt.retry = Retry::Stopped;
+                }
+                let failure =
+                    FailedAttempt { attempt, error: Some("no mail".to_owned()), exit_code: Some(3) };
+                self.send(SlotOp::Fail { slot: &request.slot, failure: &failure }).await?;
+            }
+            Step::Stop { age } => {
+                let Some((_, attempt)) = self.attempt(age) else { return Ok(()) };
+                self.send(SlotOp::Stop(&attempt)).await?;
+            }
+            Step::Register { caller, replaces } => {
+                let slot = self.slot(caller);
+                let pause = self.pause.clone().filter(|_| slot.rules.loop_time.is_some());
+                if slot.next_run.is_some() {
+                    self.send(SlotOp::Register { slot: &slot, replaces, pause: pause.as_ref() }).await?;
+                }
+            }
+            Step::Pause { seconds, reason } => {
+                let duration = seconds.map(Duration::from_secs);
+                let keep = duration.unwrap_or(KEEP_JOB * 12) + KEEP_JOB;
+                let is_overdue = self.job.as_ref().is_some_and(JobStatus::is_overdue);
+                self.send(SlotOp::Pause { duration, reason, keep, is_overdue }).await?;
+            }
+            Step::Resume => self.send(SlotOp::Resume).await?,
+            Step::Forget => self.send(SlotOp::Forget).await?,
+        }
+        Ok(())
+    }
+
+    async fn send(&mut self, op: SlotOp<'_>) -> Result<(), TestCaseError> {
+        self.stores.send(op).await.map(drop)
+    }
+
+    fn slot(&mut self, Caller { kind, minutes, rules }: Caller) -> FixedSlot {
+        let mut slot = match kind.unwrap_or(self.usual_kind) {
+            SlotKind::Named => Slot::named(&format!("name {minutes}")).unwrap(),
+            SlotKind::EveryFiveMinutes => Slot::every(Duration::from_secs(300)).unwrap(),
+            SlotKind::Cron(expression) => Slot::cron(schedule(expression)),
+        };
+        slot.rules = rules;
+        let time = ServerTime(self.stores.now.0.saturating_add_signed(minutes * 60_000_000));
+        let slot = slot.retention(RETENTION).unwrap().fix(time).unwrap();
+        if self.slots.iter().all(|known| known.id != slot.id) {
+            self.slots.push(slot.clone());
+        }
+        slot
+    }
+
+    fn start_request(&mut self, caller: Caller, is_late: bool) -> StartRequest {
+        let slot = self.slot(caller);
+        let now = self.stores.now;
+        StartRequest {
+            owner: self.stores.owner,
+            id: self.last_request.as_ref().map_or(1, |last| last.id + 1),
+            deadline: if is_late { now } else { slot.success_lifetime().end(now) },
+            missed: self.missed_before(&slot),
+            slot,
+        }
+    }
+
+    fn missed_before(&self, slot: &FixedSlot) -> Option<Missed> {
+        let own = slot.next_run.as_ref().filter(|_| slot.occurrence().is_some())?;
+        let mut job = self.job.clone()?;
+        job.skip_pause();
+        let known = job.next_run.filter(|known| known.fingerprint == own.fingerprint)?;
+        zone_rules::missed(&schedule(&own.schedule), own, &known)
+    }
+
+    async fn start(&mut self, request: StartRequest) -> Result<(), TestCaseError> {
+        self.last_request = Some(request.clone());
+        let StartRequest { ref slot, owner, id, deadline, missed } = request;
+        let stops_from = ServerTime(if slot.rules.loop_time.is_some() { 0 } else { u64::MAX });
+        let op = SlotOp::Start { slot, worker: worker(owner), id, deadline, missed, stops_from };
+        let running = self.stores.send(op).await?.and_then(|records| records.attempts.running);
+        if let Some(attempt) = running.filter(|attempt| attempt.id == id) {
+            self.started.push((request, attempt));
+        }
+        Ok(())
+    }
+
+    fn attempt(&self, age: usize) -> Option<(StartRequest, SlotAttempt)> {
+        self.started.iter().nth_back(age).cloned()
+    }
+}
+
+fn worker(owner: OwnerId) -> Worker<'static> {
+    Worker { owner, holder_info: HOLDER_INFO }
+}
+
+fn schedule(expression: &str) -> Schedule {
+    Schedule::new(expression, "UTC").unwrap()
+}

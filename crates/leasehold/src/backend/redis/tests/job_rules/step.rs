@@ -1,0 +1,114 @@
+//! Generates the programs.
+
+use std::time::Duration;
+
+use proptest::bool::weighted;
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use crate::job_records::fixed_slot::Rules;
+
+/// The slots that a caller uses.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum SlotKind {
+    Named,
+    EveryFiveMinutes,
+    Cron(&'static str),
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Caller {
+    /// `None` for the usual kind of the program's job.
+    pub(super) kind: Option<SlotKind>,
+    /// The caller's slot is that of a time this many minutes from now.
+    pub(super) minutes: i64,
+    pub(super) rules: Rules,
+}
+
+/// A step that concerns an attempt selects it by its `age`: the number of attempts that have started since.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Step {
+    Wait {
+        seconds: u64,
+    },
+    /// A new owner takes the lock, even if it is held.
+    Acquire,
+    Release,
+    /// If it `is_late`, the request's deadline has passed.
+    Start {
+        caller: Caller,
+        is_late: bool,
+    },
+    RepeatStart,
+    Succeed {
+        age: usize,
+    },
+    /// Records a success without a start, as the deprecated API allows.
+    SucceedAtOnce(Caller),
+    Fail {
+        age: usize,
+        was_stopped: bool,
+    },
+    Stop {
+        age: usize,
+    },
+    Register {
+        caller: Caller,
+        replaces: bool,
+    },
+    Pause {
+        seconds: Option<u64>,
+        reason: &'static str,
+    },
+    Resume,
+    Forget,
+    LoseData,
+}
+
+fn kinds() -> impl Strategy<Value = SlotKind> {
+    let schedules = ["*/5 * * * *", "*/5 * * * *", "*/10 * * * *"].map(SlotKind::Cron);
+    select([&schedules[..], &[SlotKind::Named, SlotKind::EveryFiveMinutes]].concat())
+}
+
+fn callers() -> impl Strategy<Value = Caller> {
+    let rules = (select(&[1, 2, 3, u32::MAX]), select(&[0, 0, 10]), weighted(0.2), weighted(0.3));
+    let rules = rules.prop_map(|(attempts, delay, force, is_loop)| Rules {
+        attempts,
+        retry_after: Duration::from_secs(delay),
+        force,
+        loop_time: (is_loop && !force).then_some(Duration::from_secs(120)),
+    });
+    let minutes = select(&[0, 0, 0, 0, 0, 0, -5, -5, -15, 5, 30]);
+    (proptest::option::weighted(0.15, kinds()), minutes, rules).prop_map(|(kind, minutes, rules)| Caller {
+        kind,
+        minutes,
+        rules,
+    })
+}
+
+fn steps() -> impl Strategy<Value = Step> {
+    const MONTH: u64 = 31 * 24 * 3600;
+    let ages = || select(&[0, 0, 0, 0, 1, 2]);
+    let waits = select(&[1, 9, 10, 10, 60, 120, 270, 300, 300, 300, 300, 1_000, 4_000, MONTH]);
+    let pauses = (select(&[None, Some(10), Some(300), Some(1_000)]), select(&["", "first", "second one"]));
+    prop_oneof![
+        16 => waits.prop_map(|seconds| Step::Wait { seconds }),
+        6 => Just(Step::Acquire),
+        1 => Just(Step::Release),
+        20 => (callers(), weighted(0.05)).prop_map(|(caller, is_late)| Step::Start { caller, is_late }),
+        1 => Just(Step::RepeatStart),
+        6 => ages().prop_map(|age| Step::Succeed { age }),
+        1 => callers().prop_map(Step::SucceedAtOnce),
+        7 => (ages(), weighted(0.1)).prop_map(|(age, was_stopped)| Step::Fail { age, was_stopped }),
+        3 => ages().prop_map(|age| Step::Stop { age }),
+        5 => (callers(), any::<bool>()).prop_map(|(caller, replaces)| Step::Register { caller, replaces }),
+        4 => pauses.prop_map(|(seconds, reason)| Step::Pause { seconds, reason }),
+        3 => Just(Step::Resume),
+        1 => select(&[Step::Forget, Step::LoseData]),
+    ]
+}
+
+/// Returns programs, each with the usual kind of its slots.
+pub(super) fn programs() -> impl Strategy<Value = (SlotKind, Vec<Step>)> {
+    (kinds(), proptest::collection::vec(steps(), 1..60))
+}
