@@ -209,7 +209,8 @@ impl Attempts {
 
     pub(crate) fn fail(&mut self, failure: FailedAttempt) {
         if !self.keeps_failure(&failure.attempt.slot, failure.attempt.time()) {
-            (self.failure, self.failing) = (Some(failure), true);
+            self.failure = Some(failure);
+            self.failing = true;
         }
     }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use super::attempt::{Attempts, FailedAttempt, Missed, Retry, SlotAttempt};
-use super::fixed_slot::{FixedSlot, NextRun, OVERDUE_AFTER, ScheduleUse, SlotId};
+use super::fixed_slot::{NextRun, OVERDUE_AFTER, ScheduleUse, SlotId};
 use super::pause::Pause;
 use super::success::Success;
 use crate::base::ServerTime;
@@ -178,50 +178,6 @@ impl JobStatus {
     #[must_use]
     pub fn missed(&self) -> Option<Missed> {
         self.missed
-    }
-
-    /// Counts the failure as a lost run if it had no attempt left, or if the job moves on to `slot`.
-    pub(crate) fn count_failure(&mut self, slot: Option<&SlotId>, now: ServerTime) {
-        let Some(failed) = self.attempts.failed() else { return };
-        let is_final = matches!(failed.retry, Retry::Exhausted | Retry::Stopped)
-            || slot.is_some_and(|slot| {
-                *slot != failed.slot
-                    && failed.scheduled_at().is_some()
-                    && !self.attempts.keeps_failure(slot, now)
-            });
-        if is_final && self.counted.as_ref() != Some(&failed.slot) {
-            (self.counted, self.lost) = (Some(failed.slot.clone()), self.lost.saturating_add(1));
-        }
-    }
-
-    /// Returns the pause that keeps `slot` from starting at `now`. Once it has ended, that still applies to the occurrences
-    /// within it, and to earlier ones that followed the latest start.
-    pub(crate) fn pause_of(&self, slot: &FixedSlot, now: ServerTime) -> Option<&Pause> {
-        let pause = self.pause.as_ref().filter(|_| !slot.rules.force)?;
-        let is_skipped = |time| {
-            pause.lasts_past(time)
-                && (pause.since <= time || self.next_run.as_ref().is_some_and(|next| next.start < time))
-        };
-        (pause.lasts_past(now) || slot.occurrence().is_some_and(is_skipped)).then_some(pause)
-    }
-
-    /// Moves the next run past the latest pause. The server has no calendar, so each reader does this.
-    pub(crate) fn skip_pause(&mut self) {
-        let Some((pause, next)) = self.pause.as_ref().zip(self.next_run.as_mut()) else { return };
-        let end = pause.until.unwrap_or(self.read_at);
-        if next.due >= end {
-            return;
-        }
-        #[cfg(feature = "schedule")]
-        if let Some(postponed) = super::zone_rules::postponed(next, end) {
-            *next = postponed;
-            return;
-        }
-        next.offsets = None;
-        // This is exact for a period, and an estimate for a schedule that this client cannot evaluate.
-        let interval = next.due.0.saturating_sub(next.start.0).max(1);
-        let skipped = Duration::from_micros((end.0 - next.due.0).div_ceil(interval).saturating_mul(interval));
-        (next.due, next.overdue) = (next.due + skipped, next.overdue + skipped);
     }
 
     /// Combines a job's record with its last success, which is all that clients of release 0.2.0 write.

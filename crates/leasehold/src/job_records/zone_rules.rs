@@ -15,6 +15,17 @@ pub(crate) fn occurs(schedule: &Schedule, time: ServerTime) -> bool {
 }
 
 /// Returns the run to use for this host's occurrence `own`, if the host that wrote `known` has other rules.
+/// Returns `None` if this host's own occurrence is the right one.
+///
+/// The aim is that each local time runs once, in the slot of the host that reaches it first. In these examples, one host
+/// believes that the zone is at UTC-7 and the other at UTC-8. All times are in UTC.
+///
+/// | Schedule | `known`: latest slot, due | `own` | Result | Reason |
+/// |---|---|---|---|---|
+/// | `0 9 * * *` | 16:00 today, 16:00 tomorrow (UTC-7) | 17:00 today | 16:00 today | The other host has started today's 09:00. |
+/// | `0 9 * * *` | 16:00 yesterday, 16:00 today (UTC-7) | 17:00 today | 16:00 today | The other host is late for today's 09:00, but may still start it. |
+/// | `0 9 * * *` | 17:00 yesterday, 17:00 today (UTC-8) | 16:00 today | `None` | This host is the first to reach today's 09:00. |
+/// | `0 9-17 * * *` | 18:00, 19:00 (UTC-7) | 19:00 | 19:00, at UTC-7 | Both hosts have an occurrence then. It is the job's 12:00, although this host calls it 11:00. |
 pub(crate) fn shared_run(
     schedule: &Schedule,
     own: &NextRun,
@@ -23,7 +34,7 @@ pub(crate) fn shared_run(
 ) -> Option<NextRun> {
     let [at_start, at_due] = other_rules(schedule, known);
     let at_due = at_due.filter(|_| own.start >= known.due);
-    // While both hosts select the same instants, as in the middle of `0 9-17 * * *`, either continues with the recorded
+    // The fourth example. While both hosts select the same instants, as in the middle of `0 9-17 * * *`, either continues with the recorded
     // offset. A change of offset would skip or repeat a local time.
     if let Some(other) = &at_due
         && occurs(schedule, known.due)
@@ -37,10 +48,10 @@ pub(crate) fn shared_run(
         && (is_before_due || !occurs(&other, own.start))
         && let Some(start) = translate(own, &other).filter(|start| *start <= known.start)
     {
-        // The job has already reached this local time. A caller that wants the current slot gets the job's latest.
+        // The first example. The job has already reached this local time. A caller that wants the current slot gets the job's latest.
         (if is_current { known.start } else { start }, other)
     } else {
-        // The other host reaches this local time first. It has not started the run but still may, so use its slot.
+        // The second example if the other host reaches this local time first, and otherwise the third.
         let other = at_due?;
         (translate(own, &other).filter(|start| *start < own.start)?, other)
     };

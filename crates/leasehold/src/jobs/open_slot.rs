@@ -14,7 +14,8 @@ use crate::engine::{self, Record};
 use crate::guard::Held;
 use crate::job_records::attempt::{Retry, bounded_error};
 use crate::job_records::fixed_slot::FixedSlot;
-use crate::job_records::{FailedAttempt, Missed, Slot, SlotAttempt, Success};
+use crate::job_records::rules::start::{Refusal, StartRequest};
+use crate::job_records::{FailedAttempt, Missed, Pause, Slot, SlotAttempt, Success};
 use crate::primitives::Lock;
 use crate::types::{Error, ErrorKind, Phase};
 
@@ -70,10 +71,13 @@ impl Lock {
             records,
             unrecorded: Mutex::default(),
         }));
-        open.ensure_not_paused(&open.0.records)?;
-        // An attempt that is running may still succeed.
-        if open.0.records.attempts.running.is_none() {
-            open.ensure_attempts_left(&open.0.records)?;
+        match open.refusal(&open.0.records) {
+            Some(Refusal::Paused(pause)) => return Err(open.paused(pause)),
+            // An attempt that is running may still succeed.
+            Some(Refusal::Stopped | Refusal::NoAttemptsLeft) if open.running().is_none() => {
+                return Err(open.exhausted(&open.0.records));
+            }
+            _ => {}
         }
         if let Some(time) = scheduled_at {
             self.warn_of_earlier_run(&open.0.records, time);
@@ -146,8 +150,10 @@ impl OpenSlot {
     /// Returns what was left of the [delay](Slot::retry_after) after a failure when the slot was checked.
     #[must_use]
     pub fn retry_in(&self) -> Duration {
-        let records = &self.0.records;
-        if records.attempts.running.is_some() { Duration::ZERO } else { self.delay_left(records) }
+        match self.refusal(&self.0.records) {
+            Some(Refusal::TooSoon(delay)) if self.running().is_none() => delay,
+            _ => Duration::ZERO,
+        }
     }
 
     /// Returns the latest failure in this slot when it was checked.
@@ -175,21 +181,21 @@ impl OpenSlot {
     /// After cancellation or an error, the attempt may have been counted. Calling this again with the same hold returns
     /// the same attempt, until its result is recorded.
     pub async fn start(&self, held: &Held) -> Result<Start, Error> {
-        let Checked { lock, id, reconciled, records: checked, unrecorded, .. } = &*self.0;
-        let (context, record) = (&lock.driver.context, self.hold(held)?);
+        let Checked { lock, id, reconciled, unrecorded, .. } = &*self.0;
+        let context = &lock.driver.context;
+        let record = self.hold(held)?;
         #[cfg(feature = "schedule")]
         if let (Some(schedule), None) = (&self.0.schedule, reconciled.get()) {
-            let found = lock.reconcile(schedule, self.slot().clone(), checked, record).await?;
+            let found = lock.reconcile(schedule, self.slot().clone(), &self.0.records, record).await?;
             reconciled.get_or_init(|| found);
         }
-        let (slot, missed) = (self.slot(), reconciled.get().and_then(|(_, missed)| *missed));
-        // Any success that was recorded after the check is kept at least until then.
-        let deadline = slot.success_lifetime().end(checked.read_at);
+        let slot = self.slot();
+        let missed = reconciled.get().and_then(|(_, missed)| *missed);
         let op = SlotOp::Start {
             slot,
             worker: self.worker(record),
             id: *id,
-            deadline,
+            deadline: self.deadline(),
             missed,
             stops_from: self.stops_from(),
         };
@@ -219,16 +225,28 @@ impl OpenSlot {
             *unrecorded.lock() = Some((failure, record.stop().token()));
             return Ok(Start::Attempt(attempt));
         }
-        self.ensure_not_paused(&records)?;
-        self.ensure_attempts_left(&records)?;
-        if records.read_at < deadline {
-            return Ok(Start::RetryIn(self.delay_left(&records)));
+        match self.refusal(&records) {
+            Some(Refusal::TooSoon(delay)) => Ok(Start::RetryIn(delay)),
+            Some(Refusal::Paused(pause)) => Err(self.paused(pause)),
+            Some(Refusal::Stopped | Refusal::NoAttemptsLeft) => Err(self.exhausted(&records)),
+            Some(Refusal::DeadlinePassed) => {
+                let message = format!(
+                    "the wait for the lock outlasted the slot's retention of {:?}, so the record of a success may have expired",
+                    slot.retention
+                );
+                Err(context.annotate(
+                    Error::new(ErrorKind::TimedOut, message),
+                    &record.keys,
+                    Phase::Wait,
+                    started,
+                ))
+            }
+            // A retry would get the same reply.
+            None => {
+                let message = "the server has started no attempt, although the slot's records allow one";
+                Err(Error::new(ErrorKind::Protocol, message).with_lock(lock.name()))
+            }
         }
-        let message = format!(
-            "the wait for the lock outlasted the slot's retention of {:?}, so the record of a success may have expired",
-            slot.retention
-        );
-        Err(context.annotate(Error::new(ErrorKind::TimedOut, message), &record.keys, Phase::Wait, started))
     }
 
     /// Like [`start`](Self::start), but returns only the success that has closed the slot meanwhile, if any.
@@ -267,7 +285,8 @@ impl OpenSlot {
     ///
     /// After cancellation the slot may be open or closed. Calling this again is safe.
     pub async fn record_success(&self, held: &Held) -> Result<Success, Error> {
-        let (lock, slot) = (&self.0.lock, self.slot());
+        let lock = &self.0.lock;
+        let slot = self.slot();
         // The work has finished, so its last step must not shorten the time for retries.
         held.progress();
         let record = self.hold(held)?;
@@ -301,7 +320,8 @@ impl OpenSlot {
         error: &str,
         exit_code: Option<i32>,
     ) -> Result<(), Error> {
-        let (Checked { lock, id, .. }, slot) = (&*self.0, self.slot());
+        let Checked { lock, id, .. } = &*self.0;
+        let slot = self.slot();
         if (attempt.id, &attempt.slot) != (*id, &slot.id) {
             return Err(lock.invalid("the attempt did not start from this slot".to_owned()));
         }
@@ -349,14 +369,25 @@ impl OpenSlot {
         }
     }
 
-    fn ensure_not_paused(&self, records: &SlotRecords) -> Result<(), Error> {
-        match records.job.as_ref().and_then(|job| job.pause_of(self.slot(), records.read_at)) {
-            Some(pause) => {
-                Err(Error::new(ErrorKind::Paused, format!("the job is {pause}"))
-                    .with_lock(self.0.lock.name()))
-            }
-            None => Ok(()),
-        }
+    /// Returns the time until which any success that was recorded after the check is kept.
+    fn deadline(&self) -> ServerTime {
+        self.slot().success_lifetime().end(self.0.records.read_at)
+    }
+
+    fn refusal<'a>(&'a self, records: &'a SlotRecords) -> Option<Refusal<'a>> {
+        let request = StartRequest {
+            slot: self.slot(),
+            deadline: self.deadline(),
+            stops_from: self.stops_from(),
+            attempts: &records.attempts,
+            job: records.job.as_ref(),
+            now: records.read_at,
+        };
+        request.refusal()
+    }
+
+    fn paused(&self, pause: &Pause) -> Error {
+        Error::new(ErrorKind::Paused, format!("the job is {pause}")).with_lock(self.0.lock.name())
     }
 
     /// Records a failure. If that fails, the attempt still counts as failed, but has no description.
@@ -375,27 +406,13 @@ impl OpenSlot {
         Error::new(ErrorKind::TooSoon, message).with_lock(self.0.lock.name())
     }
 
-    fn ensure_attempts_left(&self, records: &SlotRecords) -> Result<(), Error> {
-        let (FixedSlot { id, rules, .. }, mut attempts) = (self.slot(), records.attempts.clone());
+    fn exhausted(&self, records: &SlotRecords) -> Error {
+        // The caller holds the lock or has found it free, so no attempt is still running.
+        let mut attempts = records.attempts.clone();
         attempts.settle(|_| false);
-        let is_last = |attempt: &SlotAttempt| {
-            attempt.number >= rules.attempts || attempt.is_stopped_since(self.stops_from())
-        };
-        match attempts.failure {
-            Some(failure) if is_last(&failure.attempt) && !rules.force => {
-                let message = format!("slot {:?} has no attempts left; {failure}", id.to_string());
-                Err(Error::new(ErrorKind::Exhausted, message).with_lock(self.0.lock.name()))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn delay_left(&self, records: &SlotRecords) -> Duration {
-        let rules = self.0.slot.rules;
-        let previous = records.attempts.latest().filter(|_| !rules.force);
-        previous.map_or(Duration::ZERO, |previous| {
-            rules.retry_after.saturating_sub(records.read_at.since(previous.time()))
-        })
+        let failure = attempts.failure.map(|failure| format!("; {failure}")).unwrap_or_default();
+        let message = format!("slot {:?} has no attempts left{failure}", self.slot().id.to_string());
+        Error::new(ErrorKind::Exhausted, message).with_lock(self.0.lock.name())
     }
 
     fn slot(&self) -> &FixedSlot {

@@ -6,7 +6,7 @@ use super::error::{BackendError, BackendErrorKind};
 use super::reply::Found;
 use crate::base::{Keys, OwnerId, ServerTime};
 use crate::job_records::attempt::Attempts;
-use crate::job_records::fixed_slot::FixedSlot;
+use crate::job_records::fixed_slot::{FixedSlot, SlotId};
 use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
 
 /// A request for the records of an exclusive lock's job, and of one of its slots.
@@ -60,14 +60,16 @@ pub(crate) enum SlotOp<'a> {
 }
 
 impl<'a> SlotOp<'a> {
-    pub(crate) fn slot(self) -> Option<&'a FixedSlot> {
+    /// Returns the slot whose records the reply has.
+    pub(crate) fn slot_id(self) -> Option<&'a SlotId> {
         match self {
-            Self::Read(slot) => slot,
+            Self::Read(slot) => slot.map(|slot| &slot.id),
             Self::Start { slot, .. }
             | Self::Succeed { slot, .. }
             | Self::Fail { slot, .. }
-            | Self::Register { slot, .. } => Some(slot),
-            Self::Stop(_) | Self::Pause { .. } | Self::Resume | Self::Forget => None,
+            | Self::Register { slot, .. } => Some(&slot.id),
+            Self::Stop(attempt) => Some(&attempt.slot),
+            Self::Pause { .. } | Self::Resume | Self::Forget => None,
         }
     }
 }

@@ -15,7 +15,6 @@ mod link;
 mod listing;
 mod numbers;
 mod ops;
-mod schedule;
 mod slots;
 mod state;
 #[cfg(test)]

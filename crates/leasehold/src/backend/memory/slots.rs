@@ -5,18 +5,20 @@ use std::time::Duration;
 
 use super::entry::Entry;
 use super::jobs::Jobs;
-use super::schedule;
 use super::state::Shared;
 use crate::backend::api::{ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker};
 use crate::base::Kind;
 use crate::job_records::attempt::{Attempts, Retry};
 use crate::job_records::fixed_slot::{FixedSlot, KEEP_JOB, SlotId};
+use crate::job_records::rules::schedule::{self, Registration};
+use crate::job_records::rules::start::StartRequest;
 use crate::job_records::{FailedAttempt, JobStatus, Missed, Pause, SlotAttempt, Success};
 use crate::types::ClientHolder;
 use crate::types::limits::RW_CAPACITY;
 
 pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotRequest<'_>) -> SlotReply {
-    let (moment, name) = (shared.now, request.keys.shared_name());
+    let moment = shared.now;
+    let name = request.keys.shared_name();
     let mut job = Job { records: &mut shared.jobs, name, now: ServerTime(moment.as_micros()) };
     let holder = |entry: &mut Entry, Worker { owner, holder_info }: Worker<'_>| {
         let hold = entry.hold(owner)?;
@@ -24,15 +26,16 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
     };
     match request.op {
         SlotOp::Read(_) => {}
-        SlotOp::Start { slot, .. } if job.success(slot).is_some() && !slot.rules.force => {}
+        SlotOp::Start { slot, .. } if job.success(&slot.id).is_some() && !slot.rules.force => {}
         SlotOp::Start { slot, worker, id, deadline, missed, stops_from } => match holder(entry, worker) {
             Some(holder) => job.start(slot, holder, id, deadline, missed, stops_from),
             None => return SlotReply::NotHeld(entry.found(Kind::Lock)),
         },
         SlotOp::Succeed { slot, worker } => {
-            let own = job.running(slot).filter(|attempt| attempt.holder.owner == worker.owner.to_string());
+            let own =
+                job.running(&slot.id).filter(|attempt| attempt.holder.owner == worker.owner.to_string());
             let number = own.map(SlotAttempt::number);
-            if number.is_some() || job.success(slot).is_none() {
+            if number.is_some() || job.success(&slot.id).is_none() {
                 let Some(holder) = holder(entry, worker) else {
                     return SlotReply::NotHeld(entry.found(Kind::Lock));
                 };
@@ -59,7 +62,7 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
             return records;
         }
     }
-    job.read(entry, request.op.slot())
+    job.read(entry, request.op.slot_id())
 }
 
 /// The records of one lock during one request.
@@ -70,19 +73,19 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    fn key(&self, slot: &FixedSlot) -> (Arc<str>, SlotId) {
-        (self.name.clone(), slot.id.clone())
+    fn key(&self, slot: &SlotId) -> (Arc<str>, SlotId) {
+        (self.name.clone(), slot.clone())
     }
 
-    fn success(&self, slot: &FixedSlot) -> Option<&Success> {
+    fn success(&self, slot: &SlotId) -> Option<&Success> {
         self.records.successes.get(&self.key(slot), self.now)
     }
 
-    fn attempts(&self, slot: &FixedSlot) -> Option<&Attempts> {
+    fn attempts(&self, slot: &SlotId) -> Option<&Attempts> {
         self.records.attempts.get(&self.key(slot), self.now)
     }
 
-    fn running(&self, slot: &FixedSlot) -> Option<&SlotAttempt> {
+    fn running(&self, slot: &SlotId) -> Option<&SlotAttempt> {
         self.attempts(slot)?.running.as_ref()
     }
 
@@ -100,14 +103,14 @@ impl Job<'_> {
     /// Changes the attempts of the slot and those of the job.
     fn update_attempts(&mut self, slot: &FixedSlot, change: impl Fn(&mut Attempts)) {
         change(self.records.attempts.update(
-            self.key(slot),
+            self.key(&slot.id),
             self.now,
             slot.attempts_lifetime().end(self.now),
         ));
         change(&mut self.status_mut(slot).attempts);
     }
 
-    fn read(&self, entry: &Entry, slot: Option<&FixedSlot>) -> SlotReply {
+    fn read(&self, entry: &Entry, slot: Option<&SlotId>) -> SlotReply {
         let read_at = self.now;
         let hold = entry.holds.first().filter(|hold| entry.kind == Kind::Lock || hold.share == RW_CAPACITY);
         let holds_lock = |owner: &str| hold.is_some_and(|hold| hold.owner.to_string() == owner);
@@ -138,23 +141,23 @@ impl Job<'_> {
         missed: Option<Missed>,
         stops_from: ServerTime,
     ) {
-        if self
-            .running(slot)
-            .is_some_and(|running| (running.id, &running.holder.owner) == (id, &holder.owner))
+        let attempts = self.attempts(&slot.id).cloned().unwrap_or_default();
+        let is_repeated =
+            attempts.running.as_ref().is_some_and(|run| run.id == id && run.holder.owner == holder.owner);
+        if is_repeated {
+            // Like the script, this only extends the lifetimes.
+            return self.update_attempts(slot, |_| ());
+        }
+        let now = self.now;
+        if (StartRequest { slot, deadline, stops_from, attempts: &attempts, job: self.status(), now })
+            .refusal()
+            .is_some()
         {
             return;
         }
-        let (rules, previous) = (slot.rules, self.attempts(slot).and_then(Attempts::latest));
-        let must_wait = |previous: &SlotAttempt| {
-            previous.number >= rules.attempts
-                || self.now.since(previous.time()) < rules.retry_after
-                || previous.is_stopped_since(stops_from)
-        };
-        let is_paused = self.status().is_some_and(|job| job.pause_of(slot, self.now).is_some());
-        if !rules.force && (self.now >= deadline || is_paused || previous.is_some_and(must_wait)) {
-            return;
-        }
-        let count = previous.map(SlotAttempt::number).or(self.success(slot).map(Success::attempt));
+        let rules = slot.rules;
+        let previous = attempts.latest();
+        let count = previous.map(SlotAttempt::number).or(self.success(&slot.id).map(Success::attempt));
         let number = count.unwrap_or(0).saturating_add(1);
         let may_retry = number < rules.attempts
             && (!rules.force || previous.is_some_and(|last| matches!(last.retry, Retry::After(_))));
@@ -165,13 +168,15 @@ impl Job<'_> {
             attempts.settle(|owner| owner == attempt.holder.owner);
             attempts.running = Some(attempt.clone());
         });
-        let (now, job) = (self.now, self.status_mut(slot));
+        let job = self.status_mut(slot);
         job.count_failure(Some(&slot.id), now);
         schedule::start(job, slot, missed, now);
     }
 
     fn succeed(&mut self, slot: &FixedSlot, holder: Box<ClientHolder>, attempt: u32) {
-        let (key, now) = (self.key(slot), self.now);
+        let key = self.key(&slot.id);
+        let now = self.now;
+        let by_loop = self.running(&slot.id).is_some_and(|run| run.by_loop);
         let success = Success { slot: slot.id.clone(), attempt, holder, read_at: now };
         let Jobs { successes, attempts, last_successes, .. } = self.records;
         let mut end = slot.success_lifetime().end(now);
@@ -184,62 +189,71 @@ impl Job<'_> {
         let job = self.status_mut(slot);
         job.count_failure(Some(&slot.id), now);
         job.attempts.failing = job.attempts.keeps_failure(&slot.id, now);
-        (job.attempts.running, job.success) = (None, Some(success));
+        job.attempts.running = None;
+        job.success = Some(success);
+        if by_loop {
+            schedule::end_run_of_loop(job, now);
+        }
     }
 
     fn fail(&mut self, slot: &FixedSlot, failure: &FailedAttempt) {
+        let now = self.now;
         let mut failure = failure.clone();
-        failure.attempt.holder.observed_at = self.now;
+        failure.attempt.holder.observed_at = now;
         failure.attempt.missed = None;
-        if self.running(slot).is_some_and(|run| run.is_same(&failure.attempt) && run.retry == Retry::Stopped)
-        {
+        let running = self.running(&slot.id).filter(|run| run.is_same(&failure.attempt));
+        let ends_run_of_loop = running.is_some_and(|run| run.by_loop);
+        if running.is_some_and(|run| run.retry == Retry::Stopped) {
             failure.attempt.retry = Retry::Stopped;
         }
-        let is_new_job =
-            self.status().is_none() || (self.attempts(slot).is_none() && self.success(slot).is_none());
+
+        // A record that the store has lost since the start gets the failure although it has no running attempt.
+        let is_slot_lost = self.attempts(&slot.id).is_none();
+        let is_job_lost = self.status().is_none() || (is_slot_lost && self.success(&slot.id).is_none());
         let is_own = |attempt: &SlotAttempt| attempt.is_same(&failure.attempt);
-        let end = |attempts: &mut Attempts, is_new: bool| {
-            if attempts.running.take_if(|running| is_own(running)).is_some() || is_new {
+        let end = |attempts: &mut Attempts, is_lost: bool| {
+            if attempts.running.take_if(|running| is_own(running)).is_some() || is_lost {
                 attempts.fail(failure.clone());
-            } else if let Some(known) = attempts.failure.as_mut().filter(|known| is_own(&known.attempt)) {
-                (known.error, known.exit_code) = (failure.error.clone(), failure.exit_code);
+            }
+            // If the next attempt has already started, it has stored this one as a failure without a result.
+            if let Some(known) = attempts.failure.as_mut().filter(|known| is_own(&known.attempt)) {
+                known.error.clone_from(&failure.error);
+                known.exit_code = failure.exit_code;
             }
         };
-        let is_new_slot = self.attempts(slot).is_none();
-        let slot_end = slot.attempts_lifetime().end(self.now);
-        end(self.records.attempts.update(self.key(slot), self.now, slot_end), is_new_slot);
-        let (now, job) = (self.now, self.status_mut(slot));
-        end(&mut job.attempts, is_new_job);
+        let slot_end = slot.attempts_lifetime().end(now);
+        end(self.records.attempts.update(self.key(&slot.id), now, slot_end), is_slot_lost);
+        let job = self.status_mut(slot);
+        end(&mut job.attempts, is_job_lost);
         job.count_failure(Some(&slot.id), now);
+        if ends_run_of_loop {
+            schedule::end_run_of_loop(job, now);
+        }
     }
 
+    /// Marks what the attempt's owner is running in that slot, which may be a later attempt.
     fn stop(&mut self, attempt: &SlotAttempt) {
-        let (name, now) = (self.name.clone(), self.now);
-        let of_slot = self.records.attempts.update((name.clone(), attempt.slot.clone()), now, now);
-        let of_job = &mut self.records.statuses.update(name, now, now).attempts;
-        for running in
-            of_slot.running.iter_mut().chain(&mut of_job.running).filter(|run| run.is_same(attempt))
-        {
-            running.retry = Retry::Stopped;
+        let now = self.now;
+        let of_slot = self.records.attempts.update(self.key(&attempt.slot), now, now);
+        let Some(running) = of_slot.running.as_mut().filter(|run| run.holder.owner == attempt.holder.owner)
+        else {
+            return;
+        };
+        running.retry = Retry::Stopped;
+        let of_job = &mut self.records.statuses.update(self.name.clone(), now, now).attempts;
+        if let Some(same) = of_job.running.as_mut().filter(|run| run.is_same(running)) {
+            same.retry = Retry::Stopped;
         }
     }
 
     fn register(&mut self, entry: &Entry, slot: &FixedSlot, replaces: bool, pause: Option<&Pause>) {
-        let Some(next) = &slot.next_run else { return };
-        let has_started = self.success(slot).is_some() || self.attempts(slot).is_some();
-        let (now, job) = (self.now, self.status_mut(slot));
+        let now = self.now;
+        let has_started = self.success(&slot.id).is_some() || self.attempts(&slot.id).is_some();
+        let job = self.status_mut(slot);
         let holds_lock =
             |run: &SlotAttempt| entry.holds.iter().any(|hold| hold.owner.to_string() == run.holder.owner);
-        let must_yield =
-            slot.rules.loop_time.is_some() && job.running().is_some_and(|run| run.by_loop && holds_lock(run));
-        let is_stored = match &job.next_run {
-            Some(known) if known.fingerprint == next.fingerprint => known.due == next.start && has_started,
-            known => replaces && !(known.is_some() && must_yield),
-        };
-        if is_stored && !next.is_premature(now) {
-            job.next_run = Some(next.clone());
-        }
-        schedule::note_use(job, next, slot.rules.loop_time, now);
+        let is_loop_running = job.running().is_some_and(|run| run.by_loop && holds_lock(run));
+        schedule::register(job, &Registration { slot, replaces, has_started, is_loop_running }, now);
         job.pause = job.pause.take().or(pause.cloned());
     }
 
@@ -247,6 +261,7 @@ impl Job<'_> {
         let now = self.now;
         if self.status().is_some() || self.records.last_successes.get(&self.name, now).is_some() {
             let job = self.records.statuses.update(self.name.clone(), now, now + keep);
+            job.created.get_or_insert(now);
             let current = job.pause.take().filter(|pause| pause.lasts_past(now));
             job.lost += u64::from(is_overdue && current.is_none());
             let since = current.map_or(now, |pause| pause.since);
@@ -256,7 +271,8 @@ impl Job<'_> {
     }
 
     fn resume(&mut self) {
-        let (now, mut job) = (self.now, self.status().cloned().unwrap_or_default());
+        let now = self.now;
+        let mut job = self.status().cloned().unwrap_or_default();
         if let Some(pause) = job.pause.as_mut().filter(|pause| pause.lasts_past(now)) {
             (pause.until, pause.reason) = (Some(now), String::new());
             let end = job.next_run.as_ref().map_or(now, |next| next.due.max(now)) + KEEP_JOB;

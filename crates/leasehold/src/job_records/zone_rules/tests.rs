@@ -181,3 +181,23 @@ async fn a_new_loop_retries_the_failure_of_the_other_host() {
     let run = scheduler.next(std::future::pending::<()>()).await.unwrap().unwrap();
     assert_eq!((run.attempt.scheduled_at(), run.attempt.number()), (Some(hour(16)), 2));
 }
+
+#[test]
+fn the_examples_of_a_shared_run_are_correct() {
+    const TODAY: u64 = 24;
+    let examples = [
+        ("0 9 * * *", ("MST7", TODAY + 16), ("PST8", TODAY + 17), Some(TODAY + 16)),
+        ("0 9 * * *", ("MST7", 16), ("PST8", TODAY + 17), Some(TODAY + 16)),
+        ("0 9 * * *", ("PST8", 17), ("MST7", TODAY + 16), None),
+        ("0 9-17 * * *", ("MST7", 18), ("PST8", 19), Some(19)),
+    ];
+    for (expression, known, own, expected) in examples {
+        let run = |(rules, hours)| {
+            super::select(&Schedule::in_vancouver(expression, rules), hour(hours).into(), false).unwrap()
+        };
+        let schedule = Schedule::in_vancouver(expression, own.0);
+        let shared = super::shared_run(&schedule, &run(own), &run(known), hour(own.1).into());
+        let start_and_offset = shared.map(|run| (SystemTime::from(run.start), run.offsets.unwrap()[0]));
+        assert_eq!(start_and_offset, expected.map(|hours| (hour(hours), -7 * 3600)), "{known:?}, {own:?}");
+    }
+}

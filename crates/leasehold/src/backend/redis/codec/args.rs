@@ -37,6 +37,24 @@ impl Args {
         self
     }
 
+    /// Appends a name and its value, for a script that calls `read_named_args`.
+    pub(super) fn named(self, name: &str, value: impl Arg) -> Self {
+        self.arg(name).arg(value)
+    }
+
+    /// Like [`named`](Self::named), but leaves an absent value out.
+    pub(super) fn optional(self, name: &str, value: Option<impl Arg>) -> Self {
+        match value {
+            Some(value) => self.named(name, value),
+            None => self,
+        }
+    }
+
+    /// Appends a named argument only if `is_set`, so that the script can use it as a condition.
+    pub(super) fn flag(self, name: &str, is_set: bool) -> Self {
+        self.optional(name, is_set.then_some("1"))
+    }
+
     /// Appends a space and `word` to the last argument.
     pub(super) fn word(mut self, word: impl Arg) -> Self {
         self.ends.pop();

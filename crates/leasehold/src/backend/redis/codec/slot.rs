@@ -6,7 +6,9 @@ use fred::types::Value;
 
 use super::args::Args;
 use super::fields::{Fields, client_holder, metadata_item, unknown};
-use crate::backend::api::{BackendError, Result, ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest};
+use crate::backend::api::{
+    BackendError, Result, ServerTime, SlotOp, SlotRecords, SlotReply, SlotRequest, Worker,
+};
 use crate::backend::redis::scripts::{SCRIPTS, Script};
 use crate::base::Keys;
 use crate::job_records::attempt::{Attempts, Retry};
@@ -26,53 +28,47 @@ pub(in crate::backend::redis) fn script(op: SlotOp<'_>) -> &'static Script {
     }
 }
 
+/// Encodes a request. Each argument is a name and a value, which the header of its script describes.
 pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
-    let args = keys(request.keys, request.op.slot().map(|slot| &slot.id));
-    let next_run = |slot: &FixedSlot| slot.next_run.as_ref().map(format_next_run).unwrap_or_default();
-    let (args, slot) = match request.op {
-        SlotOp::Read(_) | SlotOp::Forget => return args,
-        SlotOp::Pause { duration, reason, keep, is_overdue } => {
-            return args.arg(keep).arg(duration.unwrap_or_default()).arg(reason).arg(u64::from(is_overdue));
-        }
-        SlotOp::Stop(attempt) => return keys(request.keys, Some(&attempt.slot)).arg(&*attempt.holder.owner),
-        SlotOp::Resume => return args.arg(KEEP_JOB),
+    let args = keys(request.keys, request.op.slot_id());
+    match request.op {
+        SlotOp::Read(_) | SlotOp::Forget => args,
         SlotOp::Start { slot, worker, id, deadline, missed, stops_from } => {
-            let missed =
-                missed.map(|Missed { first, last, count }| format!("{} {} {count}", first.0, last.0));
-            let args = args
-                .arg(worker.owner)
-                .args([worker.holder_info, &slot.id.0])
-                .args([id, slot.rules.force.into(), slot.rules.attempts.into()])
-                .arg(slot.rules.retry_after)
-                .arg(deadline.0)
-                .args([&*next_run(slot), &missed.unwrap_or_default()])
-                .arg(slot.rules.loop_time.unwrap_or_default())
-                .args([stops_from.0, slot.occurrence().unwrap_or_default().0]);
-            (with_lifetime(args, slot.attempts_lifetime()), slot)
+            let args = with_schedule(with_worker(args, slot, worker), slot)
+                .named("id", id)
+                .named("max_attempts", u64::from(slot.rules.attempts))
+                .named("delay", slot.rules.retry_after)
+                .named("deadline", deadline.0)
+                .named("stops_from", stops_from.0)
+                .optional("missed", missed.map(format_missed).as_deref())
+                .optional("occurrence", slot.occurrence().map(|time| time.0));
+            with_job_lifetime(with_slot_lifetime(args, slot.attempts_lifetime()), slot)
         }
         SlotOp::Succeed { slot, worker } => {
-            let args = args.arg(worker.owner).args([worker.holder_info, &slot.id.0]);
-            let args = args.arg(u64::from(slot.rules.force)).arg(slot.keep_last());
-            (with_lifetime(args, slot.success_lifetime()), slot)
+            let args = with_worker(args, slot, worker).named("keep_last", slot.keep_last());
+            with_job_lifetime(with_slot_lifetime(args, slot.success_lifetime()), slot)
         }
         SlotOp::Fail { slot, failure } => {
-            let exit_code = failure.exit_code.map(|code| code.to_string()).unwrap_or_default();
-            let args = args.args([
-                &format_attempt(&failure.attempt),
-                failure.error().unwrap_or_default(),
-                &exit_code,
-            ]);
-            (with_lifetime(args, slot.attempts_lifetime()), slot)
+            let args = args
+                .named("attempt", &*format_attempt(&failure.attempt))
+                .named("error", failure.error().unwrap_or_default())
+                .optional("exit_code", failure.exit_code.map(|code| code.to_string()).as_deref());
+            with_job_lifetime(with_slot_lifetime(args, slot.attempts_lifetime()), slot)
         }
+        SlotOp::Stop(attempt) => args.named("owner", &*attempt.holder.owner),
         SlotOp::Register { slot, replaces, pause } => {
-            let pause = pause.map(|Pause { since, until, reason }| {
-                format!("{} {} {reason}", since.0, until.unwrap_or_default().0)
-            });
-            let args = args.arg(&*next_run(slot)).arg(u64::from(replaces));
-            (args.arg(slot.rules.loop_time.unwrap_or_default()).arg(&*pause.unwrap_or_default()), slot)
+            let args = with_schedule(args, slot)
+                .flag("replaces", replaces)
+                .optional("pause", pause.map(format_pause).as_deref());
+            with_job_lifetime(args, slot)
         }
-    };
-    with_lifetime(args, slot.job_lifetime())
+        SlotOp::Pause { duration, reason, keep, is_overdue } => args
+            .named("job_keep", keep)
+            .named("reason", reason)
+            .optional("duration", duration)
+            .flag("is_overdue", is_overdue),
+        SlotOp::Resume => args.named("job_keep", KEEP_JOB).flag("resumes", true),
+    }
 }
 
 /// Starts a call with the keys of the lock record, the last success, the job, and the slot's success and attempts.
@@ -88,8 +84,33 @@ fn keys(keys: &Keys, slot: Option<&SlotId>) -> Args {
     Args::new(1 + records.len()).arg(keys.name()).args(records.iter().map(String::as_str))
 }
 
-fn with_lifetime(args: Args, lifetime: Lifetime) -> Args {
-    args.arg(lifetime.from.0).arg(lifetime.keep)
+fn with_worker(args: Args, slot: &FixedSlot, worker: Worker<'_>) -> Args {
+    args.named("owner", worker.owner)
+        .named("who", worker.holder_info)
+        .named("slot", &*slot.id.0)
+        .flag("force", slot.rules.force)
+}
+
+fn with_schedule(args: Args, slot: &FixedSlot) -> Args {
+    args.optional("next_run", slot.next_run.as_ref().map(format_next_run).as_deref())
+        .optional("loop_time", slot.rules.loop_time)
+}
+
+fn with_slot_lifetime(args: Args, lifetime: Lifetime) -> Args {
+    args.named("slot_from", lifetime.from.0).named("slot_keep", lifetime.keep)
+}
+
+fn with_job_lifetime(args: Args, slot: &FixedSlot) -> Args {
+    let lifetime = slot.job_lifetime();
+    args.named("job_from", lifetime.from.0).named("job_keep", lifetime.keep)
+}
+
+fn format_missed(Missed { first, last, count }: Missed) -> String {
+    format!("{} {} {count}", first.0, last.0)
+}
+
+fn format_pause(Pause { since, until, reason }: &Pause) -> String {
+    format!("{} {} {reason}", since.0, until.unwrap_or_default().0)
 }
 
 /// Formats the fields `next_run` and `offsets` as two lines.

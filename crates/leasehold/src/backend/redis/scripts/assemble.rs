@@ -17,14 +17,16 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 21] = [
+const LIBRARY: [&str; 23] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
     include_str!("lib/hand_over.lua"),
     include_str!("lib/job.lua"),
     include_str!("lib/job_failure.lua"),
+    include_str!("lib/job_pause.lua"),
     include_str!("lib/job_schedule.lua"),
+    include_str!("lib/job_start.lua"),
     include_str!("lib/liveness.lua"),
     include_str!("lib/notify.lua"),
     include_str!("lib/numbers.lua"),

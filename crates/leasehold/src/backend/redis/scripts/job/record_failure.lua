@@ -1,15 +1,18 @@
 -- Ends an attempt as a failure. It needs no lock, because losing the lock is one way to fail. lib/job.lua describes the
 -- keys and replies.
 --
--- ARGV  the attempt without its time, error, exit code or '', and the lifetimes (from, us; keep, ms) of the attempts and
---       of the job
+-- Named arguments
+--   slot_from, slot_keep, job_from, job_keep
+--   attempt    the attempt without its time
+--   error      the description of the failure
+--   exit_code  if the work was a program
 -- First write
 --   PEXPIRE, which a full server accepts.
 local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
-local attempt, description, exit_code = unpack(ARGV)
 
 --@include server_time require_writable read_records records_reply lifetime write_job_record parse_attempt fail_running
---@include write_job count_failure note_loop mark_stopped
+--@include read_named_args write_job count_failure note_loop mark_stopped
+local request = read_named_args()
 local now, stamp = server_time()
 require_writable(name)
 local records, foreign = read_records(KEYS, now)
@@ -17,7 +20,7 @@ if foreign then
   return foreign
 end
 
-attempt = stamp .. ' ' .. attempt
+local attempt = stamp .. ' ' .. request.attempt
 local own = parse_attempt(attempt)
 local function is_own(stored)
   local other = parse_attempt(stored)
@@ -40,10 +43,11 @@ for _, record in ipairs({records.attempts, records.job}) do
   end
   -- If the next attempt has already started, it has stored this one as a failure without a result.
   if is_own(record.failure) then
-    record.error, record.exit = description, exit_code ~= '' and exit_code or nil
+    record.error = request.error
+    record.exit = request.exit_code
   end
 end
 count_failure(records.job, own.slot, now)
-write_job_record(attempts_key, records.attempts, lifetime(ARGV[4], ARGV[5], now))
-write_job(job_key, records.job, lifetime(ARGV[6], ARGV[7], now), now)
+write_job_record(attempts_key, records.attempts, lifetime(request.slot_from, request.slot_keep, now))
+write_job(job_key, records.job, lifetime(request.job_from, request.job_keep, now), now)
 return records_reply(name, records, now)

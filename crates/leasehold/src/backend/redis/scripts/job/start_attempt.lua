@@ -1,73 +1,45 @@
--- Counts an attempt of the lock's holder, if the slot's rules allow one. lib/job.lua describes the keys and replies.
+-- Counts an attempt of the lock's holder, if the slot's rules allow one. lib/job.lua describes the keys, the common
+-- arguments and the replies.
 --
--- ARGV  owner, who ('' if anonymous), slot ID, attempt ID, force (0 or 1), limit of attempts, delay after a failure (ms),
---       deadline (us), next_run or '', missed occurrences or '', how long a loop counts as alive (ms) or 0, the time
---       from which a stopped attempt is not repeated (us), the occurrence (us) or 0, and the lifetimes (from, us; keep,
---       ms) of the attempts and of the job
+-- Named arguments
+--   owner, who, slot, force, next_run, loop_time, slot_from, slot_keep, job_from, job_keep
+--   id            tells a repeated request from another attempt of the same owner
+--   max_attempts  the caller's limit of attempts
+--   delay         the least time after a failure (ms)
+--   deadline      from this time (us), a success may have expired unseen
+--   stops_from    an attempt that was stopped at this time (us) or later is not repeated
+--   occurrence    the time of the slot (us), if it is an occurrence of a schedule
+--   missed        the occurrences without an attempt before this one, if any, like the field of that name
 -- First write
 --   PEXPIRE, which a full server accepts and a replica rejects.
 local name, job_key, attempts_key = KEYS[1], KEYS[3], KEYS[5]
-local owner, who, slot, id, force, limit, delay, deadline, next_run, missed = unpack(ARGV)
-local loop_time, stops_from, occurrence = ARGV[11], tonumber(ARGV[12]), tonumber(ARGV[13])
 
---@include server_time require_writable worker_metadata not_holder_reply format_int parse_success
---@include read_records records_reply lifetime write_job_record parse_attempt parse_next_run fail_running
---@include write_job count_failure pause_span note_use set_next_run advance_schedule
+--@include read_named_args server_time require_writable worker_metadata not_holder_reply read_records records_reply
+--@include lifetime write_job_record write_job parse_attempt may_start begin_attempt count_failure start_on_schedule
+local request = read_named_args()
 local now, stamp = server_time()
 require_writable(name)
-local metadata = worker_metadata(name, owner, now)
+local metadata = worker_metadata(name, request.owner, now)
 local records, foreign = read_records(KEYS, now)
 if foreign then
   return foreign
-elseif records.success and force == '0' then
+elseif records.success and not request.force then
   return records_reply(name, records, now)
 elseif not metadata then
   return not_holder_reply(name, now)
 end
 
-local attempts, job = records.attempts, records.job
-local running = parse_attempt(attempts.running)
-local is_repeated = running and running.owner == owner and running.id == id
+local running = parse_attempt(records.attempts.running)
+local is_repeated = running and running.owner == request.owner and running.id == request.id
 if not is_repeated then
-  local previous = running or parse_attempt(attempts.failure)
-  local must_wait = previous and (previous.number >= tonumber(limit) or math.max(0, now - previous.time) < delay * 1000)
-  local is_stopped = previous and previous.is_stopped and previous.time >= stops_from
-  local pause_start, pause_end = pause_span(job)
-  local known_fingerprint, _, known_start = parse_next_run(job.next_run, now)
-  local is_skipped = occurrence < pause_end and (pause_start <= occurrence or (known_start or occurrence) < occurrence)
-  local is_paused = now < pause_end or is_skipped
-  if force == '0' and (must_wait or is_stopped or is_paused or now >= tonumber(deadline)) then
+  if not may_start(request, records, now) then
     return records_reply(name, records, now)
   end
-
-  local count = previous and previous.number or records.success and parse_success(records.success) or 0
-  local may_retry = (force == '0' or previous and not previous.is_last) and count + 1 < tonumber(limit)
-  metadata = metadata .. (may_retry and ' r' .. delay or ' e1') .. (loop_time ~= '0' and ' p1' or '')
-  local attempt = table.concat({stamp, format_int(count + 1), owner, id, slot, metadata .. '|' .. who}, ' ')
-  for _, record in ipairs({attempts, job}) do
-    local abandoned = parse_attempt(record.running)
-    if abandoned and abandoned.owner ~= owner then
-      fail_running(record, record.running)
-    end
-    record.running = attempt
-  end
-  count_failure(job, slot, now)
-
-  local fingerprint = parse_next_run(next_run, now)
-  if fingerprint and force == '0' then
-    note_use(job, next_run, loop_time, now)
-  end
-  if fingerprint and fingerprint == known_fingerprint then
-    advance_schedule(job, next_run, missed, now)
-  elseif fingerprint then
-    -- A run by hand does not replace the schedule. It is forced, or the job has a loop.
-    local has_loop = known_fingerprint and string.find(job.uses or '', known_fingerprint .. ' loop', 1, true)
-    if not known_fingerprint or force == '0' and (loop_time ~= '0' or not has_loop) then
-      set_next_run(job, next_run, now)
-    end
-  end
+  begin_attempt(request, records, metadata, stamp)
+  count_failure(records.job, request.slot, now)
+  start_on_schedule(records.job, request, now)
 end
 -- A repeated request also writes, because WAIT covers only the writes of its own connection.
-write_job_record(attempts_key, attempts, lifetime(ARGV[14], ARGV[15], now))
-write_job(job_key, job, lifetime(ARGV[16], ARGV[17], now), now)
+write_job_record(attempts_key, records.attempts, lifetime(request.slot_from, request.slot_keep, now))
+write_job(job_key, records.job, lifetime(request.job_from, request.job_keep, now), now)
 return records_reply(name, records, now)

@@ -1,11 +1,13 @@
 -- Marks an owner's running attempt as stopped, so that it is not repeated even if the owner reports no result.
 -- lib/job.lua describes the keys and replies.
 --
--- ARGV  owner
+-- Named arguments
+--   owner
 -- First write
 --   PEXPIRE, which a full server accepts.
 
---@include server_time require_writable read_records records_reply parse_attempt mark_stopped
+--@include read_named_args server_time require_writable read_records records_reply parse_attempt mark_stopped
+local request = read_named_args()
 local now = server_time()
 require_writable(KEYS[1])
 local records, foreign = read_records(KEYS, now)
@@ -13,11 +15,13 @@ if foreign then
   return foreign
 end
 local running = parse_attempt(records.attempts.running)
-if running and running.owner == ARGV[1] then
+if running and running.owner == request.owner then
   local attempt = mark_stopped(records.attempts.running)
   redis.call('HSET', KEYS[5], 'running', attempt)
   if records.job.running == records.attempts.running then
     redis.call('HSET', KEYS[3], 'running', attempt)
+    records.job.running = attempt
   end
+  records.attempts.running = attempt
 end
 return records_reply(KEYS[1], records, now)

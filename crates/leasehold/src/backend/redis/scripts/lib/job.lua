@@ -20,11 +20,27 @@
 --
 -- Every script for jobs has these keys. The name comes first, because a proxy routes by it.
 --   KEYS  name, last success, job and, if the request has a slot, the slot's success and the slot's attempts
+-- Their arguments are pairs of a name and a value. An argument that is false or has no value is left out. These are common:
+--   owner, who            the lock's holder, and its description or ''
+--   slot                  the slot's ID
+--   force                 the attempt ignores the slot's rules
+--   next_run              the caller's values for the fields next_run and offsets, as two lines, unless the slot is named
+--   loop_time             if the caller is a loop, how long it counts as alive (ms)
+--   slot_from, slot_keep  the slot's record is kept for slot_keep (ms) after now, or after slot_from (us) if that is later
+--   job_from, job_keep    the same for the job's record
 -- They also share their replies. An absent value is ''.
 --   records now holder metadata last_success success <attempts> <job>
 --                       where <attempts> and <job> are 1 or '', followed by the fields in the order above
 --   no now found        the owner does not hold the lock
 --   foreign now key     the key holds another value
+
+local function read_named_args()
+  local request = {}
+  for i = 1, #ARGV, 2 do
+    request[ARGV[i]] = ARGV[i + 1]
+  end
+  return request
+end
 
 local function job_fields()
   return {

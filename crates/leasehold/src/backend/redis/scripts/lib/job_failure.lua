@@ -55,7 +55,7 @@ local function count_lost(job, count)
 end
 
 -- Counts the job's failure as a lost run if it had no attempt left, or if the job moves on to `slot`.
--- `JobStatus::count_failure` has the same rule.
+-- job_records/rules/lost_runs.rs states the rule.
 local function count_failure(job, slot, now)
   local failure = job.failing and parse_attempt(job.failure)
   -- Slots without a time have no order, so a retry can still follow another slot.

@@ -1,5 +1,5 @@
--- The schedule in a job's record. lib/job.lua describes the fields. A request has `next_run` and `offsets` as two lines
--- of one argument.
+-- Whose schedule a job's record keeps. job_records/rules/schedule.rs states the rule, and lib/job.lua describes the
+-- fields.
 
 -- Returns the fingerprint in a next_run field, when the job is due, and the start of its latest slot. Returns nil if
 -- there is none, or if that slot is more than 30 s away, because the clock was set back or a caller chose a future slot.
@@ -22,14 +22,14 @@ local function set_next_run(job, next_run, now)
 end
 
 -- Records that a caller uses the schedule in `next_run`, and keeps the four latest uses that have not ended.
--- `loop_time` is how long a loop counts as alive (ms), or '0' for any other caller.
+-- `loop_time` is how long a loop counts as alive (ms), or nil for any other caller.
 local function note_use(job, next_run, loop_time, now)
   local fingerprint, overdue, text = string.match(next_run, '^(%S+) %d+ %d+ (%d+) ([^\n]*)')
-  local own, own_end = fingerprint .. ' loop', now + loop_time * 1000
-  if loop_time == '0' then
-    own, own_end = fingerprint .. ' call', math.max(now, overdue) + 600000000
-  end
-  local since, lines = format_int(now), {}
+  local ten_minutes = 600000000
+  local own = fingerprint .. (loop_time and ' loop' or ' call')
+  local own_end = loop_time and now + loop_time * 1000 or math.max(now, overdue) + ten_minutes
+  local since = format_int(now)
+  local lines = {}
   for line, user, first, last, ends in string.gmatch(job.uses or '', '((%S+ %a+) (%d+) (%d+) (%d+) [^\n]*)') do
     local is_current = tonumber(last) <= now and now < tonumber(ends)
     if is_current and user == own then
@@ -49,13 +49,7 @@ local function note_loop(job, attempt, now)
   end
 end
 
--- Returns the start and the end of the job's latest pause, or zeros if it has had none.
-local function pause_span(job)
-  local since, ends = string.match(job.pause or '', '^(%d+) (%d+) ')
-  return tonumber(since or 0), ends == '0' and math.huge or tonumber(ends or 0)
-end
-
--- Moves the job's next run past the slot that is starting, and counts the slots that were skipped.
+-- Moves the job's next run past the slot that is starting, and counts the slots that were missed.
 local function advance_schedule(job, next_run, missed, now)
   local fingerprint, due, start = parse_next_run(next_run, now)
   local _, known_due, known_start = parse_next_run(job.next_run, now)
@@ -63,7 +57,7 @@ local function advance_schedule(job, next_run, missed, now)
     return
   end
   set_next_run(job, next_run, now)
-  local first, last, count = string.match(missed, '^(%d+) (%d+) (%d+)$')
+  local first, last, count = string.match(missed or '', '^(%d+) (%d+) (%d+)$')
   local _, pause_end = pause_span(job)
   if first and tonumber(first) >= known_due then
     job.missed = missed
@@ -73,5 +67,27 @@ local function advance_schedule(job, next_run, missed, now)
     count_lost(job, 1)
   elseif string.find(fingerprint, '^period=') and start > math.max(known_due, pause_end) then
     count_lost(job, math.floor((start - math.max(known_due, pause_end)) / (due - start)))
+  end
+end
+
+-- Updates the schedule when an attempt starts. job/start_attempt.lua describes `request`.
+local function start_on_schedule(job, request, now)
+  local fingerprint = parse_next_run(request.next_run, now)
+  if not fingerprint then
+    return
+  end
+  if not request.force then
+    note_use(job, request.next_run, request.loop_time, now)
+  end
+  local known_fingerprint = parse_next_run(job.next_run, now)
+  if not known_fingerprint then
+    set_next_run(job, request.next_run, now)
+  elseif fingerprint == known_fingerprint then
+    advance_schedule(job, request.next_run, request.missed, now)
+  else
+    local has_loop = string.find(job.uses or '', known_fingerprint .. ' loop', 1, true)
+    if not request.force and (request.loop_time or not has_loop) then
+      set_next_run(job, request.next_run, now)
+    end
   end
 end

@@ -1,0 +1,99 @@
+//! Whose schedule the record keeps.
+//!
+//! A job's record has one schedule, from which it knows when the job is overdue. If a caller has another schedule, the
+//! record changes as follows:
+//!
+//! - A loop or `register_job` replaces it when it registers. A loop does not do so while another loop is running the job,
+//!   because that loop sends nothing during its run, and could not put its own schedule back.
+//! - The start of an attempt replaces it, unless the attempt is forced. A caller that is no loop also leaves it alone while
+//!   a loop uses it, because that caller is probably a person.
+//!
+//! If the caller has the same schedule, the start of a later slot moves the due time on. A slot that has not begun changes
+//! nothing.
+//!
+//! The record also lists the latest uses of all schedules, so that readers can report a conflict.
+
+use std::time::Duration;
+
+use crate::base::ServerTime;
+use crate::job_records::fixed_slot::{FixedSlot, NextRun, ScheduleUse};
+use crate::job_records::{JobStatus, Missed};
+
+const MAX_USES: usize = 4;
+
+/// How long a use that is no loop's lasts after its job would be overdue.
+const CALL_LINGER: Duration = Duration::from_secs(600);
+
+/// How long a loop counts as alive after its run.
+const LOOP_LINGER: Duration = Duration::from_secs(120);
+
+/// A caller's request to record its schedule without starting an attempt.
+pub(crate) struct Registration<'a> {
+    pub(crate) slot: &'a FixedSlot,
+    /// The caller wants to replace another schedule.
+    pub(crate) replaces: bool,
+    /// The slot has an attempt or a success.
+    pub(crate) has_started: bool,
+    /// An attempt of a loop holds the lock.
+    pub(crate) is_loop_running: bool,
+}
+
+pub(crate) fn register(job: &mut JobStatus, request: &Registration<'_>, now: ServerTime) {
+    let Some(next) = &request.slot.next_run else { return };
+    let loop_time = request.slot.rules.loop_time;
+    let is_stored = match &job.next_run {
+        // A caller with another schedule may have started the slot that is due.
+        Some(known) if known.fingerprint == next.fingerprint => {
+            known.due == next.start && request.has_started
+        }
+        Some(_) if loop_time.is_some() && request.is_loop_running => false,
+        _ => request.replaces,
+    };
+    if is_stored && !next.is_premature(now) {
+        job.next_run = Some(next.clone());
+    }
+    note_use(job, next, loop_time, now);
+}
+
+/// Updates the schedule when an attempt starts in `slot`.
+pub(crate) fn start(job: &mut JobStatus, slot: &FixedSlot, missed: Option<Missed>, now: ServerTime) {
+    let Some(next) = slot.next_run.as_ref().filter(|next| !next.is_premature(now)) else { return };
+    if !slot.rules.force {
+        note_use(job, next, slot.rules.loop_time, now);
+    }
+    let known = job.next_run.get_or_insert_with(|| next.clone());
+    if known.fingerprint != next.fingerprint {
+        let has_loop = job.uses.iter().any(|other| other.by_loop && other.fingerprint == known.fingerprint);
+        if !slot.rules.force && (slot.rules.loop_time.is_some() || !has_loop) {
+            known.clone_from(next);
+        }
+    } else if known.start < next.start {
+        let due = std::mem::replace(known, next.clone()).due;
+        job.count_missed(due, slot, missed);
+    }
+}
+
+/// Counts a loop as alive again when its run ends, because it has sent nothing meanwhile.
+pub(crate) fn end_run_of_loop(job: &mut JobStatus, now: ServerTime) {
+    if let Some(next) = job.next_run.clone() {
+        note_use(job, &next, Some(LOOP_LINGER), now);
+    }
+}
+
+fn note_use(job: &mut JobStatus, next: &NextRun, loop_time: Option<Duration>, now: ServerTime) {
+    let is_own =
+        |other: &ScheduleUse| other.fingerprint == next.fingerprint && other.by_loop == loop_time.is_some();
+    job.uses.retain(|other| now < other.until);
+    let own = ScheduleUse {
+        fingerprint: next.fingerprint.clone(),
+        by_loop: loop_time.is_some(),
+        first: job.uses.iter().find(|other| is_own(other)).map_or(now, |own| own.first),
+        last: now,
+        until: loop_time.map_or(now.max(next.overdue) + CALL_LINGER, |time| now + time),
+        zone: next.zone.clone(),
+        schedule: next.schedule.clone(),
+    };
+    job.uses.retain(|other| !is_own(other));
+    job.uses.insert(0, own);
+    job.uses.truncate(MAX_USES);
+}

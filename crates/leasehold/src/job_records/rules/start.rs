@@ -1,0 +1,66 @@
+//! When an attempt may start.
+//!
+//! The caller must hold the lock. A forced attempt then always starts. Any other attempt starts only if the slot has no
+//! success, and none of these applies:
+//!
+//! 1. A [pause](super::pause) skips the slot.
+//! 2. The slot's previous attempt was asked to stop, and the caller does not repeat such an attempt.
+//! 3. The slot has had as many attempts as the caller allows.
+//! 4. The caller has waited for so long that the record of a success could have expired unseen.
+//! 5. The caller's delay has not passed since the previous attempt failed. After a crash, the delay counts from the start
+//!    of that attempt.
+
+use std::time::Duration;
+
+use crate::base::ServerTime;
+use crate::job_records::attempt::Attempts;
+use crate::job_records::fixed_slot::FixedSlot;
+use crate::job_records::{JobStatus, Pause};
+
+/// Why no attempt may start in an open slot, in the order of the list above.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Refusal<'a> {
+    Paused(&'a Pause),
+    Stopped,
+    NoAttemptsLeft,
+    DeadlinePassed,
+    /// This much of the delay is left.
+    TooSoon(Duration),
+}
+
+/// A request to start an attempt in an open slot, and the records that decide it.
+pub(crate) struct StartRequest<'a> {
+    pub(crate) slot: &'a FixedSlot,
+    /// From this time, a success may have expired unseen.
+    pub(crate) deadline: ServerTime,
+    /// An attempt that was stopped at this time or later is not repeated.
+    pub(crate) stops_from: ServerTime,
+    pub(crate) attempts: &'a Attempts,
+    pub(crate) job: Option<&'a JobStatus>,
+    pub(crate) now: ServerTime,
+}
+
+impl<'a> StartRequest<'a> {
+    /// Returns `None` if the attempt may start.
+    pub(crate) fn refusal(&self) -> Option<Refusal<'a>> {
+        let rules = self.slot.rules;
+        if rules.force {
+            return None;
+        }
+        if let Some(pause) = self.job.and_then(|job| job.pause_of(self.slot, self.now)) {
+            return Some(Refusal::Paused(pause));
+        }
+        let previous = self.attempts.latest();
+        if previous.is_some_and(|previous| previous.is_stopped_since(self.stops_from)) {
+            return Some(Refusal::Stopped);
+        }
+        if previous.is_some_and(|previous| previous.number >= rules.attempts) {
+            return Some(Refusal::NoAttemptsLeft);
+        }
+        if self.now >= self.deadline {
+            return Some(Refusal::DeadlinePassed);
+        }
+        let delay_left = rules.retry_after.saturating_sub(self.now.since(previous?.time()));
+        (!delay_left.is_zero()).then_some(Refusal::TooSoon(delay_left))
+    }
+}
