@@ -1,5 +1,7 @@
 //! Signal handling. Signals are blocked and read from a `signalfd`, so their default actions never run.
 
+pub(crate) mod relay;
+
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -26,6 +28,9 @@ const UNHANDLED: [Signal; 8] = [
 
 /// The signals that neither terminate nor stop a process.
 const HARMLESS: [Signal; 4] = [Signal::SIGCHLD, Signal::SIGCONT, Signal::SIGURG, Signal::SIGWINCH];
+
+/// The signals that ask a program to end.
+const STOP_REQUESTS: [i32; 4] = [libc::SIGTERM, libc::SIGINT, libc::SIGHUP, libc::SIGQUIT];
 
 /// Whether `SIGINT` has reached this process or killed the job.
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
@@ -73,11 +78,15 @@ impl BlockedSignals {
 /// Returns the mask of signals that the parent process, such as `nohup`, set to be ignored. A blocked signal is
 /// delivered to the `signalfd` even if it is ignored.
 fn ignored() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
     // Every Rust program ignores `SIGPIPE`, but its children do not.
-    mask & !bit(libc::SIGPIPE)
+    status_mask("SigIgn:") & !bit(libc::SIGPIPE)
+}
+
+/// Returns a signal mask from `/proc/self/status`.
+fn status_mask(field: &str) -> u64 {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix(field));
+    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
 }
 
 /// Returns the bit for a signal in the masks of `/proc/self/status`.
@@ -88,19 +97,37 @@ fn bit(number: i32) -> u64 {
 pub(crate) struct Signals {
     fd: AsyncFd<SignalFd>,
     ignored: u64,
+    /// In a worker of `cron`, the signals that its parent passes on.
+    relay: Option<relay::Listener>,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReceivedSignal {
     pub(crate) number: i32,
+    pub(crate) origin: Origin,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// Another process sent it to the command.
+    Process,
     /// The terminal sent it, for example for `^C`, so the whole foreground process group received it.
-    pub(crate) from_terminal: bool,
+    Terminal,
+    /// It is the job's `--signal`, which `cron` sends when `--shutdown-grace` has passed.
+    ShutdownGrace,
+    /// It was sent directly to a worker of `cron`. A worker is alone in its process group, so the sender is probably
+    /// signalling every process of the service.
+    Broadcast,
 }
 
 impl ReceivedSignal {
     /// Whether the signal asks a program to end.
     pub(crate) fn is_stop_request(self) -> bool {
-        [libc::SIGTERM, libc::SIGINT, libc::SIGHUP, libc::SIGQUIT].contains(&self.number)
+        self.origin == Origin::ShutdownGrace || STOP_REQUESTS.contains(&self.number)
+    }
+
+    pub(crate) fn is_from_terminal(self) -> bool {
+        self.origin == Origin::Terminal
     }
 }
 
@@ -110,7 +137,19 @@ impl Signals {
         let fd = SignalFd::with_flags(set, flags).map_err(io::Error::from);
         #[allow(deprecated, reason = "the oldest supported tokio lacks the replacement")]
         let fd = fd.and_then(AsyncFd::new).map_err(|error| Failure::system("cannot read signals", error))?;
-        Ok(Self { fd, ignored })
+        Ok(Self { fd, ignored, relay: None })
+    }
+
+    /// Also reads the signals that `cron` passes on. Those sent to this process become [`Origin::Broadcast`].
+    pub(crate) fn with_relay(self, relay: relay::Receiver) -> Result<Self, Failure> {
+        let relay = relay.listen().map_err(|error| Failure::system("cannot read signals", error))?;
+        Ok(Self { relay: Some(relay), ..self })
+    }
+
+    /// Whether this process has been sent a request to end that it has not read yet. The signal stays pending.
+    pub(crate) fn has_pending_stop_request(&self) -> bool {
+        let pending = status_mask("ShdPnd:") & !self.ignored;
+        STOP_REQUESTS.iter().any(|number| pending & bit(*number) != 0)
     }
 
     /// Starts reading `SIGCHLD`, which [`BlockedSignals::block_for_job`] must have blocked.
@@ -120,6 +159,15 @@ impl Signals {
 
     /// Waits for the next signal. This is cancel safe.
     pub(crate) async fn next(&self) -> io::Result<ReceivedSignal> {
+        let Some(relay) = &self.relay else { return self.next_direct().await };
+        tokio::select! {
+            relayed = relay.next() => relayed,
+            direct = self.next_direct() => Ok(ReceivedSignal { origin: Origin::Broadcast, ..direct? }),
+        }
+    }
+
+    /// Waits for a signal that was sent to this process.
+    async fn next_direct(&self) -> io::Result<ReceivedSignal> {
         loop {
             let mut ready = self.fd.readable().await?;
             let Some(info) = self.fd.get_ref().read_signal()? else {
@@ -140,10 +188,9 @@ impl Signals {
                 libc::SIGHUP => getsid(None) != Ok(getpid()),
                 _ => false,
             };
-            return Ok(ReceivedSignal {
-                number,
-                from_terminal: reaches_group && info.ssi_code == libc::SI_KERNEL,
-            });
+            let is_from_terminal = reaches_group && info.ssi_code == libc::SI_KERNEL;
+            let origin = if is_from_terminal { Origin::Terminal } else { Origin::Process };
+            return Ok(ReceivedSignal { number, origin });
         }
     }
 }
@@ -153,7 +200,10 @@ pub(crate) async fn next_fatal(signals: &Signals) -> ExitResult {
     loop {
         let received = signals.next().await.map_err(|error| Failure::system("cannot read signals", error))?;
         match received.number {
-            libc::SIGTSTP if received.from_terminal && lacks_job_control() => {}
+            // `cron` has received it too, and decides whether to pass it on.
+            _ if received.origin == Origin::Broadcast => {}
+            number if received.origin == Origin::ShutdownGrace => return Ok(exit::signalled(number)),
+            libc::SIGTSTP if received.is_from_terminal() && lacks_job_control() => {}
             libc::SIGTSTP => suspend(),
             number if HARMLESS.iter().any(|signal| *signal as i32 == number) => {}
             number => return Ok(exit::signalled(number)),

@@ -91,8 +91,12 @@ pub(crate) struct Period {
 ///
 /// Wrong credentials or a missing program end the command only at its start. Later errors are logged and retried.
 ///
-/// TERM, INT, HUP or QUIT lets a running job finish, and then exits with 0. A second such signal, and any other
-/// signal, is forwarded to the job.
+/// TERM, INT, HUP or QUIT lets a running job finish, and then exits with 0. The signal may be sent to this process or
+/// its process group, or come from the terminal. Repeats within a second are ignored. A later one, and any other
+/// signal, is forwarded to the job. The job has no controlling terminal, so it cannot open /dev/tty.
+///
+/// A signal that is sent to every process, as by systemd without KillMode=mixed, reaches the job at once. The run then
+/// counts as failed, with a warning. It also does after `pkill leasehold`, although the job may finish.
 #[derive(clap::Args)]
 pub(crate) struct Cron {
     /// The lock's name
@@ -112,8 +116,8 @@ pub(crate) struct Cron {
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1h", help_heading = HEADING)]
     pub(crate) max_lateness: Duration,
 
-    /// After a signal has ended the schedule, send TERM to a job that is still running this much later. Choose less
-    /// than the time after which the container is killed [default: let the job finish]
+    /// After a signal has ended the schedule, send --signal to a job that is still running this much later. Choose
+    /// less than the time after which the container is killed [default: let the job finish]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) shutdown_grace: Option<Duration>,
 

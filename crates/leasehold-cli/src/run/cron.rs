@@ -8,14 +8,16 @@
 //!   cron ── worker (supervisor) ── watchdog ── job
 //! ```
 //!
-//! The first process asks a worker to stop by closing a socket, so that the job does not receive that request.
+//! Only the first process decides what a signal means. Each worker starts a new session, so a signal from the terminal
+//! or to the caller's process group reaches neither it nor the job. The first process asks a worker to stop by closing
+//! a socket, and passes on the signals for the job through a [`relay`].
 
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use leasehold::{Client, Scheduler, Slot, SlotRun};
 use nix::libc;
-use nix::unistd::{ForkResult, Pid, getpid};
+use nix::unistd::{ForkResult, Pid, getpid, setsid};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
@@ -36,11 +38,15 @@ use crate::exit::{self, ExitResult, Failure};
 use crate::log::SCHEDULE;
 use crate::runtime::runtime;
 use crate::settings::Settings;
-use crate::signals::{BlockedSignals, Signals, lacks_job_control, suspend};
+use crate::signals::{BlockedSignals, ReceivedSignal, Signals, lacks_job_control, relay, suspend};
 use crate::text::format_duration;
 
 const FIRST_RESTART_DELAY: Duration = Duration::from_millis(100);
 const MAX_RESTART_DELAY: Duration = Duration::from_secs(5);
+
+/// Requests to stop that arrive within this time count as one. `timeout` signals both its child and the process group,
+/// and a wrapper may forward a signal that the terminal has already delivered.
+const DUPLICATE_WINDOW: Duration = Duration::from_secs(1);
 
 /// Runs the schedule until a signal ends it. Must be called before any thread starts.
 pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
@@ -48,29 +54,30 @@ pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
     slot::check_retries(&slot, &cron.retries)?;
     let (blocked, mode) = (BlockedSignals::block_for_job()?, Mode::Lock { min_hold: Duration::ZERO });
     let plan = Plan::new(settings, &cron.name, mode, &cron.hold, &cron.job, blocked.previous_mask)?;
+    // The worker's session has no controlling terminal.
+    let plan = Plan { has_terminal: false, ..plan };
     plan.check_program()?;
     let (parent, mut is_first, mut delay) = (getpid(), true, Duration::ZERO);
     loop {
-        let problem = match UnixStream::pair().and_then(|sockets| Ok((sockets, sys::fork()?))) {
-            Ok(((keep_running, worker_end), ForkResult::Child)) => {
-                drop(keep_running);
+        let problem = match fork_worker() {
+            Ok(Forked::Child { keep_running, relay }) => {
                 sys::die_with(parent).map_err(Failure::cannot_start)?;
-                let worker = async |signals, watchdog| {
+                setsid().map_err(Failure::cannot_start)?;
+                let worker = async |signals: Signals, watchdog| {
+                    let signals = signals.with_relay(relay)?;
                     let client = settings.builder().connect_lazy().map_err(connect::failure)?;
                     let scheduler = scheduler(settings, cron, &client, slot, plan.lease)?;
                     let scheduler = if is_first { scheduler } else { scheduler.keep_retrying() };
-                    work(client, scheduler, &plan, worker_end, signals, watchdog).await
+                    work(client, scheduler, &plan, keep_running, signals, watchdog).await
                 };
                 return launch(settings, &plan, &blocked, || (), worker);
             }
-            Ok(((keep_running, worker_end), ForkResult::Parent { child })) => {
-                drop(worker_end);
-                let mut keep_running = Some(keep_running);
-                let exited = wait_for_worker(child, &blocked, &mut keep_running, cron.shutdown_grace);
+            Ok(Forked::Parent(mut worker)) => {
+                let exited = wait_for_worker(&mut worker, &blocked, cron);
                 match runtime()?.block_on(exited).map(job_exit_code)? {
                     // The schedule could not start, and the worker has logged the cause.
                     code @ (exit::USAGE..=exit::CONFIG | exit::INTERNAL) if is_first => return Ok(code),
-                    _ if keep_running.is_none() => return Ok(exit::OK),
+                    _ if worker.keep_running.is_none() => return Ok(exit::OK),
                     exit::OK => None,
                     code => Some(format!("ended with {code}")),
                 }
@@ -97,27 +104,70 @@ async fn is_stopped_within(delay: Duration, blocked: &BlockedSignals) -> Result<
     Ok(timeout(delay, stopped).await.is_ok())
 }
 
+/// A worker, as the first process sees it.
+struct Worker {
+    pid: Pid,
+    /// Closing this socket ends the schedule.
+    keep_running: Option<UnixStream>,
+    relay: relay::Sender,
+}
+
+impl Worker {
+    fn forward(&self, received: ReceivedSignal) {
+        match received.number {
+            libc::SIGTSTP if received.is_from_terminal() && lacks_job_control() => {}
+            libc::SIGTSTP if received.is_from_terminal() => {
+                self.relay.forward(libc::SIGTSTP);
+                suspend();
+            }
+            libc::SIGCONT => {
+                // A suspended worker cannot read the relay.
+                sys::send_signal(self.pid, libc::SIGCONT);
+                self.relay.forward(libc::SIGCONT);
+            }
+            number => self.relay.forward(number),
+        }
+    }
+}
+
+enum Forked {
+    Parent(Worker),
+    Child { keep_running: UnixStream, relay: relay::Receiver },
+}
+
+/// Forks a worker. Each process keeps only its own ends of the sockets.
+fn fork_worker() -> std::io::Result<Forked> {
+    let (parent_end, worker_end) = UnixStream::pair()?;
+    let (sender, receiver) = relay::channel()?;
+    Ok(match sys::fork()? {
+        ForkResult::Parent { child } => {
+            Forked::Parent(Worker { pid: child, keep_running: Some(parent_end), relay: sender })
+        }
+        ForkResult::Child => Forked::Child { keep_running: worker_end, relay: receiver },
+    })
+}
+
 /// Handles signals and reaps orphans until the worker has exited. Takes `keep_running` if a signal ends the schedule.
 async fn wait_for_worker(
-    worker: Pid,
+    worker: &mut Worker,
     blocked: &BlockedSignals,
-    keep_running: &mut Option<UnixStream>,
-    grace: Option<Duration>,
+    cron: &Cron,
 ) -> Result<Status, Failure> {
     let (signals, exits) = (blocked.listen()?, Signals::child_exits()?);
     let unreadable = |error| Failure::system("cannot read signals", error);
     let mut terminate_at = BootTime::NEVER;
+    let mut last_stop_request = None;
     loop {
-        process_tree::reap_except(worker);
-        if let Some(status) = process_tree::exit_status(worker) {
+        process_tree::reap_except(worker.pid);
+        if let Some(status) = process_tree::exit_status(worker.pid) {
             process_tree::reap_all();
             return Ok(status);
         }
         let received = tokio::select! {
             received = signals.next() => received.map_err(unreadable)?,
             () = sleep(terminate_at.since(clock::now())), if terminate_at != BootTime::NEVER => {
-                info!("--shutdown-grace has passed; sending TERM to a running job");
-                sys::send_signal(worker, libc::SIGTERM);
+                info!("--shutdown-grace has passed; sending {} to a running job", cron.job.signal);
+                worker.relay.end_grace(cron.job.signal);
                 terminate_at = BootTime::NEVER;
                 continue;
             }
@@ -126,13 +176,20 @@ async fn wait_for_worker(
                 continue;
             }
         };
-        if received.is_stop_request() && keep_running.take().is_some() {
+        if !received.is_stop_request() {
+            worker.forward(received);
+            continue;
+        }
+        let now = clock::now();
+        if last_stop_request.is_some_and(|last| now.since(last) < DUPLICATE_WINDOW) {
+            continue;
+        }
+        last_stop_request = Some(now);
+        if worker.keep_running.take().is_some() {
             info!("stopping; a running job may finish first");
-            terminate_at = grace.map_or(BootTime::NEVER, |grace| clock::now() + grace);
-        } else if !received.from_terminal {
-            sys::send_signal(worker, received.number);
-        } else if received.number == libc::SIGTSTP && !lacks_job_control() {
-            suspend();
+            terminate_at = cron.shutdown_grace.map_or(BootTime::NEVER, |grace| now + grace);
+        } else {
+            worker.forward(received);
         }
     }
 }
@@ -153,6 +210,8 @@ async fn work(
     let shutdown = async {
         loop {
             tokio::select! {
+                // A signal that follows the shutdown is kept for a job that is just starting.
+                biased;
                 _ = keep_running.read_u8() => return,
                 // Signals are meant for a running job, so they must not stay pending for the next one.
                 Ok(_) = signals.next() => {}

@@ -23,8 +23,9 @@ use super::summary::{self, Ended, Summary};
 use crate::acquire;
 use crate::clock::{self, BootTime};
 use crate::exit::Failure;
+use crate::log::SCHEDULE;
 use crate::signals::{
-    ReceivedSignal, Signals, lacks_job_control, next_fatal, note_interrupt, resume_group, suspend,
+    Origin, ReceivedSignal, Signals, lacks_job_control, next_fatal, note_interrupt, resume_group, suspend,
 };
 use crate::text::{describe_stop, format_duration};
 
@@ -157,6 +158,8 @@ impl Supervisor<'_> {
         if status == Status::Signal(libc::SIGINT) {
             note_interrupt();
         }
+        // A signal that is sent to every process can end the job before this process has read its own copy.
+        self.asked_to_stop |= !self.lingering && self.signals.has_pending_stop_request();
         let cause = self.cause;
         if let Some(reason) =
             summary::failure_reason(status, cause, self.asked_to_stop, self.summary.stop_reason.as_deref())
@@ -309,7 +312,11 @@ impl Supervisor<'_> {
     async fn handle_signal(&mut self, received: ReceivedSignal) {
         self.asked_to_stop |= received.is_stop_request() && !self.lingering;
         match received.number {
-            libc::SIGTSTP if received.from_terminal && lacks_job_control() => resume_group(),
+            _ if received.origin == Origin::Broadcast => self.report_broadcast(received),
+            number if received.origin == Origin::ShutdownGrace => {
+                self.watchdog.send(&Request::Signal(number)).await;
+            }
+            libc::SIGTSTP if received.is_from_terminal() && lacks_job_control() => resume_group(),
             // Stop the job before this process, or it would keep running without renewals.
             libc::SIGTSTP => self.watchdog.send(&Request::Pause).await,
             // The watchdog checks the deadline before it resumes the job.
@@ -319,8 +326,23 @@ impl Supervisor<'_> {
                 self.interrupted = true;
                 self.watchdog.send(&Request::Terminate(Cause::LeftoverProcesses)).await;
             }
-            _ if received.from_terminal && self.job_receives_terminal_signals() => {}
+            _ if received.is_from_terminal() && self.job_receives_terminal_signals() => {}
             number => self.watchdog.send(&Request::Signal(number)).await,
+        }
+    }
+
+    /// Warns of a shutdown that has bypassed `cron`. Whether the job has received the signal too cannot be observed, so
+    /// this process assumes that it has, and does not send it another.
+    fn report_broadcast(&self, received: ReceivedSignal) {
+        if received.is_stop_request() && !self.lingering {
+            warn!(
+                target: SCHEDULE,
+                lock = self.plan.name,
+                "signal {} was sent to the worker process of {} and probably to its job, so this run counts as \
+                 failed; to let a job finish, signal only the main process (KillMode=mixed in systemd)",
+                received.number,
+                self.plan.name
+            );
         }
     }
 

@@ -74,6 +74,8 @@ async fn the_first_signal_lets_the_job_finish_and_the_second_reaches_it() {
             read_until(&mut cron.stdout, "usr1\n").await;
             tokio::io::AsyncWriteExt::write_all(&mut input, b"\n").await.unwrap();
         } else {
+            // An earlier signal would count as a copy of the first.
+            tokio::time::sleep(std::time::Duration::from_secs(1)).await;
             send(pid(&cron), Signal::TERM);
         }
         let output = wait_for_exit(cron).await;

@@ -1,11 +1,12 @@
 //! The command as PID 1 of a container.
 
 use leasehold_testkit::{Server, eventually};
-use rustix::process::{Pid, Signal};
+use rustix::process::Signal;
 use tokio::process::Child;
 
 use crate::support::{
-    TIMEOUT, children, client, execute, job_processes, pid, read_until, send, wait_for_exit, wrapper,
+    TIMEOUT, children, client, execute, is_stopped, job_processes, pid, read_until, send, wait_for_exit,
+    wrapper,
 };
 
 /// Runs a shell script as PID 1 of a new namespace. Returns `None` if the test must be skipped.
@@ -20,10 +21,6 @@ async fn container(server: &Server, own_proc: bool, script: &str) -> Option<Chil
         return None;
     }
     Some(wrapper(server, &unshare).args(["sh", "-c", script]).spawn().unwrap())
-}
-
-fn is_stopped(process: Pid) -> bool {
-    std::fs::read_to_string(format!("/proc/{}/stat", process.as_raw_nonzero())).unwrap().contains(") T ")
 }
 
 #[tokio::test]

@@ -33,6 +33,7 @@ mod secrets;
 mod sentinel;
 mod settings;
 mod shared;
+mod shutdown;
 mod signals;
 mod slow_server;
 mod stop;

@@ -186,6 +186,11 @@ pub(crate) fn children(of: Pid) -> Vec<Pid> {
     list.split_whitespace().filter_map(|pid| Pid::from_raw(pid.parse().unwrap())).collect()
 }
 
+/// Whether a signal has suspended the process.
+pub(crate) fn is_stopped(process: Pid) -> bool {
+    std::fs::read_to_string(format!("/proc/{}/stat", process.as_raw_nonzero())).unwrap().contains(") T ")
+}
+
 /// Creates an empty directory for a test's files.
 pub(crate) fn temp_dir(name: &str) -> PathBuf {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
