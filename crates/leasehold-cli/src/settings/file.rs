@@ -45,10 +45,13 @@ pub(crate) struct File {
     /// The path of the file, if it is an empty regular file.
     #[serde(skip)]
     pub(super) empty: Option<PathBuf>,
+    /// A default file that was skipped because the user may not enter its directory.
+    #[serde(skip)]
+    pub(super) inaccessible: Option<PathBuf>,
 }
 
 impl File {
-    /// Reads `explicit`, which must exist, or else the first default file that exists.
+    /// Reads `explicit`, which must exist, or else the first default file that is known to exist.
     pub(super) fn read(explicit: Option<&Path>) -> Result<Self, Failure> {
         if let Some(path) = explicit {
             return Self::parse(path, input::read_limited(path));
@@ -56,13 +59,19 @@ impl File {
         let dir = |name| std::env::var_os(name).filter(|dir| !dir.is_empty()).map(PathBuf::from);
         let home = dir("XDG_CONFIG_HOME").or_else(|| Some(dir("HOME")?.join(".config")));
         let dirs = home.into_iter().chain([PathBuf::from("/etc")]);
+        let mut inaccessible = None;
         for path in dirs.map(|dir| dir.join("leasehold.toml")) {
             match input::read_limited(&path) {
                 Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
-                read => return Self::parse(&path, read),
+                // A process manager that changes the user often leaves `HOME` as it was.
+                Err(_) if is_in_inaccessible_directory(&path) => {
+                    tracing::debug!("skipping {}: permission to look for it is denied", path.display());
+                    inaccessible.get_or_insert(path);
+                }
+                read => return Ok(Self { inaccessible, ..Self::parse(&path, read)? }),
             }
         }
-        Ok(Self::default())
+        Ok(Self { inaccessible, ..Self::default() })
     }
 
     /// Removes the URL and the credentials and certificates that belong to it.
@@ -111,6 +120,11 @@ impl File {
         }
         Ok(file)
     }
+}
+
+/// Whether the user may not even find out if `path` exists. That needs no permission on the file itself.
+fn is_in_inaccessible_directory(path: &Path) -> bool {
+    path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
 }
 
 /// Resolves a path in the configuration file `config`. A relative path starts at that file's directory, unless it

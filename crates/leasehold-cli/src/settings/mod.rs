@@ -74,6 +74,13 @@ impl Settings {
             // A failed deployment can leave an empty file, and a lock on localhost excludes no other machine.
             tracing::warn!("{} is empty, so the server is the default, {DEFAULT_URL}", path.display());
         }
+        if let (None, Some(path)) = (&url, &file.inaccessible) {
+            // The file may exist and name the server that the other machines use.
+            tracing::warn!(
+                "permission to look for {} is denied, so the server is the default, {DEFAULT_URL}",
+                path.display()
+            );
+        }
         // The command line and the environment take precedence over the file.
         let password_file = |path| PasswordFile::open(FileOption::PASSWORD, path).map(Password::File);
         let password = match (&server.password_file, variable("LEASEHOLD_PASSWORD").transpose()) {

@@ -1,8 +1,52 @@
 //! Server selection, credentials and transports.
 
-use leasehold_testkit::Server;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 
-use crate::support::{execute, leasehold, temp_dir, unconfigured};
+use leasehold_testkit::Server;
+use tokio::process::Command;
+
+use crate::support::{execute, leasehold, temp_dir, unconfigured, wrapper};
+
+/// Returns the command with `home` as its home directory, and without root's right to ignore file permissions.
+fn unprivileged(server: &Server, home: &Path, arguments: &[&str]) -> Command {
+    let mut program = vec![env!("CARGO_BIN_EXE_leasehold")];
+    if rustix::process::geteuid().is_root() {
+        program.splice(..0, ["setpriv", "--inh-caps=-all", "--bounding-set=-dac_override,-dac_read_search"]);
+    }
+    let mut command = wrapper(server, &program);
+    command.args(arguments).env_remove("XDG_CONFIG_HOME").env("HOME", home);
+    command
+}
+
+fn set_mode(path: &Path, mode: u32) {
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();
+}
+
+#[tokio::test]
+async fn only_a_default_file_in_an_inaccessible_directory_is_skipped() {
+    let server = Server::start().await;
+    let home = temp_dir("inaccessible-home");
+    let file = home.join(".config/leasehold.toml");
+    let run = || unprivileged(&server, &home, &["run", "a", "true"]);
+    set_mode(&home, 0o000);
+    let skipped = execute(&mut run()).await;
+    let named = execute(run().env("LEASEHOLD_CONFIG", &file)).await;
+    // The invalid --kill-after ends the command before it connects to the default server.
+    let without_url = execute(run().env_remove("REDIS_URL").env("LEASEHOLD_KILL_AFTER", "1h")).await;
+    set_mode(&home, 0o700);
+    assert_eq!((skipped.code, &*skipped.err), (Some(0), ""));
+    assert!(named.code == Some(78) && named.err.contains("Permission denied"), "{named:?}");
+    if !Path::new("/etc/leasehold.toml").exists() {
+        assert!(without_url.err.contains("so the server is the default"), "{without_url:?}");
+    }
+
+    std::fs::create_dir(home.join(".config")).unwrap();
+    std::fs::write(&file, "").unwrap();
+    set_mode(&file, 0o000);
+    let unreadable = execute(&mut run()).await;
+    assert!(unreadable.code == Some(78) && unreadable.err.contains("Permission denied"), "{unreadable:?}");
+}
 
 #[tokio::test]
 async fn flags_override_the_environment_which_overrides_the_file() {
