@@ -59,8 +59,8 @@ pub(crate) struct JobOptions {
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]
     pub(crate) linger: Duration,
 
-    /// Forward signals to the job's whole process group instead of its main process. Has no effect in a
-    /// terminal, where the job has no group of its own.
+    /// Forward signals to the job's whole process group instead of its main process. Has no effect on `run`
+    /// in a terminal, where the job has no group of its own.
     ///
     /// By default only the main process receives a forwarded signal. If it dies of signal N, or exits with 128 + N,
     /// each process that it leaves behind receives the signal once.
@@ -88,7 +88,7 @@ fn parse_signal(text: &str) -> Result<nix::sys::signal::Signal, String> {
     let upper = text.to_ascii_uppercase();
     let name = if upper.starts_with("SIG") { upper } else { format!("SIG{upper}") };
     let number = text.parse().ok().and_then(|number: i32| number.try_into().ok());
-    number
-        .or_else(|| name.parse().ok())
-        .ok_or_else(|| "expected a signal name or number, for example TERM or INT".to_owned())
+    // In flock, `-s` asks for a shared lock, so the value may be the lock's name.
+    let expected = "expected a signal name or number, for example TERM or INT; for flock's -s, use --shared";
+    number.or_else(|| name.parse().ok()).ok_or_else(|| expected.to_owned())
 }

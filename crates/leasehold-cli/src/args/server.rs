@@ -108,6 +108,9 @@ pub(crate) struct Server {
 
     /// Timeout for connecting and for each command [default: 10s to connect, and 1s plus two network round
     /// trips for a lock operation]
+    ///
+    /// Unlike flock's --timeout, it does not limit the wait for a lock. `run`, `acquire` and `wait` warn of that, even
+    /// with --quiet, if it is on the command line without --wait or --no-wait.
     #[arg(
         long, global = true, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TIMEOUT",
         hide_env_values = true
@@ -115,6 +118,9 @@ pub(crate) struct Server {
     pub(crate) timeout: Option<Duration>,
 
     /// Configuration file [default: ~/.config/leasehold.toml, then /etc/leasehold.toml]
+    ///
+    /// A default file is skipped if it is missing or the user may not enter its directory. Any other file that cannot
+    /// be read is an error.
     ///
     /// Its keys are url, user, password, password-file, sentinel-password-file, ca, cert, key, replicas, redisson,
     /// prefix, timeout, ttl, kill-after and label, and can be written with _ in place of -. A relative path starts at

@@ -38,6 +38,38 @@ async fn the_options_of_flock_limit_the_wait() {
 }
 
 #[tokio::test]
+async fn the_timeout_of_flock_causes_a_warning_if_the_wait_has_no_limit() {
+    let server = Server::start().await;
+    for (line, is_warned) in [
+        ("run --timeout 20 job true", true),
+        ("--timeout=20 -q run job true", true),
+        ("acquire other --timeout 20", true),
+        ("wait job --timeout 20", true),
+        ("run --timeout 20 -w 20 job true", false),
+        ("run --timeout 20 -w job true", false),
+        ("run --timeout 20 -n job true", false),
+        ("run job echo --timeout 20", false),
+    ] {
+        let output = call(&server, line).await;
+        let has_warning = output.err.contains("use --wait");
+        assert_eq!((output.code, has_warning), (Some(0), is_warned), "{line}: {output:?}");
+    }
+    let output = execute(leasehold(&server, &["run", "job", "true"]).env("LEASEHOLD_TIMEOUT", "20")).await;
+    assert_eq!((output.code, &*output.err), (Some(0), ""));
+}
+
+#[tokio::test]
+async fn the_other_options_of_flock_are_refused() {
+    let server = Server::start().await;
+    for line in ["run -s job true", "run -sn job true"] {
+        assert_usage_error(&server, line, "use --shared").await;
+    }
+    for option in ["-o", "--close", "-F", "--no-fork", "--unlock"] {
+        assert_usage_error(&server, &format!("run {option} job true"), "unexpected argument").await;
+    }
+}
+
+#[tokio::test]
 async fn a_bare_wait_takes_neither_the_name_nor_the_job() {
     let server = Server::start().await;
     for (line, printed) in [
