@@ -1,25 +1,29 @@
 # Prometheus alerts for leasehold. Add this file to `rule_files`, and delete a group whose metrics you do not collect.
 groups:
-  # The metrics of `leasehold jobs --prometheus`.
+  # The metrics of `leasehold jobs --prometheus`. A paused job raises no critical alert.
   - name: leasehold-jobs
     rules:
       # The count has risen in the last 15 minutes, or is above 0 in a new record. `last_over_time` bridges up to a day
       # without samples. If Prometheus has no earlier sample, this fires once for old losses.
       - alert: LeaseholdJobRunLost
         expr: |
-          max_over_time(leasehold_job_lost_runs[5m]) > last_over_time(leasehold_job_lost_runs[1d] offset 15m)
-          or (
-            last_over_time(leasehold_job_lost_runs[5m]) > 0
-            unless last_over_time(leasehold_job_created_timestamp_seconds[5m])
-              == last_over_time(leasehold_job_created_timestamp_seconds[1d] offset 15m)
+          (
+            max_over_time(leasehold_job_lost_runs[5m]) > last_over_time(leasehold_job_lost_runs[1d] offset 15m)
+            or (
+              last_over_time(leasehold_job_lost_runs[5m]) > 0
+              unless last_over_time(leasehold_job_created_timestamp_seconds[5m])
+                == last_over_time(leasehold_job_created_timestamp_seconds[1d] offset 15m)
+            )
           )
+          unless last_over_time(leasehold_job_paused[5m]) == 1
         labels: { severity: critical }
         annotations:
           summary: A run of the job {{ $labels.name }} has failed or was missed. `leasehold show` prints which.
 
-      # The delay lets an instance restart and repeat an attempt that has crashed.
+      # The delay lets an instance restart and repeat an attempt that has crashed. A job that is still failed after a pause
+      # alerts again.
       - alert: LeaseholdJobFailed
-        expr: leasehold_job_failed == 1 unless leasehold_job_retry_due == 1
+        expr: leasehold_job_failed == 1 unless leasehold_job_retry_due == 1 unless leasehold_job_paused == 1
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -52,7 +56,7 @@ groups:
           unless leasehold_job_pause_end_timestamp_seconds
         labels: { severity: warning }
         annotations:
-          summary: The job {{ $labels.name }} has been paused for over a day. Resume it, or pause it with --for.
+          summary: The job {{ $labels.name }} has been paused for over a day. Resume it, and pause it with --for if it must wait longer.
 
       - alert: LeaseholdJobScheduleConflict
         expr: leasehold_job_conflict == 1

@@ -132,12 +132,14 @@ async fn stopped_work_does_not_close_its_slot() {
     assert!(job.is_failed() && job.last_success().is_none());
     assert!(job.last_failure().unwrap().error().unwrap().contains("maintenance"), "{job:?}");
 
+    assert_eq!(lock.once(&slot, async |_| Ok::<_, ()>(())).await.unwrap_err().kind(), ErrorKind::Exhausted);
+
     // Work that never looks for a request has run to its end, and must not run again.
     let finishes = async |held: Held| {
         assert_eq!(ask(&lock, "").await, StopOutcome::Requested);
         held.confirm().await.map(drop)
     };
-    let Once::Ran(ran) = lock.once(&slot, finishes).await.unwrap() else { panic!("the slot is closed") };
+    let Once::Ran(ran) = lock.once(&slot.clone().force(), finishes).await.unwrap() else { panic!("the slot is closed") };
     assert_eq!(ran.record.unwrap().attempt(), 2);
 }
 

@@ -203,6 +203,27 @@ tests:
           - { labels: '{alertname="LeaseholdHoldLost"}', value: 1 }
 
   # The pauses are a day old after three minutes.
+  - name: a stopped job raises no critical alert while it is paused, and is failed again afterwards
+    interval: 1m
+    input_series:
+      - { series: 'leasehold_job_created_timestamp_seconds{name="a"}', values: 5x70 }
+      - { series: 'leasehold_job_lost_runs{name="a"}', values: 0x19 1x50 }
+      - { series: 'leasehold_job_failed{name="a"}', values: 0x19 1x50 }
+      - { series: 'leasehold_job_paused{name="a"}', values: 0x20 1x38 0x10 }
+    promql_expr_test:
+      - eval_time: 20m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="LeaseholdJobRunLost",name="a"}', value: 1 }
+      - eval_time: 22m
+        expr: *firing
+      - eval_time: 59m
+        expr: *firing
+      - eval_time: 66m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="LeaseholdJobFailed",name="a"}', value: 1 }
+
   - name: a conflict and a pause without an end warn
     interval: 1m
     input_series:

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{Client, Contents, Evicted, Inspection, Kind, Seen, SeenHold, StopOutcome};
+use leasehold::{Client, Contents, Evicted, Inspection, Kind, Seen, SeenHold, SlotAttempt, StopOutcome};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
@@ -12,7 +12,7 @@ use crate::exit::{self, ExitResult, Failure};
 use crate::inspect::Row;
 use crate::name::{self, Reading};
 use crate::settings::Settings;
-use crate::text::{format_duration, unescape};
+use crate::text::{command_for, format_duration, unescape};
 
 /// How often `stop --wait` reads the lock.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -30,7 +30,10 @@ pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
         return Err(refuse(exit::FOREIGN, reason));
     }
     let hold = wanted.find(&seen).map_err(|reason| refuse(exit::NO, reason))?;
-    let (holder, reason) = (hold.holder(), stop.reason.as_deref().unwrap_or_default());
+    let holder = hold.holder();
+    let reason = stop.reason.as_deref().unwrap_or_default();
+    // Read before the request, which may end the run at once.
+    let slot = running_slot(&client, name, hold).await;
     let started = Instant::now();
     match request_stop(&client, &seen, hold, reason).await? {
         StopOutcome::Requested => info!(lock = name, "{name} is held by {holder}; asked it to stop"),
@@ -42,10 +45,25 @@ pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
         }
         _ => return Err(refuse(exit::NO, format!("the holder of {name} has just changed"))),
     }
-    match stop.wait {
-        Some(limit) => wait_until_ended(&client, &seen, hold, started, limit).await,
-        None => Ok(exit::OK),
+    if let Some(slot) = slot {
+        info!(
+            lock = name,
+            "the run for {slot} is not retried, except by `leasehold run` with --force or of release 0.4.0 or earlier; \
+             {} also skips the later runs",
+            command_for("pause", name)
+        );
     }
+    let Some(limit) = stop.wait else {
+        info!(lock = name, "the holder may still be running; --wait waits until it has finished");
+        return Ok(exit::OK);
+    };
+    wait_until_ended(&client, &seen, hold, started, limit).await
+}
+
+/// Returns the slot in which `hold` is running a job, if any. A record that cannot be read must not prevent the stop.
+async fn running_slot(client: &Client, name: &str, hold: &SeenHold) -> Option<String> {
+    let job = client.lock(name).ok()?.job_status().await.ok()??;
+    job.running().filter(|attempt| attempt.holder().owner() == hold.holder().owner()).map(SlotAttempt::slot)
 }
 
 async fn request_stop(
@@ -84,7 +102,10 @@ async fn wait_until_ended(
     loop {
         let is_last = started.elapsed() >= limit;
         match has_ended(client, seen, hold).await {
-            Ok(true) => return Ok(exit::OK),
+            Ok(true) => {
+                info!(lock = name, "the holder of {name} has finished");
+                return Ok(exit::OK);
+            }
             Ok(_) if is_last => {
                 let advice = advice(client, name, hold, started).await;
                 let text = format!(

@@ -149,6 +149,16 @@ fn unquote(text: &str) -> Option<&str> {
     ['"', '\''].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote))
 }
 
+/// Returns a command line for the lock `name` in backticks, which a user can paste into a shell.
+pub(crate) fn command_for(subcommand: &str, name: &str) -> String {
+    let separator = if name.starts_with('-') { "-- " } else { "" };
+    if name.chars().all(|letter| letter.is_alphanumeric() || "-_.:/@".contains(letter)) {
+        format!("`leasehold {subcommand} {separator}{name}`")
+    } else {
+        format!("`leasehold {subcommand} {separator}'{}'`", name.replace('\'', r#"'"'"'"#))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -125,6 +125,8 @@ pub(crate) struct Top {
 /// overlaps with it. The request affects only the current hold. If a lock has several holders, select one with
 /// --if-token or --if-holder, or a numbered permit as NAME#NUMBER.
 ///
+/// A scheduled run that was stopped is not retried in its slot, except by `run --force`. Later occurrences still run.
+///
 /// On Redis 6 and behind a proxy, the request arrives with the holder's next renewal, so give --wait a third of the
 /// lease more than the job needs to finish.
 ///

@@ -137,7 +137,7 @@ pub(crate) struct Cron {
 ///
 /// A second schedule that has been in use under the same name for over ten minutes is shown as a conflict.
 ///
-/// Exits with 1 if a job is failed or overdue, or if a NAME has no record. If a shard is unavailable, the other jobs
+/// Exits with 1 if a job that is not paused is failed or overdue, or if a NAME has no record. If a shard is unavailable, the other jobs
 /// are printed and the exit code is 69.
 #[derive(clap::Args)]
 pub(crate) struct Jobs {
@@ -161,7 +161,7 @@ pub(crate) struct Jobs {
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "0s")]
     pub(crate) overdue_after: Duration,
 
-    /// Delete the records of these retired jobs. Their slots stay closed
+    /// Delete the records of these retired jobs. Their slots stay closed. A paused job must be resumed first
     #[arg(long, requires = "names", conflicts_with_all = ["json", "prometheus"])]
     pub(crate) forget: bool,
 }
@@ -171,6 +171,9 @@ pub(crate) struct Jobs {
 /// The job skips its occurrences, is not overdue, and does not catch up afterwards. A run in progress continues, and
 /// `run --force` still runs the job. Clients of release 0.3.0 or earlier ignore the pause. Exits with 1 if the job has
 /// no record.
+///
+/// Pausing a paused job can extend its pause, but never shortens it. `leasehold resume` ends the whole pause, so a script
+/// should use --for instead.
 #[derive(clap::Args)]
 pub(crate) struct Pause {
     /// The job's name

@@ -27,6 +27,8 @@ pub(super) struct Job<'a> {
     zone: Option<&'a str>,
     conflict: Option<Conflict<'a>>,
     pause: Option<Pause<'a>>,
+    /// The latest pause, even if it has ended.
+    last_pause: Option<Pause<'a>>,
     next_occurrence: Option<String>,
     current_attempt: Option<Attempt<'a>>,
     last_success: Option<Success>,
@@ -105,17 +107,20 @@ impl<'a> Job<'a> {
             conflict: status
                 .and_then(JobStatus::conflicting_schedule)
                 .map(|(schedule, zone)| Conflict { schedule, zone }),
-            pause: status.and_then(JobStatus::pause).map(|pause| Pause {
-                since: timestamp(pause.since()),
-                until: pause.until().map(timestamp),
-                reason: pause.reason(),
-            }),
+            pause: status.and_then(JobStatus::pause).map(Pause::new),
+            last_pause: status.and_then(JobStatus::last_pause).map(Pause::new),
             next_occurrence: status.and_then(JobStatus::next_occurrence).map(timestamp),
             current_attempt: status.and_then(JobStatus::running).map(Attempt::new),
             last_success: status.and_then(JobStatus::last_success).map(Success::new),
             last_failure: status.and_then(JobStatus::last_failure).map(failure),
             missed: status.and_then(JobStatus::missed).map(missed),
         }
+    }
+}
+
+impl<'a> Pause<'a> {
+    fn new(pause: &'a leasehold::Pause) -> Self {
+        Self { since: timestamp(pause.since()), until: pause.until().map(timestamp), reason: pause.reason() }
     }
 }
 
@@ -187,7 +192,8 @@ pub(super) fn details(job: &JobStatus) -> Vec<String> {
     }
     lines.push(format!("the job is {}", states(Some(job), Duration::ZERO).join(" and ")));
     lines.extend(job.running().map(|attempt| format!("  running     {}", slot(attempt))));
-    lines.extend(job.pause().map(|pause| format!("  {pause}")));
+    let tense = if job.pause().is_some() { "" } else { "was " };
+    lines.extend(job.last_pause().map(|pause| format!("  {tense}{pause}")));
     lines.extend(schedule(job).map(|schedule| format!("  schedule    {schedule}")));
     lines.extend(due(job).map(|next| format!("  due         {}", when(next))));
     lines.extend(job.missed().map(|missed| format!("  missed      {missed}")));

@@ -14,7 +14,7 @@ use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
 use crate::name::{resolve, unknown_job};
 use crate::settings::Settings;
-use crate::text::{json, print_line, print_table};
+use crate::text::{command_for, json, print_line, print_table};
 
 const CONCURRENT_READS: usize = 32;
 
@@ -36,8 +36,7 @@ pub(crate) async fn jobs(settings: &Settings, options: &Jobs) -> ExitResult {
     while let Some(result) = reads.next().await {
         match result {
             Ok((status, name)) => {
-                is_healthy &=
-                    status.as_ref().is_some_and(|job| !job.is_failed() && !job.is_overdue_after(grace));
+                is_healthy &= status.as_ref().is_some_and(|job| !needs_attention(job, grace));
                 ignore_closed_pipe(output.add(&name, status.as_ref(), grace))?;
             }
             // The scan of a primary has failed.
@@ -62,6 +61,11 @@ pub(crate) async fn jobs(settings: &Settings, options: &Jobs) -> ExitResult {
     }
     ignore_closed_pipe(output.finish(failures.is_empty()))?;
     Ok(failures.first().map_or(if is_healthy { exit::OK } else { exit::NO }, |failure| failure.code))
+}
+
+/// An operator already knows about a paused job. Its failure counts again when the pause ends.
+fn needs_attention(job: &JobStatus, grace: Duration) -> bool {
+    job.pause().is_none() && (job.is_failed() || job.is_overdue_after(grace))
 }
 
 /// A reader that has closed the pipe must not hide a failed job from the exit code.
@@ -107,7 +111,15 @@ impl Output {
 async fn forget(client: &Client, prefix: &str, names: &[String]) -> ExitResult {
     let mut code = exit::OK;
     for name in names {
-        if client.lock(name)?.forget_job().await? {
+        let lock = client.lock(name)?;
+        if let Some(pause) = lock.job_status().await?.as_ref().and_then(JobStatus::pause) {
+            let resume = command_for("resume", name);
+            error!(
+                lock = name,
+                "{name} is {pause}; deleting its record would end the pause, so run {resume} first"
+            );
+            code = exit::NO;
+        } else if lock.forget_job().await? {
             info!(lock = name, "deleted the record of {name}");
         } else {
             let text = unknown_job(client, prefix, name).await;

@@ -93,7 +93,7 @@ async fn supervise(
             return Ok(exit::OK);
         }
         Ok(Entry::Paused(pause)) => {
-            warn!(target: SCHEDULE, lock = name, "{name} is skipped: {pause}");
+            warn!(target: SCHEDULE, lock = name, "{name} is skipped: {pause}; --force runs it anyway");
             summary.paused = true;
             // No later start makes up for a named slot, so its caller must not take it as done.
             return Ok(if run.slot.named.is_some() { exit::BUSY } else { exit::OK });

@@ -26,6 +26,7 @@ mod occurrences;
 mod once;
 mod operator;
 mod output;
+mod pause;
 mod redisson;
 mod replicas;
 mod saved_files;

@@ -75,3 +75,27 @@ async fn a_time_in_slot_draws_a_warning_if_the_zone_rules_differ() {
     let output = calendar.run(&["--slot", "2027-05-17T02:00+02:00"], "echo ran").await;
     assert!(output.out.is_empty() && output.err.contains("different rules for Europe/London"), "{output:?}");
 }
+
+#[tokio::test]
+async fn a_run_that_is_made_up_counts_as_its_occurrence() {
+    let Some(calendar) = Calendar::start().await else { return };
+    let state = async || {
+        let job = calendar.job("report").await;
+        format!("{}, {} lost", job["state"].as_str().unwrap(), job["lost_runs"])
+    };
+    let make_up = |time| ["--slot", time, "--force"];
+    calendar.run_at(NIGHT, &BERLIN).await;
+    calendar.run_at("2027-05-19T08:00:00Z", &make_up("2027-05-18T02:00+02:00")).await;
+    assert_eq!(state().await, "overdue, 0 lost");
+    calendar.run_at("2027-05-19T08:10:00Z", &make_up("2027-05-19T02:00+02:00")).await;
+    assert_eq!(state().await, "ok, 0 lost");
+    calendar.run_at("2027-05-20T00:00:00Z", &BERLIN).await;
+    assert_eq!(state().await, "ok, 0 lost");
+
+    // A night that has already been counted does not count again if the attempt to make it up fails.
+    calendar.set("2027-05-22T00:00:00Z").await;
+    calendar.run(&BERLIN, "true").await;
+    assert_eq!(state().await, "ok, 1 lost");
+    calendar.run(&make_up("2027-05-21T02:00+02:00"), "false").await;
+    assert_eq!(state().await, "failed, 1 lost");
+}

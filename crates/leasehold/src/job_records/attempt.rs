@@ -88,10 +88,6 @@ impl SlotAttempt {
         self.holder.observed_at
     }
 
-    pub(crate) fn is_stopped_since(&self, time: ServerTime) -> bool {
-        self.retry == Retry::Stopped && self.time() >= time
-    }
-
     /// Returns `true` if both describe the same start of the work.
     #[cfg(feature = "memory")]
     pub(crate) fn is_same(&self, other: &Self) -> bool {

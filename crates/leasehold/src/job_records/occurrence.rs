@@ -11,7 +11,7 @@ use crate::types::error::Error;
 
 /// Returns the latest occurrence at `time`, and when the job is due after it. With `allow_early`, a time
 /// shortly before an occurrence belongs to that occurrence.
-pub(super) fn select(schedule: &Schedule, time: ServerTime, allow_early: bool) -> Result<NextRun, Error> {
+pub(crate) fn select(schedule: &Schedule, time: ServerTime, allow_early: bool) -> Result<NextRun, Error> {
     let time = SystemTime::from(time);
     let select = || {
         let (mut start, mut due) = (schedule.latest_at(time)?, schedule.next_after(time)?);

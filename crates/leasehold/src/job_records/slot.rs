@@ -57,6 +57,9 @@ impl Slot {
     ///
     /// Each lock has its own slots. The record of a success is kept for 7 days.
     ///
+    /// With the `schedule` feature, a name such as `2031-05-17T02:00:00Z` that is an occurrence of the job's
+    /// [recorded schedule](crate::JobStatus::schedule) counts as that occurrence. Use this to make up for a missed run.
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `name` is empty or longer than 256 bytes.
@@ -155,8 +158,8 @@ impl Slot {
         Ok(self)
     }
 
-    /// Runs the work under the lock even if the slot is closed, its attempts are used up, its delay has not passed, or
-    /// the job is paused. It never replaces the schedule in the job's record.
+    /// Runs the work under the lock even if the slot is closed, its attempts are used up, its run was stopped, its delay
+    /// has not passed, or the job is paused. It never replaces the schedule in the job's record.
     ///
     /// For a schedule, this is the latest occurrence, even just before the next one.
     ///

@@ -127,6 +127,12 @@ impl JobStatus {
         self.pause.as_ref().filter(|pause| pause.lasts_past(self.read_at))
     }
 
+    /// Returns the latest pause, even if it has ended. It explains occurrences that have neither run nor been missed.
+    #[must_use]
+    pub fn last_pause(&self) -> Option<&Pause> {
+        self.pause.as_ref()
+    }
+
     /// Returns the expression and zone of another schedule that has been in use beside [this one](Self::schedule) for
     /// over ten minutes. They share their common occurrences, so one of them loses runs.
     #[must_use]

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use tracing::warn;
+
+use super::read::SCHEDULE_LOG;
 use crate::backend::api::{SlotOp, SlotRecords};
 use crate::job_records::fixed_slot::KEEP_JOB;
 use crate::job_records::{JobStatus, Slot, Success};
@@ -68,7 +71,11 @@ impl Lock {
     ///
     /// Schedulers skip the occurrences within the pause and do not catch up. [`once`](Self::once) fails with
     /// [`ErrorKind::Paused`](crate::ErrorKind::Paused), unless its slot is [forced](Slot::force). A run in progress
-    /// continues. Pausing again replaces the reason and the end.
+    /// continues.
+    ///
+    /// If the job is already paused, this can extend the pause, but never shortens it. It then logs a warning, and the
+    /// pause keeps its reason unless this call extends it. To shorten a pause, resume the job first. Clients of release
+    /// 0.4.0 replace the pause instead.
     ///
     /// Clients before release 0.4.0 ignore a pause: they run the job, and report it as overdue if it does not run. If the
     /// server loses its data, a scheduler that has read the pause restores it.
@@ -93,7 +100,8 @@ impl Lock {
     ///
     /// After cancellation the job may or may not be paused. Calling this again is safe.
     pub async fn pause_job(&self, reason: &str, duration: Option<Duration>) -> Result<(), Error> {
-        let (bytes, length) = (reason.len(), duration.unwrap_or(MAX_PAUSE));
+        let bytes = reason.len();
+        let length = duration.unwrap_or(MAX_PAUSE);
         if bytes > MAX_REASON_BYTES {
             return Err(
                 self.invalid(format!("the reason is {bytes} bytes; at most {MAX_REASON_BYTES} are allowed"))
@@ -104,7 +112,13 @@ impl Lock {
         let is_overdue = self.job_status().await?.is_some_and(|job| job.is_overdue());
         let pause = SlotOp::Pause { duration, reason, keep: length + KEEP_JOB, is_overdue };
         let before = self.slot_request(pause).await?;
-        status(*before).map(drop).ok_or_else(|| self.invalid("no job is recorded under this name".to_owned()))
+        let before =
+            status(*before).ok_or_else(|| self.invalid("no job is recorded under this name".to_owned()))?;
+        if let Some(earlier) = before.pause() {
+            let name = self.name().escape_debug();
+            warn!(target: SCHEDULE_LOG, lock = self.name(), "{name} was already {earlier}; the later end applies, and resuming ends both pauses");
+        }
+        Ok(())
     }
 
     /// Ends the job's [pause](Self::pause_job). Returns `false` if it was not paused. Sends one command.
@@ -123,7 +137,7 @@ impl Lock {
     /// Deletes the record and the last success of a retired job. Returns `false` if there were none. Sends one command.
     ///
     /// The slots keep their successes and attempts, so this does not make the work run again. A host that still runs
-    /// the job creates a new record.
+    /// the job creates a new record. The record includes the job's pause, so this logs a warning if it ends one.
     ///
     /// # Errors
     ///
@@ -133,7 +147,12 @@ impl Lock {
     ///
     /// After cancellation the record may or may not be deleted. Calling this again is safe.
     pub async fn forget_job(&self) -> Result<bool, Error> {
-        Ok(status(*self.slot_request(SlotOp::Forget).await?).is_some())
+        let before = status(*self.slot_request(SlotOp::Forget).await?);
+        if let Some(pause) = before.as_ref().and_then(JobStatus::pause) {
+            let name = self.name().escape_debug();
+            warn!(target: SCHEDULE_LOG, lock = self.name(), "{name} can run again, because its record is deleted; it was {pause}");
+        }
+        Ok(before.is_some())
     }
 }
 

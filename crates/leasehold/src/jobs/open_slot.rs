@@ -30,7 +30,7 @@ impl Lock {
     /// # Errors
     ///
     /// [`ErrorKind::Paused`] if the job is paused,
-    /// [`ErrorKind::Exhausted`] if all attempts of the slot have failed, [`ErrorKind::Invalid`] for a lock of a
+    /// [`ErrorKind::Exhausted`] if all attempts of the slot have failed or one was stopped, [`ErrorKind::Invalid`] for a lock of a
     /// [`QuorumClient`](crate::QuorumClient), and [`ErrorKind::Foreign`] if another value is at a key of the slot or of
     /// the job. It also fails if the server refuses, or cannot be reached in three attempts.
     ///
@@ -60,19 +60,22 @@ impl Lock {
         if let Some(success) = records.success.take().filter(|_| !fixed.rules.force) {
             return Ok(SlotState::Closed(success));
         }
+        #[cfg(feature = "schedule")]
+        let schedule =
+            slot.schedule().cloned().or_else(|| super::reconcile::recognize_occurrence(&mut fixed, &records));
         let id = self.driver.context.new_owner().count;
         let open = OpenSlot(Arc::new(Checked {
             lock: self.clone(),
             slot: fixed,
             id,
             #[cfg(feature = "schedule")]
-            schedule: slot.schedule().cloned(),
+            schedule,
             reconciled: OnceLock::new(),
             records,
             unrecorded: Mutex::default(),
         }));
         match open.refusal(&open.0.records) {
-            Some(Refusal::Paused(pause)) => return Err(open.paused(pause)),
+            Some(Refusal::Paused(pause)) => return Err(open.paused(pause, open.0.records.read_at)),
             // An attempt that is running may still succeed.
             Some(Refusal::Stopped | Refusal::NoAttemptsLeft) if open.running().is_none() => {
                 return Err(open.exhausted(&open.0.records));
@@ -171,8 +174,8 @@ impl OpenSlot {
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::Exhausted`] if all attempts have failed, or if the run of this occurrence was asked to stop while the
-    /// caller waited. [`ErrorKind::Paused`] if the job is paused, and [`ErrorKind::TimedOut`] if the slot's
+    /// [`ErrorKind::Exhausted`] if all attempts have failed, or if the latest one was asked to stop.
+    /// [`ErrorKind::Paused`] if the job is paused, and [`ErrorKind::TimedOut`] if the slot's
     /// [retention](Slot::retention) has passed, so that a record may have expired unseen. Otherwise see
     /// [`record_success`](Self::record_success).
     ///
@@ -191,14 +194,8 @@ impl OpenSlot {
         }
         let slot = self.slot();
         let missed = reconciled.get().and_then(|(_, missed)| *missed);
-        let op = SlotOp::Start {
-            slot,
-            worker: self.worker(record),
-            id: *id,
-            deadline: self.deadline(),
-            missed,
-            stops_from: self.stops_from(),
-        };
+        let op =
+            SlotOp::Start { slot, worker: self.worker(record), id: *id, deadline: self.deadline(), missed };
         let started = context.now();
         let mut records = engine::slot_request_while_held(context, record, op).await?;
         if let Some(success) = records.success.take().filter(|_| !slot.rules.force) {
@@ -227,7 +224,7 @@ impl OpenSlot {
         }
         match self.refusal(&records) {
             Some(Refusal::TooSoon(delay)) => Ok(Start::RetryIn(delay)),
-            Some(Refusal::Paused(pause)) => Err(self.paused(pause)),
+            Some(Refusal::Paused(pause)) => Err(self.paused(pause, records.read_at)),
             Some(Refusal::Stopped | Refusal::NoAttemptsLeft) => Err(self.exhausted(&records)),
             Some(Refusal::DeadlinePassed) => {
                 let message = format!(
@@ -358,17 +355,6 @@ impl OpenSlot {
         self.0.slot.occurrence().is_some()
     }
 
-    /// A stopped occurrence is repeated neither by a loop, nor by a caller that was already waiting.
-    fn stops_from(&self) -> ServerTime {
-        match self.0.slot.rules.loop_time {
-            Some(_) => ServerTime(0),
-            None if self.is_occurrence() => {
-                self.running().map_or(self.0.records.read_at + Duration::from_micros(1), SlotAttempt::time)
-            }
-            None => ServerTime(u64::MAX),
-        }
-    }
-
     /// Returns the time until which any success that was recorded after the check is kept.
     fn deadline(&self) -> ServerTime {
         self.slot().success_lifetime().end(self.0.records.read_at)
@@ -378,7 +364,6 @@ impl OpenSlot {
         let request = StartRequest {
             slot: self.slot(),
             deadline: self.deadline(),
-            stops_from: self.stops_from(),
             attempts: &records.attempts,
             job: records.job.as_ref(),
             now: records.read_at,
@@ -386,8 +371,13 @@ impl OpenSlot {
         request.refusal()
     }
 
-    fn paused(&self, pause: &Pause) -> Error {
-        Error::new(ErrorKind::Paused, format!("the job is {pause}")).with_lock(self.0.lock.name())
+    fn paused(&self, pause: &Pause, now: ServerTime) -> Error {
+        let message = if pause.lasts_past(now) {
+            format!("the job is {pause}")
+        } else {
+            format!("the job does not catch up on this occurrence, because it was {pause}")
+        };
+        Error::new(ErrorKind::Paused, message).with_lock(self.0.lock.name())
     }
 
     /// Records a failure. If that fails, the attempt still counts as failed, but has no description.
@@ -410,8 +400,16 @@ impl OpenSlot {
         // The caller holds the lock or has found it free, so no attempt is still running.
         let mut attempts = records.attempts.clone();
         attempts.settle(|_| false);
-        let failure = attempts.failure.map(|failure| format!("; {failure}")).unwrap_or_default();
-        let message = format!("slot {:?} has no attempts left{failure}", self.slot().id.to_string());
+        let slot = self.slot().id.to_string();
+        let message = match attempts.failure {
+            Some(failure) if failure.attempt.retry == Retry::Stopped => {
+                format!(
+                    "the run in slot {slot:?} was asked to stop, so only a forced run repeats it; {failure}"
+                )
+            }
+            Some(failure) => format!("slot {slot:?} has no attempts left; {failure}"),
+            None => format!("slot {slot:?} has no attempts left"),
+        };
         Error::new(ErrorKind::Exhausted, message).with_lock(self.0.lock.name())
     }
 

@@ -7,7 +7,7 @@ use crate::backend::api::{SlotOp, SlotRecords};
 use crate::calendar::Schedule;
 use crate::engine::{self, Record};
 use crate::job_records::fixed_slot::{FixedSlot, NextRun, SlotId};
-use crate::job_records::{JobStatus, Missed, zone_rules};
+use crate::job_records::{JobStatus, Missed, occurrence, zone_rules};
 use crate::primitives::Lock;
 use crate::types::Error;
 
@@ -56,6 +56,21 @@ impl Lock {
         let missed = known.and_then(|known| zone_rules::missed(schedule, slot.next_run.as_ref()?, known));
         Ok((slot, missed))
     }
+}
+
+/// Makes a named slot an occurrence of the job's recorded schedule if its name is one, and returns that schedule.
+pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) -> Option<Schedule> {
+    let time = slot.id.scheduled_at().filter(|_| slot.next_run.is_none())?;
+    let known = records.job.as_ref()?.next_run.as_ref()?;
+    let schedule = Schedule::from_record(&known.schedule, &known.zone).ok()?;
+    let own = occurrence::select(&schedule, time.into(), false).ok()?;
+    // With other zone rules than the job's hosts, this host would record a wrong due time.
+    let has_same_rules = own.fingerprint == known.fingerprint && zone_rules::occurs(&schedule, known.due);
+    if !has_same_rules || SlotId::occurrence(own.start) != slot.id {
+        return None;
+    }
+    slot.next_run = Some(own);
+    Some(schedule)
 }
 
 fn recorded_run<'a>(schedule: &Schedule, records: &'a SlotRecords) -> Option<&'a NextRun> {

@@ -32,8 +32,6 @@ pub(crate) enum SlotOp<'a> {
         deadline: ServerTime,
         /// Stored only if the job is still due at its first occurrence.
         missed: Option<Missed>,
-        /// An attempt that was stopped at this time or later is not repeated.
-        stops_from: ServerTime,
     },
     /// Closes the slot, if the worker holds the lock. A closed slot keeps its record, unless the worker has forced an
     /// attempt. The reply waits for the replicas.

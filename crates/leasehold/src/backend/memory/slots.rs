@@ -27,8 +27,8 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
     match request.op {
         SlotOp::Read(_) => {}
         SlotOp::Start { slot, .. } if job.success(&slot.id).is_some() && !slot.rules.force => {}
-        SlotOp::Start { slot, worker, id, deadline, missed, stops_from } => match holder(entry, worker) {
-            Some(holder) => job.start(slot, holder, id, deadline, missed, stops_from),
+        SlotOp::Start { slot, worker, id, deadline, missed } => match holder(entry, worker) {
+            Some(holder) => job.start(slot, holder, id, deadline, missed),
             None => return SlotReply::NotHeld(entry.found(Kind::Lock)),
         },
         SlotOp::Succeed { slot, worker } => {
@@ -139,7 +139,6 @@ impl Job<'_> {
         id: u64,
         deadline: ServerTime,
         missed: Option<Missed>,
-        stops_from: ServerTime,
     ) {
         let attempts = self.attempts(&slot.id).cloned().unwrap_or_default();
         let is_repeated =
@@ -149,9 +148,7 @@ impl Job<'_> {
             return self.update_attempts(slot, |_| ());
         }
         let now = self.now;
-        if (StartRequest { slot, deadline, stops_from, attempts: &attempts, job: self.status(), now })
-            .refusal()
-            .is_some()
+        if (StartRequest { slot, deadline, attempts: &attempts, job: self.status(), now }).refusal().is_some()
         {
             return;
         }
@@ -262,11 +259,8 @@ impl Job<'_> {
         if self.status().is_some() || self.records.last_successes.get(&self.name, now).is_some() {
             let job = self.records.statuses.update(self.name.clone(), now, now + keep);
             job.created.get_or_insert(now);
-            let current = job.pause.take().filter(|pause| pause.lasts_past(now));
-            job.lost += u64::from(is_overdue && current.is_none());
-            let since = current.map_or(now, |pause| pause.since);
-            job.pause =
-                Some(Pause { since, until: duration.map(|time| now + time), reason: reason.to_owned() });
+            let until = duration.map(|duration| now + duration);
+            job.add_pause(Pause { since: now, until, reason: reason.to_owned() }, is_overdue);
         }
     }
 
@@ -274,7 +268,7 @@ impl Job<'_> {
         let now = self.now;
         let mut job = self.status().cloned().unwrap_or_default();
         if let Some(pause) = job.pause.as_mut().filter(|pause| pause.lasts_past(now)) {
-            (pause.until, pause.reason) = (Some(now), String::new());
+            pause.until = Some(now);
             let end = job.next_run.as_ref().map_or(now, |next| next.due.max(now)) + KEEP_JOB;
             self.records.statuses.insert(self.name.clone(), job, end);
         }

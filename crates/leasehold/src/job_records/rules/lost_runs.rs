@@ -10,7 +10,8 @@
 //! 4. The job is overdue when it is paused, which would otherwise hide that.
 //! 5. The server's clock was set back by more than an interval; see `NextRun::is_void`.
 //!
-//! A later success never lowers the count.
+//! An occurrence that is made up before a later one starts is therefore not lost. A later success never lowers the count,
+//! because alerts watch for it to rise.
 
 use crate::base::ServerTime;
 use crate::job_records::JobStatus;
@@ -24,7 +25,12 @@ impl JobStatus {
         let was_last_attempt = matches!(failed.retry, Retry::Exhausted | Retry::Stopped);
         let is_later = |slot: &SlotId| *slot != failed.slot && !self.attempts.keeps_failure(slot, now);
         let has_moved_on = failed.scheduled_at().is_some() && slot.is_some_and(is_later);
-        let is_counted = self.counted.as_ref() == Some(&failed.slot);
+        // An attempt to make up for a missed occurrence has failed.
+        let was_missed = self
+            .missed
+            .zip(failed.scheduled_at())
+            .is_some_and(|(missed, time)| (missed.first()..=missed.last()).contains(&time));
+        let is_counted = was_missed || self.counted.as_ref() == Some(&failed.slot);
         if (was_last_attempt || has_moved_on) && !is_counted {
             self.counted = Some(failed.slot.clone());
             self.lost = self.lost.saturating_add(1);

@@ -8,6 +8,10 @@
 //!
 //! An earlier occurrence that has started can still be retried. The job is next due at the first occurrence or period
 //! from the end of the pause.
+//!
+//! A job has one pause. Pausing it again never shortens that pause, which may be another operator's. The reason is that of
+//! the request that ends later, or of the first if they end together, but an empty reason gives way to the other. The
+//! record keeps the pause after its end.
 
 use std::time::Duration;
 
@@ -16,6 +20,23 @@ use crate::job_records::fixed_slot::FixedSlot;
 use crate::job_records::{JobStatus, Pause};
 
 impl JobStatus {
+    /// Pauses the job, or combines the request with the current pause. An overdue job has lost a run.
+    #[cfg(feature = "memory")]
+    pub(crate) fn add_pause(&mut self, requested: Pause, is_overdue: bool) {
+        let Some(current) = self.pause.as_mut().filter(|pause| pause.lasts_past(requested.since)) else {
+            self.lost += u64::from(is_overdue);
+            self.pause = Some(requested);
+            return;
+        };
+        let ends_later = current.until.is_some_and(|end| requested.lasts_past(end));
+        if ends_later {
+            current.until = requested.until;
+        }
+        if current.reason.is_empty() || (ends_later && !requested.reason.is_empty()) {
+            current.reason = requested.reason;
+        }
+    }
+
     /// Returns the pause that skips `slot` at `now`.
     pub(super) fn pause_of(&self, slot: &FixedSlot, now: ServerTime) -> Option<&Pause> {
         let pause = self.pause.as_ref()?;

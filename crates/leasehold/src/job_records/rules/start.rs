@@ -4,7 +4,7 @@
 //! success, and none of these applies:
 //!
 //! 1. A [pause](super::pause) skips the slot.
-//! 2. The slot's previous attempt was asked to stop, and the caller does not repeat such an attempt.
+//! 2. The slot's previous attempt was asked to stop.
 //! 3. The slot has had as many attempts as the caller allows.
 //! 4. The caller has waited for so long that the record of a success could have expired unseen.
 //! 5. The caller's delay has not passed since the previous attempt failed. After a crash, the delay counts from the start
@@ -13,7 +13,7 @@
 use std::time::Duration;
 
 use crate::base::ServerTime;
-use crate::job_records::attempt::Attempts;
+use crate::job_records::attempt::{Attempts, Retry};
 use crate::job_records::fixed_slot::FixedSlot;
 use crate::job_records::{JobStatus, Pause};
 
@@ -33,8 +33,6 @@ pub(crate) struct StartRequest<'a> {
     pub(crate) slot: &'a FixedSlot,
     /// From this time, a success may have expired unseen.
     pub(crate) deadline: ServerTime,
-    /// An attempt that was stopped at this time or later is not repeated.
-    pub(crate) stops_from: ServerTime,
     pub(crate) attempts: &'a Attempts,
     pub(crate) job: Option<&'a JobStatus>,
     pub(crate) now: ServerTime,
@@ -51,7 +49,7 @@ impl<'a> StartRequest<'a> {
             return Some(Refusal::Paused(pause));
         }
         let previous = self.attempts.latest();
-        if previous.is_some_and(|previous| previous.is_stopped_since(self.stops_from)) {
+        if previous.is_some_and(|previous| previous.retry == Retry::Stopped) {
             return Some(Refusal::Stopped);
         }
         if previous.is_some_and(|previous| previous.number >= rules.attempts) {

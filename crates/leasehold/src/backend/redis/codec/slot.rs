@@ -33,13 +33,12 @@ pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
     let args = keys(request.keys, request.op.slot_id());
     match request.op {
         SlotOp::Read(_) | SlotOp::Forget => args,
-        SlotOp::Start { slot, worker, id, deadline, missed, stops_from } => {
+        SlotOp::Start { slot, worker, id, deadline, missed } => {
             let args = with_schedule(with_worker(args, slot, worker), slot)
                 .named("id", id)
                 .named("max_attempts", u64::from(slot.rules.attempts))
                 .named("delay", slot.rules.retry_after)
                 .named("deadline", deadline.0)
-                .named("stops_from", stops_from.0)
                 .optional("missed", missed.map(format_missed).as_deref())
                 .optional("occurrence", slot.occurrence().map(|time| time.0));
             with_job_lifetime(with_slot_lifetime(args, slot.attempts_lifetime()), slot)

@@ -10,10 +10,10 @@
 -- First write
 --   PEXPIRE, which a full server accepts.
 
---@include server_time require_writable read_records records_reply lifetime write_job format_int pause_span
---@include read_named_args parse_next_run count_lost
+--@include read_named_args server_time require_writable read_records records_reply lifetime write_job format_int
+--@include pause_span format_pause add_pause parse_next_run
 local request = read_named_args()
-local now, stamp = server_time()
+local now = server_time()
 require_writable(KEYS[1])
 local records, foreign = read_records(KEYS, now)
 if foreign then
@@ -22,19 +22,16 @@ end
 
 local job = records.job
 local reply = records_reply(KEYS[1], records, now)
-local since, ends = pause_span(job)
-since = now < ends and format_int(math.min(since, now)) or stamp
-if not request.resumes and (next(job) or records.last_success) then
-  -- The pause hides that the job is overdue.
-  if request.is_overdue and ends <= now then
-    count_lost(job, 1)
+if request.resumes then
+  local since, ends, reason = pause_span(job)
+  if now < ends then
+    -- The field stays, because the occurrences within the pause must not run later.
+    redis.call('HSET', KEYS[3], 'pause', format_pause(math.min(since, now), now, reason))
+    local _, due = parse_next_run(job.next_run, now)
+    redis.call('PEXPIRE', KEYS[3], format_int(lifetime(due or 0, request.job_keep, now)))
   end
-  job.pause = table.concat({since, request.duration and format_int(now + request.duration * 1000) or '0', request.reason}, ' ')
+elseif next(job) or records.last_success then
+  add_pause(job, request, now)
   write_job(KEYS[3], job, tonumber(request.job_keep), now)
-elseif request.resumes and now < ends then
-  -- The field stays, because the occurrences within the pause must not run later.
-  redis.call('HSET', KEYS[3], 'pause', since .. ' ' .. stamp .. ' ')
-  local _, due = parse_next_run(job.next_run, now)
-  redis.call('PEXPIRE', KEYS[3], format_int(lifetime(due or 0, request.job_keep, now)))
 end
 return reply

@@ -7,7 +7,6 @@
 --   max_attempts  the caller's limit of attempts
 --   delay         the least time after a failure (ms)
 --   deadline      from this time (us), a success may have expired unseen
---   stops_from    an attempt that was stopped at this time (us) or later is not repeated
 --   occurrence    the time of the slot (us), if it is an occurrence of a schedule
 --   missed        the occurrences without an attempt before this one, if any, like the field of that name
 -- First write

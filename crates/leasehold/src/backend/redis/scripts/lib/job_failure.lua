@@ -58,9 +58,15 @@ end
 -- job_records/rules/lost_runs.rs states the rule.
 local function count_failure(job, slot, now)
   local failure = job.failing and parse_attempt(job.failure)
-  -- Slots without a time have no order, so a retry can still follow another slot.
-  local moves_on = failure and failure.slot ~= slot and slot_span(failure.slot) and not keeps_failure(job, slot, now)
-  if failure and (failure.is_last or moves_on) and job.counted ~= failure.slot then
+  if not failure then
+    return
+  end
+  local time = slot_span(failure.slot)
+  local has_moved_on = time and failure.slot ~= slot and not keeps_failure(job, slot, now)
+  local first_missed, last_missed = string.match(job.missed or '', '^(%d+) (%d+) ')
+  local was_missed = time and first_missed and tonumber(first_missed) <= time and time <= tonumber(last_missed)
+  local is_counted = was_missed or job.counted == failure.slot
+  if (failure.is_last or has_moved_on) and not is_counted then
     job.counted = failure.slot
     count_lost(job, 1)
   end

@@ -17,10 +17,9 @@ local function may_start(request, records, now)
   if not previous then
     return true
   end
-  local is_stopped = previous.is_stopped and previous.time >= tonumber(request.stops_from)
   local has_attempts_left = previous.number < tonumber(request.max_attempts)
   local has_waited = math.max(0, now - previous.time) >= request.delay * 1000
-  return not is_stopped and has_attempts_left and has_waited
+  return not previous.is_stopped and has_attempts_left and has_waited
 end
 
 -- Makes a new attempt the running one, in the slot's record and in the job's. `metadata` is that of the caller's hold.

@@ -160,8 +160,7 @@ impl Runner {
     async fn start(&mut self, request: StartRequest) -> Result<(), TestCaseError> {
         self.last_request = Some(request.clone());
         let StartRequest { ref slot, owner, id, deadline, missed } = request;
-        let stops_from = ServerTime(if slot.rules.loop_time.is_some() { 0 } else { u64::MAX });
-        let op = SlotOp::Start { slot, worker: worker(owner), id, deadline, missed, stops_from };
+        let op = SlotOp::Start { slot, worker: worker(owner), id, deadline, missed };
         let running = self.stores.send(op).await?.and_then(|records| records.attempts.running);
         if let Some(attempt) = running.filter(|attempt| attempt.id == id) {
             self.started.push((request, attempt));
