@@ -124,3 +124,15 @@ async fn an_unreachable_address_is_traced_to_the_sentinel() {
     let error = lazy.lock("job").unwrap().no_wait().acquire().await.unwrap_err();
     assert_explained(&error, &announcer, "replica-announce-ip");
 }
+
+#[test]
+fn a_fred_configuration_is_refused_for_a_cluster_database_other_than_0() {
+    let config = |url| leasehold::ConnectionInfo::from_url(url).unwrap().to_fred_config();
+    for url in ["redis-cluster://a/1", "redis://a?topology=cluster&db=1", "redis://a/1?node=b:6379"] {
+        let error = config(url).expect_err(url);
+        assert_eq!(error.kind(), leasehold::ErrorKind::Invalid);
+        assert!(error.to_string().contains("database 0"), "{error}");
+    }
+    assert!(config("redis-cluster://a/0").unwrap().server.is_clustered());
+    assert_eq!(config("redis-sentinel://a/1?sentinelServiceName=main").unwrap().database, Some(1));
+}

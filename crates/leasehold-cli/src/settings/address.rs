@@ -78,7 +78,7 @@ pub(super) fn parse(url: &str, tls: &Tls) -> Result<Address, Failure> {
             .with_client_certificate(&pem.0, &pem.1)
             .map_err(|error| config_error(format!("{} and {}: {error}", cert.display(), key.display())))?;
     }
-    let config = info.to_fred_config().map_err(|error| config_error(format!("{error} (--ca)")))?;
+    let config = info.to_fred_node_config().map_err(|error| config_error(format!("{error} (--ca)")))?;
     if config.tls.is_some() && tls.key.is_some() && tls.cert.is_none() {
         return Err(unpaired());
     }

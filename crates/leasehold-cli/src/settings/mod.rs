@@ -94,7 +94,7 @@ impl Settings {
             key: server.key.clone().or_else(|| file.key.clone()),
         };
         let address = address::parse(url.as_deref().unwrap_or(DEFAULT_URL), &tls)?;
-        let Config { username: url_user, password: url_password, .. } = address.info.to_fred_config()?;
+        let Config { username: url_user, password: url_password, .. } = address.info.to_fred_node_config()?;
         // The environment may be shared by commands that use different servers, so other URLs ignore this file.
         let sentinel_password =
             (server.sentinel_password_file.as_ref().or(file.sentinel_password_file.as_ref()))

@@ -149,9 +149,25 @@ impl ConnectionInfo {
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL uses TLS, no authorities were given, and the
-    /// system has none.
+    /// system has none. Also if the URL names a cluster and a database other than 0, because fred would silently use
+    /// database 0 instead.
     pub fn to_fred_config(&self) -> Result<fred::types::config::Config, Error> {
         self.0.deployment_config().map_err(invalid)
+    }
+
+    /// Returns a fred configuration for the one server at [`address`](Self::address), whatever the topology.
+    ///
+    /// Unlike [`to_fred_config`](Self::to_fred_config), it never uses fred's cluster or Sentinel mode. The connection
+    /// therefore selects the URL's database on a cluster node too, but follows no redirection or failover.
+    ///
+    /// Do not log the result: fred's `Debug` output includes the password.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the URL uses TLS, no authorities were given, and the
+    /// system has none.
+    pub fn to_fred_node_config(&self) -> Result<fred::types::config::Config, Error> {
+        self.0.config().map_err(invalid)
     }
 }
 

@@ -75,6 +75,9 @@ impl Client {
     /// The new client opens its own connections, so neither delays the other, and `client` need not be connected.
     /// It may be a cluster or Sentinel client. Sentinels get the same login as the primary, unless you set
     /// [`sentinel_credentials`](ClientBuilder::sentinel_credentials).
+    ///
+    /// The locks are stored in the configured database even in a cluster, where fred itself ignores that setting and
+    /// uses database 0. Leave it unset if `client` must reach the keys of the locks.
     pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
         ClientBuilder::from_fred(client)
     }

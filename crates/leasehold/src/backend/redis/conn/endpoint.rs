@@ -131,6 +131,12 @@ impl Endpoint {
         let mut config = self.config()?;
         let hosts = self.route.seeds.iter().map(|seed| (seed.host.clone(), seed.port)).collect();
         match (self.route.topology(), &self.route.service) {
+            (Topology::Cluster, _) if config.database.is_some_and(|database| database != 0) => {
+                return Err(EndpointError::Inconsistent(
+                    "fred's cluster mode ignores the URL's database and always uses database 0; remove the database \
+                     from the URL",
+                ));
+            }
             (Topology::Cluster, _) => config.server = ServerConfig::new_clustered(hosts),
             (Topology::Sentinel, Some(service)) => config.server = ServerConfig::new_sentinel(hosts, service),
             _ => {}
