@@ -20,7 +20,9 @@ async fn other_node<'a>(cluster: &'a Cluster, key: &str) -> &'a Server {
 }
 
 async fn reshard_under_contention(atomically: bool) {
-    let Some(cluster) = Cluster::start(2, 0).await else { return };
+    let nodes = Cluster::builder().primaries(2);
+    let nodes = if atomically { nodes.with_atomic_migration() } else { nodes };
+    let Some(cluster) = nodes.start().await else { return };
     let (url, prefix) = (cluster.url(), cluster.prefix());
     let clients = [connect(&url, prefix).await, connect(&url, prefix).await];
     let mut long_holds = Vec::new();
@@ -34,16 +36,15 @@ async fn reshard_under_contention(atomically: bool) {
         workload.wait_for_progress().await;
         let key = format!("{prefix}{name}");
         let target = other_node(&cluster, &key).await;
-        if !atomically {
+        if atomically {
+            cluster.migrate_atomically(&key, target).await;
+        } else {
             let migration = cluster.begin_migration(&key, target).await;
             for key in migration.remaining_keys().await {
                 migration.move_keys(&[&key]).await;
                 sleep(ms(30)).await;
             }
             migration.finish().await;
-        } else if !cluster.migrate_atomically(&key, target).await {
-            leasehold_testkit::print_notice("skipped: this server has no atomic slot migration");
-            break;
         }
     }
     workload.wait_for_progress().await;

@@ -7,6 +7,7 @@ mod detection;
 mod down;
 mod election;
 mod failover;
+mod listing;
 mod migration;
 mod names;
 mod reconfiguration;

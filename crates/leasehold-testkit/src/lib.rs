@@ -81,5 +81,5 @@ pub use reply::Reply;
 pub use server::Server;
 pub use simulator::Simulator;
 pub use slot::slot_of;
-pub use topology::{Cluster, Failover, Migration, Replicated, Sentinel, VirtualCluster};
+pub use topology::{Cluster, ClusterBuilder, Failover, Migration, Replicated, Sentinel, VirtualCluster};
 pub use wait::{eventually, scale_timeout};

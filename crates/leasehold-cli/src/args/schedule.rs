@@ -133,8 +133,8 @@ pub(crate) struct Cron {
 ///
 /// A second schedule that has been in use under the same name for over ten minutes is shown as a conflict.
 ///
-/// Exits with 1 if a job is failed or overdue, or if a NAME has no record. If a shard is unavailable, the other jobs
-/// are printed and the exit code is 69.
+/// Exits with 1 if a job is failed or overdue, or if a NAME has no record. If a shard is unavailable, or migrates
+/// hash slots during the scan, the jobs that were found are printed and the exit code is 69.
 #[derive(clap::Args)]
 pub(crate) struct Jobs {
     /// The jobs to show, which needs no scan [default: all jobs]

@@ -29,4 +29,4 @@ mod select;
 pub(crate) use self::endpoint::Endpoint;
 pub(crate) use self::instance::Instance;
 pub(crate) use self::package::target_dir;
-pub(crate) use self::select::select;
+pub(crate) use self::select::{Source, select};

@@ -7,6 +7,8 @@ use super::nodes::{Template, query, run, wait_until};
 use crate::builder::Builder;
 use crate::server::Server;
 use crate::slot::SLOTS;
+use crate::source::{self, Source};
+use crate::version;
 
 /// Configures a [`Cluster`]. Created by [`Cluster::builder`].
 pub struct ClusterBuilder {
@@ -16,6 +18,7 @@ pub struct ClusterBuilder {
     replicas: usize,
     replicas_behind: Option<Duration>,
     node_timeout: Duration,
+    needs_atomic_migration: bool,
 }
 
 impl ClusterBuilder {
@@ -65,6 +68,14 @@ impl ClusterBuilder {
         self
     }
 
+    /// Requires servers that have atomic slot migration. If the default server is older than Redis 8.4 or Valkey 9,
+    /// the cluster uses the source `conda` instead.
+    #[must_use]
+    pub const fn with_atomic_migration(mut self) -> Self {
+        self.needs_atomic_migration = true;
+        self
+    }
+
     /// Starts the cluster and waits until it is settled. Returns `None` if the test must be skipped.
     ///
     /// This takes at least two seconds, because a new primary refuses commands for that long. The slots are divided
@@ -73,7 +84,11 @@ impl ClusterBuilder {
     /// # Panics
     /// If a node does not start, or the cluster does not settle.
     pub async fn start(self) -> Option<Cluster> {
-        let template = Template::new(self.base.clone(), self.replicas_behind).await?;
+        let mut base = self.base.clone().dedicated();
+        if self.needs_atomic_migration && !has_atomic_migration(&base).await {
+            base = base.source("conda");
+        }
+        let template = Template::new(base, self.replicas_behind).await?;
         let writable = tokio::time::sleep(Duration::from_secs(2));
         let mut cluster = Cluster { nodes: Vec::new(), ids: Vec::new() };
         for index in 0..self.primaries * (1 + self.replicas) {
@@ -127,6 +142,15 @@ impl ClusterBuilder {
     }
 }
 
+/// Returns `true` if `builder` selects a local program that has atomic slot migration.
+async fn has_atomic_migration(builder: &Builder) -> bool {
+    let Ok(Source::Binary(program) | Source::Package(_, program)) = source::select(&builder.0).await else {
+        return false;
+    };
+    // Valkey went from 8.1 to 9.0, so one comparison suits both servers.
+    version::of_program(&program).is_some_and(|version| version >= (8, 4))
+}
+
 impl Cluster {
     /// Returns a builder for custom settings.
     #[must_use]
@@ -138,6 +162,7 @@ impl Cluster {
             replicas: 0,
             replicas_behind: None,
             node_timeout: Duration::from_secs(2),
+            needs_atomic_migration: false,
         }
     }
 

@@ -90,12 +90,21 @@ impl Cluster {
         self.begin_migration(key, target).await.finish().await;
     }
 
-    /// Moves the slot of `key` to `target` with atomic slot migration. Returns `false`, and moves nothing, if the
-    /// server is older than Redis 8.4 or Valkey 9.
+    /// Moves the slot of `key` to `target` with atomic slot migration. The cluster must have been built
+    /// [`with_atomic_migration`](super::ClusterBuilder::with_atomic_migration).
     ///
     /// # Panics
     /// If the slot has not moved within a minute.
-    pub async fn migrate_atomically(&self, key: &str, target: &Server) -> bool {
+    pub async fn migrate_atomically(&self, key: &str, target: &Server) {
+        self.begin_atomic_migration(key, target).await;
+        self.wait_until_owner(slot_of(key), target).await;
+    }
+
+    /// Starts an atomic migration of the slot of `key` to `target`, which the servers then complete on their own.
+    ///
+    /// # Panics
+    /// If the server has not accepted the migration within a minute.
+    pub async fn begin_atomic_migration(&self, key: &str, target: &Server) {
         let slot = slot_of(key).to_string();
         let (node, command) = if target.version().starts_with("valkey") {
             let command =
@@ -104,19 +113,10 @@ impl Cluster {
         } else {
             (target, vec!["CLUSTER", "MIGRATION", "IMPORT", &slot, &slot])
         };
-        let (mut admin, mut supported) = (node.admin().await, true);
+        let mut admin = node.admin().await;
         // The server refuses a migration while it cleans up after the previous one.
-        wait_until("the server accepts the migration", async || {
-            let reply = admin.call(&command).await;
-            supported =
-                !reply.error().is_some_and(|error| error.to_lowercase().contains("unknown subcommand"));
-            !supported || reply.error().is_none()
-        })
-        .await;
-        if supported {
-            self.wait_until_owner(slot_of(key), target).await;
-        }
-        supported
+        wait_until("the server accepts the migration", async || admin.call(&command).await.error().is_none())
+            .await;
     }
 
     /// Waits for agreement on the epochs too. Otherwise a late message could undo the next migration of the slot.

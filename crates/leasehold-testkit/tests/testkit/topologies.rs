@@ -28,7 +28,7 @@ async fn a_replica_with_cut_replication_misses_writes_until_it_is_restored() {
 
 #[tokio::test]
 async fn a_slot_moves_in_steps_whole_and_atomically() {
-    let Some(cluster) = Cluster::start(3, 0).await else { return };
+    let Some(cluster) = Cluster::builder().with_atomic_migration().start().await else { return };
     let [source, target, _] = cluster.nodes() else { panic!("expected three nodes") };
     for key in ["", "a", "{a}b", "{}a", "a{b", "a{{b}}", "}a{b}{c}"] {
         assert_eq!(call(source, &["CLUSTER", "KEYSLOT", key]).await.int(), i64::from(slot_of(key)), "{key}");
@@ -47,7 +47,7 @@ async fn a_slot_moves_in_steps_whole_and_atomically() {
     cluster.migrate(&key, source).await;
     assert_eq!(cluster.primary_of(&key).await, source);
     for node in [target, source, target] {
-        let owner = if cluster.migrate_atomically(&key, node).await { node } else { source };
-        assert_eq!(call(owner, &["MGET", &key, &sibling]).await.texts(), ["1", "2"]);
+        cluster.migrate_atomically(&key, node).await;
+        assert_eq!(call(node, &["MGET", &key, &sibling]).await.texts(), ["1", "2"]);
     }
 }

@@ -32,8 +32,8 @@ impl<T> Listing<T> {
     ///
     /// # Errors
     ///
-    /// An error means that the list is incomplete: a primary has failed, or a key cannot be read. The stream continues
-    /// with the other primaries and keys.
+    /// An error means that the list is incomplete: a primary has failed, a key cannot be read, or a cluster has
+    /// [migrated keys during the scan](crate::Scan::step). The stream continues with the other primaries and keys.
     ///
     /// # Cancel safety
     ///

@@ -74,6 +74,12 @@ impl Scan {
     /// An item is an error if the user may not read a key that could be a lock, or if a primary fails. The scan then
     /// continues without that primary, which is the error's [`address`](Error::address).
     ///
+    /// In a cluster, the last step on each primary checks whether keys have migrated from or to it during the scan. If
+    /// so, keys may have been missed, and an item is an [`Unavailable`](crate::ErrorKind::Unavailable) error. Start a
+    /// new scan then. Two cases are not detected. One is a key-by-key migration that has stalled after it moved keys
+    /// to a node without hash slots. The other needs a user who may not run `INFO`: the scan then notices only the
+    /// hash slots that have another owner at its end.
+    ///
     /// # Errors
     ///
     /// Fails if the primaries are unknown, or if the first step fails on all of them. The scan is then complete.
@@ -97,7 +103,7 @@ impl Scan {
             (None, None) => {
                 let servers =
                     engine::servers(context).await.inspect_err(|_| self.positions = Some(BTreeMap::new()))?;
-                (servers.into_iter().map(|server| (server, Position::default())).collect(), true)
+                (servers.into_iter().collect(), true)
             }
         };
         let search = &self.search;

@@ -1,5 +1,7 @@
 //! The requests and replies for finding locks and jobs, and for reading a key of any kind.
 
+use std::ops::RangeInclusive;
+
 use super::error::BackendError;
 use crate::base::Keys;
 
@@ -34,12 +36,32 @@ pub(crate) struct ScanStep<'a> {
     pub(crate) position: &'a Position,
 }
 
-/// Where a scan of one server continues. The default is its start.
+/// Where a scan of one server continues. The default is the start for a server outside a cluster.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Position {
     /// A search can need several passes over the keyspace.
     pub(crate) pass: usize,
     pub(crate) cursor: Option<String>,
+    /// Set for a primary of a cluster.
+    pub(crate) shard: Option<ShardScan>,
+}
+
+/// What the scan of a cluster's primary remembers, to find out at its end whether keys have migrated.
+#[derive(Debug, Clone)]
+pub(crate) struct ShardScan {
+    /// The hash slots that the primary owned when the scan began.
+    pub(crate) slots: Vec<RangeInclusive<usize>>,
+    pub(crate) stage: ShardStage,
+    /// How many migration commands the primary had run before the first step, if it reports that.
+    pub(crate) migration_commands: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ShardStage {
+    Starting,
+    Scanning,
+    /// All keys have been returned, and only the check for migrations remains.
+    Verifying,
 }
 
 /// The result of one step of a scan.

@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use futures_util::future::{BoxFuture, try_join_all};
 
 use super::error::{BackendError, Result};
-use super::listing::{Describe, Page, ScanStep};
+use super::listing::{Describe, Page, Position, ScanStep};
 use super::observe::{Observation, Observe, Proclaim};
 use super::reply::{
     AcquireAllReply, AcquireReply, ChangeReply, Ownership, ReleaseReply, Reply, ShareState, VoteReply,
@@ -74,9 +74,9 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Reads a key of any kind, and its first waiters. The caller fills in the name and the key.
     async fn describe(&self, request: Describe<'_>, timeout: Duration) -> Result<Inspection>;
 
-    /// Returns the addresses of the servers that together have all keys.
-    async fn servers(&self) -> Result<Vec<String>> {
-        Ok(vec![self.address().to_owned()])
+    /// Returns the addresses of the servers that together have all keys, each with the start of its scan.
+    async fn servers(&self) -> Result<Vec<(String, Position)>> {
+        Ok(vec![(self.address().to_owned(), Position::default())])
     }
 
     /// Continues a scan of one of the [`servers`](Self::servers) by a bounded amount of work.

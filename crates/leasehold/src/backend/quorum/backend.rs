@@ -17,8 +17,8 @@ use super::votes::Votes;
 use super::{acquire, inspect, release, renew};
 use crate::backend::api::{
     Acquire, AcquireReply, Backend, BackendError, Call, Capabilities, Claim, Delivery, Describe, Mode,
-    Ownership, Page, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop, Result, ScanStep,
-    ShardStatus, Target, Timeout, Voter,
+    Ownership, Page, Position, RaiseToken, Release, ReleaseReply, Renew, Reply, RequestStop, Result,
+    ScanStep, ShardStatus, Target, Timeout, Voter,
 };
 use crate::backend::redis::{Connector, Endpoint};
 use crate::base::{Keys, Moment};
@@ -166,8 +166,8 @@ impl Backend for Quorum {
         inspect::describe(&self.state, request, timeout).await
     }
 
-    async fn servers(&self) -> Result<Vec<String>> {
-        Ok(self.state.members.iter().map(|member| member.address.clone()).collect())
+    async fn servers(&self) -> Result<Vec<(String, Position)>> {
+        Ok(self.state.members.iter().map(|member| (member.address.clone(), Position::default())).collect())
     }
 
     async fn scan(&self, step: ScanStep<'_>, timeout: Duration) -> Result<Page> {

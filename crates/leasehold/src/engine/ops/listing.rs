@@ -1,7 +1,7 @@
 //! The requests behind listing locks and jobs.
 
 use super::retry::send_with_retries;
-use crate::backend::api::{BackendError, Describe, Key, Page, ScanStep};
+use crate::backend::api::{BackendError, Describe, Key, Page, Position, ScanStep};
 use crate::base::Moment;
 use crate::engine::context::Context;
 use crate::types::{Error, Inspection, Phase};
@@ -17,8 +17,8 @@ pub(crate) async fn describe(context: &Context, request: Describe<'_>) -> Result
     send().await.map_err(|error| annotate(context, error, context.backend.address(), started))
 }
 
-/// Returns the servers that a scan must visit.
-pub(crate) async fn servers(context: &Context) -> Result<Vec<String>, Error> {
+/// Returns the servers that a scan must visit, each with the start of its scan.
+pub(crate) async fn servers(context: &Context) -> Result<Vec<(String, Position)>, Error> {
     context.ensure_not_forked()?;
     let started = context.now();
     context

@@ -57,6 +57,19 @@ fn node(entry: Value) -> Option<(String, u16)> {
     Some((host, port))
 }
 
+/// Returns how many commands that move keys a node has run, from its reply to `INFO commandstats`.
+///
+/// Both sides of an atomic migration run `CLUSTER SYNCSLOTS`. In a key-by-key migration, the source runs `MIGRATE` and
+/// the target runs `RESTORE-ASKING`.
+pub(crate) fn migration_commands(statistics: &str) -> u64 {
+    let calls = |line: &str| {
+        let (command, fields) = line.strip_prefix("cmdstat_")?.split_once(":calls=")?;
+        let calls = fields.split(',').next()?.parse::<u64>().ok()?;
+        matches!(command, "cluster|syncslots" | "migrate" | "restore-asking").then_some(calls)
+    };
+    statistics.lines().filter_map(calls).fold(0, u64::wrapping_add)
+}
+
 /// Returns the value of `name` in a list of alternating names and values.
 pub(crate) fn field(list: Value, name: &str) -> Option<String> {
     let list = array(list)?;

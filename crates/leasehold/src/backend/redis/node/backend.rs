@@ -80,6 +80,15 @@ impl RedisNode {
         self.state.command(command, arguments).await
     }
 
+    pub(crate) async fn query_for_scan(
+        &self,
+        command: &'static str,
+        argument: &str,
+        timeout: Duration,
+    ) -> Result<Value> {
+        scan::query(&self.state, command, argument, timeout).await.map_err(BackendError::without_effect)
+    }
+
     /// Waits for the first connection attempts, and fails if none has succeeded.
     pub(crate) async fn connected(&self) -> Result<()> {
         self.state.connected().await

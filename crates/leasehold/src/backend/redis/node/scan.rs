@@ -1,5 +1,6 @@
 //! Finds locks and jobs with `SCAN`, in small steps that do not delay other clients.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use fred::types::Value;
@@ -7,6 +8,7 @@ use fred::types::Value;
 use super::hash_filter::HashFilter;
 use super::state::NodeState;
 use crate::backend::api::{BackendError, BackendErrorKind, Page, Position, Result, ScanStep, Search};
+use crate::backend::redis::conn::Session;
 use crate::backend::redis::conn::connection::to_bytes;
 use crate::base::{glob, key_names};
 
@@ -62,16 +64,14 @@ pub(super) async fn step(
         Pass::Hashes => arguments.extend(["TYPE", "hash"]),
         Pass::Strings(_) => arguments.extend(["TYPE", "string"]),
     }
-    state.closed.run_until_cancelled(state.connected()).await.ok_or_else(BackendError::closed)??;
-    let session = state.session(state.links.nearest(), RECONNECT_WAIT).await?;
+    let session = session(state).await?;
     let reply = state.send(&session, "SCAN", to_bytes(&arguments), timeout.into()).await;
     let reply = reply.map_err(|error| explain(state, state.failed(&error)))?.into_array();
     let [cursor, keys] = <[Value; 2]>::try_from(reply).map_err(|_| BackendError::unexpected_reply("SCAN"))?;
     let next = match cursor.as_string().filter(|cursor| cursor != "0") {
-        None => {
-            (position.pass + 1 < passes.len()).then_some(Position { pass: position.pass + 1, cursor: None })
-        }
-        cursor => Some(Position { pass: position.pass, cursor }),
+        None if position.pass + 1 == passes.len() => None,
+        None => Some(Position { pass: position.pass + 1, ..Position::default() }),
+        cursor => Some(Position { pass: position.pass, cursor, ..Position::default() }),
     };
 
     let keys = keys.into_array().into_iter().filter_map(|key| key.as_bytes().map(<[u8]>::to_vec));
@@ -91,6 +91,23 @@ pub(super) async fn step(
         Pass::Jobs => keys.filter_map(|key| key_names::name_of_job(&key)).map(String::into_bytes).collect(),
     };
     Ok(Page { keys, denied: filter.denied, next })
+}
+
+/// Sends another command for a scan. Like a step, it waits only briefly for a lost connection.
+pub(super) async fn query(
+    state: &NodeState,
+    command: &'static str,
+    argument: &str,
+    timeout: Duration,
+) -> Result<Value> {
+    let session = session(state).await?;
+    let reply = state.send(&session, command, to_bytes(&[argument]), timeout.into()).await;
+    reply.map_err(|error| state.failed(&error))
+}
+
+async fn session(state: &NodeState) -> Result<Arc<Session>> {
+    state.closed.run_until_cancelled(state.connected()).await.ok_or_else(BackendError::closed)??;
+    state.session(state.links.nearest(), RECONNECT_WAIT).await
 }
 
 /// Replaces the advice for a denied command, because the rule for locks does not include `SCAN`.

@@ -10,12 +10,15 @@ use futures_util::future::join_all;
 
 use super::map::Routes;
 use super::redirect::{Migration, classify, route};
+use super::scan;
 use crate::backend::api::{
     Acquire, AcquireAll, AcquireAllReply, AcquireReply, Adopt, Backend, BackendError, BackendErrorKind, Call,
     Change, ChangeReply, Claim, ExtendedOps, Observation, Observe, Ownership, Proclaim, Push, RaiseToken,
     Redirect, Release, ReleaseReply, Renew, Reply, Result, ShardStatus, ShareState, Timeout,
 };
-use crate::backend::api::{Capabilities, Describe, Key, Page, RequestStop, ScanStep, SlotReply, SlotRequest};
+use crate::backend::api::{
+    Capabilities, Describe, Key, Page, Position, RequestStop, ScanStep, SlotReply, SlotRequest,
+};
 use crate::backend::redis::node::backend::RedisNode;
 use crate::base::{Keys, Kind, Moment, OwnerId};
 use crate::types::{Ack, Inspection, Seen, SeenShares};
@@ -194,8 +197,10 @@ impl Backend for Router {
         self.call(keys, timeout, |node| async move { node.describe(request, timeout).await }).await
     }
 
-    async fn servers(&self) -> Result<Vec<String>> {
-        Ok(self.current_shards().await?.iter().map(|shard| shard.address.to_string()).collect())
+    async fn servers(&self) -> Result<Vec<(String, Position)>> {
+        // This reloads a cluster's map, and fails if no primary is known.
+        self.current_shards().await?;
+        Ok(scan::starts(&self.routes.map.borrow()))
     }
 
     async fn scan(&self, step: ScanStep<'_>, timeout: Duration) -> Result<Page> {
@@ -204,11 +209,9 @@ impl Backend for Router {
             let message = format!("{} is no longer a primary; try again", step.server);
             return Err(BackendError::not_applied(BackendErrorKind::Unavailable, message));
         };
-        self.routes
-            .node(shard)?
-            .scan(step, timeout)
-            .await
-            .map_err(|error| classify(&self.routes, shard, error))
+        let node = self.routes.node(shard)?;
+        let page = scan::step(&node, &shard.address, step, timeout).await;
+        page.map_err(|error| classify(&self.routes, shard, error))
     }
 
     async fn observe(&self, request: Observe<'_>, timeout: Duration) -> Result<Vec<Observation>> {

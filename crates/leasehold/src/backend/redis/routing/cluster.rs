@@ -153,7 +153,7 @@ fn claims_live_slots(routes: &Routes, from: &Address, ranges: &[SlotRange]) -> b
 }
 
 /// Returns the address of a node in the map that `from` reported.
-fn announced(from: &Address, (host, port): &(String, u16)) -> Address {
+pub(super) fn announced(from: &Address, (host, port): &(String, u16)) -> Address {
     Address::new(if host.is_empty() { &from.host } else { host }, *port)
 }
 

@@ -19,6 +19,7 @@ mod connect;
 mod detection;
 mod map;
 mod redirect;
+mod scan;
 mod sentinel;
 mod slow_failover;
 
