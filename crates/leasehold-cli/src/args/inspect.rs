@@ -33,9 +33,9 @@ pub(crate) struct Show {
 /// lock.
 ///
 /// Keys are scanned in small batches, and only the size of a large foreign value is read, so the server is not blocked.
-/// A proxy must support SCAN. In a cluster, every primary is scanned and the locks are merged by name, but a key that
-/// is being migrated can be missed. If a shard is unavailable, it is named on standard error, the locks of the others
-/// are printed and the exit code is 69. If some keys may not be read, it is 77.
+/// A proxy must support SCAN. In a cluster, every primary is scanned and the locks are merged by name. If a shard is
+/// unavailable, or migrates hash slots during the scan, it is named on standard error, the locks that were found are
+/// printed and the exit code is 69. If some keys may not be read, it is 77.
 ///
 /// In JSON, read-write locks, semaphores, numbered permits and latches have these fields. `mode` is read or write.
 /// `count` is the number of readers or writers, the permits in use, or a latch's remaining count. `size` is a
@@ -226,8 +226,9 @@ pub(crate) enum FenceCommand {
 /// after a crash. In a cluster, it checks every shard, also for open slot migrations, and --json gives the shard's
 /// address in `shard`.
 ///
-/// Without the ACL permissions `+config|get +cluster|nodes`, some results are unknown. Exits with 1 if a check fails,
-/// and with 0 otherwise.
+/// Without the ACL permissions `+config|get +cluster|nodes`, some results are unknown. Atomic slot migrations also need
+/// `+cluster|info` on Redis, or `+cluster|getslotmigrations` on Valkey. Exits with 1 if a check fails, and with 0
+/// otherwise.
 #[derive(clap::Args)]
 pub(crate) struct Doctor {
     /// The lease to compare with the time that a failover takes [default: 30s]

@@ -1,12 +1,13 @@
 //! `doctor`: checks the server for settings that can break locks, and suggests fixes.
 //!
 //! `server_info` queries each primary. `checks` evaluates one server, `acknowledgement` the conditions of `--replicas`,
-//! and `topology` what is specific to Sentinel and clusters. A final check acquires and releases a lock, which proves
-//! that the credentials and permissions are sufficient.
+//! `topology` what is specific to Sentinel and clusters, and `migrations` a cluster's open slot migrations. A final
+//! check acquires and releases a lock, which proves that the credentials and permissions are sufficient.
 
 mod acknowledgement;
 mod checks;
 mod finding;
+mod migrations;
 mod server_info;
 mod topology;
 
@@ -37,7 +38,8 @@ pub(crate) async fn doctor(settings: &Settings, doctor: &Doctor) -> ExitResult {
 /// Names the server and the configuration file in use.
 fn sources(settings: &Settings) -> [Finding; 2] {
     let url = settings.url();
-    let database = url.to_fred_config().ok().and_then(|config| config.database).filter(|number| *number != 0);
+    let database =
+        url.to_fred_node_config().ok().and_then(|config| config.database).filter(|number| *number != 0);
     let database = database.map(|number| format!(", database {number}")).unwrap_or_default();
     let file = settings.config_path().map_or_else(|| "none".to_owned(), |path| path.display().to_string());
     [Finding::ok("server", format!("{}{database}", url.address())), Finding::ok("config file", file)]

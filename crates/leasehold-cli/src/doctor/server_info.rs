@@ -32,8 +32,22 @@ pub(super) struct ServerInfo {
     pub(super) online_replicas: u32,
     /// The reply to `CLUSTER NODES`, if the server is a cluster node and allows that command.
     pub(super) cluster_nodes: Option<String>,
+    pub(super) atomic_migration: AtomicMigration,
     /// Whether the server replies `MISCONF`, because it cannot write to its disk.
     pub(super) misconfigured: bool,
+}
+
+/// Whether the server is the source or the target of an atomic slot migration.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AtomicMigration {
+    /// Also for a server that does not have the feature.
+    #[default]
+    Idle,
+    InProgress,
+    /// The server refused the command that the ACL rule `permission` allows.
+    Unknown {
+        permission: &'static str,
+    },
 }
 
 #[derive(Debug, Default)]
@@ -95,13 +109,24 @@ impl ServerInfo {
                 server: remote,
             });
         }
-        let cluster_nodes = match info.get("cluster_enabled").map(String::as_str) {
-            Some("1") => connection.call(&["CLUSTER", "NODES"]).await.ok().and_then(Value::into_string),
-            _ => None,
-        };
+        let mut cluster_nodes = None;
+        let mut atomic_migration = AtomicMigration::Idle;
+        if info.get("cluster_enabled").is_some_and(|enabled| enabled == "1") {
+            cluster_nodes = connection.call(&["CLUSTER", "NODES"]).await.ok().and_then(Value::into_string);
+            atomic_migration = AtomicMigration::query(connection, &info).await;
+        }
         let misconfigured =
             connection.call(&["PING"]).await.is_err_and(|failure| failure.text.contains("MISCONF"));
-        Ok(Self { info, config, clock, replicas, online_replicas, cluster_nodes, misconfigured })
+        Ok(Self {
+            info,
+            config,
+            clock,
+            replicas,
+            online_replicas,
+            cluster_nodes,
+            atomic_migration,
+            misconfigured,
+        })
     }
 
     /// Reads what is needed from primaries and replicas alike.
@@ -131,6 +156,46 @@ impl ServerInfo {
 
     pub(super) fn config(&self, name: &str) -> Option<&str> {
         self.config.get(name).map(String::as_str)
+    }
+}
+
+impl AtomicMigration {
+    async fn query(connection: &RawConnection, info: &HashMap<String, String>) -> Self {
+        let is_at_least = |field: &str, minimum: (u32, u32)| {
+            let version = info.get(field).map_or("", String::as_str);
+            let mut numbers = version.split('.').map_while(|number| number.parse().ok());
+            numbers.next().zip(numbers.next()).is_some_and(|version| version >= minimum)
+        };
+        if is_at_least("valkey_version", (9, 0)) {
+            Self::query_valkey(connection).await
+        } else if is_at_least("redis_version", (8, 4)) {
+            Self::query_redis(connection).await
+        } else {
+            Self::Idle
+        }
+    }
+
+    /// `CLUSTER MIGRATION STATUS` would tell more, but its permission also allows starting a migration.
+    async fn query_redis(connection: &RawConnection) -> Self {
+        let Ok(info) = fields(connection, &["CLUSTER", "INFO"]).await else {
+            return Self::Unknown { permission: "+cluster|info" };
+        };
+        let is_active = info.get("cluster_slot_migration_active_tasks").is_some_and(|tasks| tasks != "0");
+        if is_active { Self::InProgress } else { Self::Idle }
+    }
+
+    async fn query_valkey(connection: &RawConnection) -> Self {
+        // The reply also lists the migrations that have ended.
+        const ENDED: [&str; 3] = ["success", "failed", "cancelled"];
+        let reply = connection.call(&["CLUSTER", "GETSLOTMIGRATIONS"]).await;
+        let Ok(Value::Array(migrations)) = reply else {
+            return Self::Unknown { permission: "+cluster|getslotmigrations" };
+        };
+        let has_ended = |migration: Value| {
+            let state = migration.into_map().ok().and_then(|fields| fields.get(&"state".into())?.as_string());
+            state.is_some_and(|state| ENDED.contains(&state.as_str()))
+        };
+        if migrations.into_iter().all(has_ended) { Self::Idle } else { Self::InProgress }
     }
 }
 

@@ -6,6 +6,7 @@ use leasehold::{ConnectionInfo, Topology};
 
 use super::checks::REPLICA_TOLERANCE_MS;
 use super::finding::Finding;
+use super::migrations;
 use super::server_info::{Offset, ServerInfo};
 use crate::text::format_duration;
 
@@ -34,10 +35,7 @@ pub(super) fn check_shard(primary: &ServerInfo, lease: Duration, is_acknowledged
     const SETTING: &str = "cluster-node-timeout";
     let detection = primary.config(SETTING).and_then(|ms| ms.parse().ok()).map(Duration::from_millis);
     let rejoin = is_acknowledged.then(|| sync_delay(primary));
-    let mut findings = vec![
-        migrations(primary.cluster_nodes.as_deref()),
-        failover(primary, SETTING, detection, rejoin, lease),
-    ];
+    let mut findings = vec![migrations::check(primary), failover(primary, SETTING, detection, rejoin, lease)];
     findings.extend(rejoin.and_then(|rejoin| pause(primary, detection, rejoin)));
     if primary.config("cluster-require-full-coverage") == Some("yes") {
         findings.push(Finding::warn(
@@ -123,30 +121,6 @@ fn failover(
     Finding::warn(WHAT, found, advice)
 }
 
-/// In `CLUSTER NODES`, a node's own line ends with `[slot->-target]` and `[slot-<-source]` for its open migrations.
-fn migrations(cluster_nodes: Option<&str>) -> Finding {
-    const WHAT: &str = "migrations";
-    const SHOWN: usize = 8;
-    let Some(nodes) = cluster_nodes else {
-        return Finding::warn(WHAT, "unknown", "allow CLUSTER NODES, or run redis-cli --cluster check");
-    };
-    let own_line =
-        nodes.lines().find(|line| line.split(' ').nth(2).is_some_and(|flags| flags.contains("myself")));
-    let words = own_line.unwrap_or_default().split(' ').skip(8);
-    let slots = words.filter_map(|word| word.strip_prefix('[')?.split('-').next()).collect::<Vec<_>>();
-    let found = match slots.as_slice() {
-        [] => return Finding::ok(WHAT, "none"),
-        [slot] => format!("slot {slot} is being migrated"),
-        _ if slots.len() <= SHOWN => format!("slots {} are being migrated", slots.join(", ")),
-        _ => format!("{} slots are being migrated", slots.len()),
-    };
-    Finding::warn(
-        WHAT,
-        found,
-        "its locks cannot be acquired or released meanwhile: if the migration has stopped, run redis-cli --cluster fix",
-    )
-}
-
 /// Compares the clocks of the primaries, between which resharding moves locks.
 pub(super) fn shard_clocks(clocks: &[Offset]) -> Option<Finding> {
     const WHAT: &str = "shard clocks";
@@ -187,13 +161,6 @@ mod tests {
             sentinel(&ServerInfo::default(), Some(Duration::ZERO), Duration::MAX, false)[0].grade,
             Grade::Warn
         );
-    }
-
-    #[test]
-    fn lists_the_open_migrations_of_the_node_itself() {
-        let nodes = "a1 [::1]:1@2 myself,master - 0 0 1 connected 0-99 [7->-b2] [100-<-b2]\n\
-                     b2 [::1]:3@4 master - 0 0 2 connected 100-16383\n";
-        assert_eq!(migrations(Some(nodes)).found, "slots 7, 100 are being migrated");
     }
 
     #[test]

@@ -1,11 +1,24 @@
 //! The command against a real cluster.
 
 use std::process::Stdio;
+use std::time::Duration;
 
 use leasehold::{Client, Guard};
-use leasehold_testkit::Cluster;
+use leasehold_testkit::{Cluster, Server, eventually};
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::support::{Output, execute, inspectable, leasehold_at, read_until, wait_for_exit};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Starts two primaries that have atomic slot migration, and that tolerate a frozen node.
+async fn start_with_atomic_migration(nodes: leasehold_testkit::Builder) -> Option<Cluster> {
+    Cluster::builder().primaries(2).node_timeout(TIMEOUT).nodes(nodes).with_atomic_migration().start().await
+}
+
+async fn call(node: &Server, command: &[&str]) {
+    assert_eq!(node.admin().await.call(command).await.error(), None, "{command:?}");
+}
 
 async fn start(replicas: usize) -> Option<(Cluster, Client)> {
     let cluster = Cluster::builder().replicas(replicas).nodes(inspectable()).start().await?;
@@ -149,4 +162,85 @@ async fn doctor_checks_each_shard() {
     {
         assert!(text.out.contains(expected), "{expected}: {text:?}");
     }
+}
+
+#[tokio::test]
+async fn jobs_reports_an_atomic_migration_during_its_scan() {
+    let Some(cluster) = start_with_atomic_migration(inspectable()).await else { return };
+    let [target, source] = cluster.nodes() else { unreachable!() };
+    let name = cluster.name_on(source, "report").await;
+    assert_eq!(command(&cluster, &["run", &name, "--cron", "@yearly", "false"]).await.code, Some(1));
+
+    // The frozen source holds the command in its first step. The command is then frozen while the slot moves.
+    source.pause().await;
+    let arguments = ["jobs", "--prometheus", "--timeout", "60s"];
+    let jobs = leasehold_at(&cluster.url(), cluster.prefix(), &arguments).spawn().unwrap();
+    eventually("the scan has started", TIMEOUT, async || {
+        target.admin().await.call(&["INFO", "commandstats"]).await.text().contains("cmdstat_scan:")
+    })
+    .await;
+    let pid = Pid::from_raw(jobs.id().unwrap().try_into().unwrap()).unwrap();
+    kill_process(pid, Signal::STOP).unwrap();
+    source.resume().await;
+    cluster.migrate_atomically(&format!("{}{name}", cluster.prefix()), target).await;
+    kill_process(pid, Signal::CONT).unwrap();
+
+    let disturbed = wait_for_exit(jobs).await;
+    assert_eq!(disturbed.code, Some(69), "{disturbed:?}");
+    assert!(disturbed.out.contains("leasehold_jobs_complete 0"), "{disturbed:?}");
+    assert!(disturbed.err.contains("during the scan"), "{disturbed:?}");
+    let next = command(&cluster, &arguments).await;
+    assert_eq!(next.code, Some(1), "{next:?}");
+    assert!(next.out.contains("leasehold_jobs_complete 1") && next.out.contains(&name), "{next:?}");
+}
+
+#[tokio::test]
+async fn doctor_sees_an_atomic_migration_or_names_the_missing_permission() {
+    let Some(cluster) = start_with_atomic_migration(inspectable()).await else { return };
+    let [source, target] = cluster.nodes() else { unreachable!() };
+    let is_valkey = source.version().starts_with("valkey");
+    let permission = if is_valkey { "+cluster|getslotmigrations" } else { "+cluster|info" };
+    let key = format!("{}{}", cluster.prefix(), cluster.name_on(source, "moving").await);
+    call(source, &["SET", &key, "1"]).await;
+    // The migration stays open, because the source takes two minutes to send the key.
+    call(source, &["CONFIG", "SET", "rdb-key-save-delay", "120000000"]).await;
+    cluster.begin_atomic_migration(&key, target).await;
+
+    let denied = command(&cluster, &["doctor", "--json"]).await;
+    assert_eq!(denied.finding("migrations", Some(source)), "warn: unknown");
+    assert!(denied.out.contains(permission), "{denied:?}");
+
+    let wait_for_finding = async |expected: &str| {
+        eventually(expected, TIMEOUT, async || {
+            let output = command(&cluster, &["doctor", "--json"]).await;
+            cluster.nodes().iter().all(|node| output.finding("migrations", Some(node)) == expected)
+        })
+        .await;
+    };
+    for node in cluster.nodes() {
+        call(node, &["ACL", "SETUSER", node.user(), permission]).await;
+    }
+    wait_for_finding("warn: an atomic slot migration is in progress").await;
+    if is_valkey {
+        call(source, &["CLUSTER", "CANCELSLOTMIGRATIONS"]).await;
+    } else {
+        call(target, &["CLUSTER", "MIGRATION", "CANCEL", "ALL"]).await;
+        call(source, &["CLUSTER", "MIGRATION", "CANCEL", "ALL"]).await;
+    }
+    wait_for_finding("ok: none").await;
+}
+
+/// A cluster of Valkey 9 can have several databases, which fred's cluster mode cannot select.
+#[tokio::test]
+async fn the_command_uses_the_database_of_a_cluster_url() {
+    let nodes = inspectable().source("conda").arg("cluster-databases", "2");
+    let Some(cluster) = Cluster::builder().primaries(1).nodes(nodes).start().await else { return };
+    let url = format!("{}/1", cluster.seeds_url());
+    let in_database_1 = async |arguments| execute(&mut leasehold_at(&url, cluster.prefix(), arguments)).await;
+    let acquired = in_database_1(&["acquire", "a"]).await;
+    assert_eq!(acquired.code, Some(0), "{acquired:?}");
+    assert_eq!(command(&cluster, &["show", "a"]).await.code, Some(1));
+    let token = in_database_1(&["fence", "show", "a"]).await;
+    assert!(acquired.out.contains(&format!("@{}:", token.out.trim())), "{token:?}");
+    assert!(in_database_1(&["doctor", "--json"]).await.finding("server", None).ends_with(", database 1"));
 }
