@@ -69,7 +69,9 @@ pub enum Topology {
     ///
     /// - While a slot is migrated key by key, its holds are renewed, a `no_wait` call fails with
     ///   [`Unavailable`](crate::ErrorKind::Unavailable), `acquire` keeps waiting, and a release continues in the
-    ///   background. Atomic slot migration has no such pause.
+    ///   background.
+    /// - An atomic slot migration pauses all writes on its source while the target takes over. That is normally
+    ///   brief. If the target stalls for longer than 10 s (by default), a lock can get two holders; see [`Ack`].
     /// - Only locks with one hash tag share script calls.
     /// - A multi-lock with several hash tags is acquired in name order, which cannot deadlock.
     /// - A hand-over takes one more round trip than on a standalone server, because the waiter confirms it first.
@@ -108,6 +110,12 @@ impl fmt::Display for Topology {
 /// - No failover happens between the start of a migration of the lock's slot and the arrival of its keys on all
 ///   replicas of the target.
 /// - The nodes' clocks differ by well under a tenth of the lease.
+///
+/// Acknowledgement does not protect against a stalled atomic slot migration (Redis 8.4, Valkey 9), which needs no
+/// failover to give two acknowledged holders. The source pauses all writes while the target takes over, but resumes
+/// them after 10 s by default. A target that has stalled for longer can still take over, and drops the holds that the
+/// source and its replicas have accepted since. Use fencing tokens, migrate key by key, or raise the limit of the
+/// pause.
 ///
 /// The client never accepts a smaller count, unlike Redisson. `min-replicas-to-write` is no substitute, because it
 /// reacts only after seconds.
