@@ -139,7 +139,9 @@ async fn stopped_work_does_not_close_its_slot() {
         assert_eq!(ask(&lock, "").await, StopOutcome::Requested);
         held.confirm().await.map(drop)
     };
-    let Once::Ran(ran) = lock.once(&slot.clone().force(), finishes).await.unwrap() else { panic!("the slot is closed") };
+    let Once::Ran(ran) = lock.once(&slot.clone().force(), finishes).await.unwrap() else {
+        panic!("the slot is closed")
+    };
     assert_eq!(ran.record.unwrap().attempt(), 2);
 }
 

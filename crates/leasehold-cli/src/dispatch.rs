@@ -51,7 +51,7 @@ fn dispatch(cli: &Cli, matches: &clap::ArgMatches) -> ExitResult {
         Command::Man { dir } => return generate::man(dir),
         _ => {}
     }
-    args::warn_of_timeout(&cli.command, matches);
+    crate::flock::warn_of_timeout(&cli.command, matches);
     let settings = Settings::new(&cli.server, matches)?;
     dispatch_with(&settings, &cli.command).map_err(|failure| settings.explain(failure))
 }

@@ -24,6 +24,7 @@ mod exit;
 #[cfg(target_os = "linux")]
 mod fence;
 #[cfg(target_os = "linux")]
+mod flock;
 mod generate;
 #[cfg(target_os = "linux")]
 mod hold;

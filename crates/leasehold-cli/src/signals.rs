@@ -1,5 +1,6 @@
 //! Signal handling. Signals are blocked and read from a `signalfd`, so their default actions never run.
 
+mod received;
 pub(crate) mod relay;
 
 use std::io;
@@ -11,6 +12,8 @@ use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::{Pid, getpgrp, getpid, getsid};
 use tokio::io::unix::AsyncFd;
 
+use self::received::STOP_REQUESTS;
+pub(crate) use self::received::{Origin, ReceivedSignal};
 use crate::exit::{self, ExitResult, Failure};
 
 /// The signals that keep their default action: faults in this process, and the signals with which a terminal
@@ -28,9 +31,6 @@ const UNHANDLED: [Signal; 8] = [
 
 /// The signals that neither terminate nor stop a process.
 const HARMLESS: [Signal; 4] = [Signal::SIGCHLD, Signal::SIGCONT, Signal::SIGURG, Signal::SIGWINCH];
-
-/// The signals that ask a program to end.
-const STOP_REQUESTS: [i32; 4] = [libc::SIGTERM, libc::SIGINT, libc::SIGHUP, libc::SIGQUIT];
 
 /// Whether `SIGINT` has reached this process or killed the job.
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
@@ -99,36 +99,6 @@ pub(crate) struct Signals {
     ignored: u64,
     /// In a worker of `cron`, the signals that its parent passes on.
     relay: Option<relay::Listener>,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct ReceivedSignal {
-    pub(crate) number: i32,
-    pub(crate) origin: Origin,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Origin {
-    /// Another process sent it to the command.
-    Process,
-    /// The terminal sent it, for example for `^C`, so the whole foreground process group received it.
-    Terminal,
-    /// It is the job's `--signal`, which `cron` sends when `--shutdown-grace` has passed.
-    ShutdownGrace,
-    /// It was sent directly to a worker of `cron`. A worker is alone in its process group, so the sender is probably
-    /// signalling every process of the service.
-    Broadcast,
-}
-
-impl ReceivedSignal {
-    /// Whether the signal asks a program to end.
-    pub(crate) fn is_stop_request(self) -> bool {
-        self.origin == Origin::ShutdownGrace || STOP_REQUESTS.contains(&self.number)
-    }
-
-    pub(crate) fn is_from_terminal(self) -> bool {
-        self.origin == Origin::Terminal
-    }
 }
 
 impl Signals {

@@ -2,7 +2,6 @@
 #![allow(clippy::doc_markdown, reason = "help text is printed verbatim")]
 
 mod argv;
-mod flock;
 mod hold;
 mod inspect;
 mod job;
@@ -11,7 +10,6 @@ mod schedule;
 mod server;
 mod value;
 
-pub(crate) use flock::warn_of_timeout;
 pub(crate) use hold::{Acquire, HoldOptions, LockOptions, Release, Renew, UNLIMITED};
 pub(crate) use inspect::{Doctor, Fence, FenceCommand, ForceRelease, List, Show, Stop, Top, Wait, Watch};
 pub(crate) use job::{JobOptions, OnLost};

@@ -8,7 +8,7 @@ use std::os::unix::net::UnixDatagram;
 
 use nix::sys::signal::Signal;
 
-use super::{Origin, ReceivedSignal};
+use super::received::{Origin, ReceivedSignal};
 
 /// The first byte of a message. The second is the signal's number.
 const FORWARDED: u8 = 0;

@@ -3,7 +3,7 @@
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
-use super::Command;
+use crate::args::Command;
 use crate::log::SCHEDULE;
 
 /// Warns if `--timeout` may have been meant to limit the wait for the lock, as it does in `flock`.
