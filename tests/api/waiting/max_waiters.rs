@@ -20,6 +20,8 @@ async fn full_queue_fails_immediately_and_writes_nothing() {
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap().max_waiters(2).unwrap();
     let first = spawn_waiter(&mut inspector, "a", &lock, 1).await;
+    // The client repeats its request when it has subscribed, which changes the hash.
+    inspector.wait_until_subscribed("a").await;
     let second = spawn_waiter(&mut inspector, "a", &lock, 2).await;
     let waiters = inspector.side_key("a", "waiters");
     let before =
