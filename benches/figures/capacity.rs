@@ -90,7 +90,8 @@ async fn add_loads(
             .flat_map(|client| (0..count).map(move |n| client.lock(&format!("{name}:{n}"))))
             .collect()
     };
-    let (few, many) = (locks(&clients[..1], "few", 4)?, locks(&clients[..1], "many", 256)?);
+    let few = locks(&clients[..1], "few", 4)?;
+    let many = locks(&clients[..1], "many", 256)?;
     let tagged = (0..256).map(|n| clients[0].lock(&format!("{{{}}}:{n}", TAGS[n % TAGS.len()])));
     let tagged = tagged.collect::<Result<Vec<_>, _>>()?;
     let bare = async |locks| {
@@ -151,10 +152,13 @@ async fn cost(
         }
         total
     };
-    let (server, client, started) = (server_cpu().await, cpu_time(), Instant::now());
+    let server = server_cpu().await;
+    let client = cpu_time();
+    let started = Instant::now();
     let count = f64::from(work.await?);
-    let (seconds, client, server) =
-        (started.elapsed().as_secs_f64(), cpu_time() - client, server_cpu().await - server);
+    let seconds = started.elapsed().as_secs_f64();
+    let client = cpu_time() - client;
+    let server = server_cpu().await - server;
     Ok([count / seconds, client / count * 1e6, server / count * 1e6, count / server])
 }
 
@@ -167,7 +171,8 @@ enum Pair {
 
 /// Repeats each pair in its own task for one round, and returns the number of acquisitions.
 async fn take_turns(pairs: Vec<Pair>) -> Result<u32, Failure> {
-    let (mut tasks, end) = (JoinSet::new(), Instant::now() + ROUND);
+    let mut tasks = JoinSet::new();
+    let end = Instant::now() + ROUND;
     for pair in pairs {
         tasks.spawn(async move {
             let mut count = 0;

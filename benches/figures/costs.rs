@@ -20,7 +20,8 @@ type Pair = Arc<dyn Fn() -> BoxFuture<'static, Result<(), Failure>> + Send + Syn
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let server = start_server(results).await;
     let client = Client::connect(&server.admin_url()).await?;
-    let (rw_lock, semaphore) = (client.rw_lock("schema")?, client.semaphore("pool", 10)?);
+    let rw_lock = client.rw_lock("schema")?;
+    let semaphore = client.semaphore("pool", 10)?;
     let mut pairs = vec![
         ("Lock", lock_pair(client.lock("lock")?)),
         ("Read-write lock", pair(rw_lock, |lock| async move { lock.write().await?.release().await })),

@@ -75,7 +75,9 @@ impl Successor {
         holder: Result<Driver, Failure>,
         kill_after: Duration,
     ) -> Result<f64, Failure> {
-        let (lock, mut admin, mut holder) = (lock(self.peer), self.server.admin().await, holder?);
+        let lock = lock(self.peer);
+        let mut admin = self.server.admin().await;
+        let mut holder = holder?;
         holder.hold(&lock, LEASE).await?;
         let records = records(&mut admin, &lock, LEASE).await?;
         let crash = async {

@@ -26,14 +26,16 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let clients = [Client::connect(&url).await?, Client::connect(&url).await?];
     let locks = [clients[0].lock("lock")?, clients[1].lock("lock")?];
     let elections = [clients[0].election("election")?, clients[1].election("election")?];
-    let (mut hand_overs, mut resignations) = (Vec::new(), Vec::new());
+    let mut hand_overs = Vec::new();
+    let mut resignations = Vec::new();
     for _ in 0..results.rounds(ROUNDS) {
         let lock = gap(async |side| locks[side].acquire().await, async |guard| guard.release().await);
         hand_overs.push(lock.await?);
         let campaign = async |side: usize| elections[side].campaign("10.0.0.7:8080").await;
         resignations.push(gap(campaign, async |leadership| leadership.resign().await).await?);
     }
-    let (hand_over, resignation) = (median(&hand_overs), median(&resignations));
+    let hand_over = median(&hand_overs);
+    let resignation = median(&resignations);
     let label = format!("New leader after `resign` ({:.2} ms), vs a lock's hand-over", resignation * 1e3);
     results.target(&label, resignation / hand_over, "×", Target::AtMost(1.5), VALUE_CAUSE);
 
@@ -51,7 +53,8 @@ pub(super) async fn gap<G, O>(
     enter: impl AsyncFn(usize) -> Result<G, leasehold::Error>,
     leave: impl AsyncFn(G) -> Result<O, leasehold::Error>,
 ) -> Result<f64, Failure> {
-    let (mut current, mut gaps) = (enter(0).await?, Vec::new());
+    let mut current = enter(0).await?;
+    let mut gaps = Vec::new();
     for turn in 1..=HAND_OVERS {
         let entering = async { enter(turn % 2).await.map(|next| (next, Instant::now())) };
         let leaving = async {

@@ -19,10 +19,12 @@ async fn lock_on(url: &str, prefix: &str) -> Result<Lock, Failure> {
 
 /// Measures the time from a replica's promotion until the client has acquired a lock on it.
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
-    let (mut sentinel, mut frozen) = (Vec::new(), Vec::new());
+    let mut sentinel = Vec::new();
+    let mut frozen = Vec::new();
     for _ in 0..results.rounds(FAILOVERS) {
         let group = Sentinel::start(1).await.ok_or(NO_BINARY)?;
-        let (lock, replica) = (lock_on(&group.url(), group.prefix()).await?, group.replicas().await[0]);
+        let lock = lock_on(&group.url(), group.prefix()).await?;
+        let replica = group.replicas().await[0];
         sentinel.push(time_to_follow(&lock, replica, group.fail_over()).await?);
 
         let cluster = Cluster::start(1, 1).await.ok_or(NO_BINARY)?;
@@ -50,7 +52,8 @@ async fn time_to_follow(lock: &Lock, replica: &Server, fail_over: impl Future) -
         while !is_primary(replica).await {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
-        let (promoted, mut admin) = (Instant::now(), replica.admin().await);
+        let promoted = Instant::now();
+        let mut admin = replica.admin().await;
         loop {
             // Only a client that has followed writes to the promoted server.
             if let Ok(guard) = lock.acquire().await

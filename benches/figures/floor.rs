@@ -41,7 +41,8 @@ impl BarePair {
         let mut pairs = Vec::new();
         for (server, mut monitor) in servers.iter().zip(monitors) {
             server.admin().await.call(&["ECHO", "recorded"]).await;
-            let (connection, mut calls) = (raw_client(&server.admin_url()).await?, Vec::new());
+            let connection = raw_client(&server.admin_url()).await?;
+            let mut calls = Vec::new();
             loop {
                 let line = monitor.next().await.text();
                 if line.ends_with(r#""ECHO" "recorded""#) {
@@ -77,7 +78,8 @@ impl Call {
     fn parse(line: &str) -> Option<Self> {
         let (_, quoted) = line.split_once(r#""EVALSHA" ""#)?;
         let mut words = quoted.strip_suffix('"')?.split(r#"" ""#);
-        let (sha, key_count) = (words.next()?.to_owned(), words.next()?.parse().ok()?);
+        let sha = words.next()?.to_owned();
+        let key_count = words.next()?.parse().ok()?;
         let keys = words.by_ref().take(key_count).collect::<Vec<_>>().into();
         Some(Self { sha, keys, arguments: Value::Array(words.map(Value::from).collect()) })
     }

@@ -31,14 +31,16 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         builder.lease(lease).command_timeout(Duration::from_secs(10)).connect()
     };
     let empty_server = Server::dedicated().await;
-    let (client, empty) = (connect(&server).await?, connect(&empty_server).await?);
+    let client = connect(&server).await?;
+    let empty = connect(&empty_server).await?;
     let another_pair = async |client: &Client| typical_pair(&client.lock("another")?).await;
     // Warm up, so that fixed allocations are not counted as memory per lock.
     for client in [&client, &empty] {
         time_batch(client).await?;
         another_pair(client).await?;
     }
-    let (resident, memory) = (resident_bytes(), info(&mut admin).await.memory);
+    let resident = resident_bytes();
+    let memory = info(&mut admin).await.memory;
 
     let mut table = Table::new(
         "Held locks",
@@ -58,9 +60,11 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
         }
         // After the early first renewals, each lock is renewed once in any third of the lease.
         sleep(Duration::from_secs(2)).await;
-        let (client_cpu, server_before) = (cpu_time(), info(&mut admin).await);
+        let client_cpu = cpu_time();
+        let server_before = info(&mut admin).await;
         sleep(lease / 3).await;
-        let (client_cpu, server_after) = (cpu_time() - client_cpu, info(&mut admin).await);
+        let client_cpu = cpu_time() - client_cpu;
+        let server_after = info(&mut admin).await;
         if !guards.iter().all(|guard| guard.is_held()) {
             return Err(format!("some of {label} locks were lost").into());
         }

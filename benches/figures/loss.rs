@@ -22,8 +22,10 @@ pub(super) async fn measure(peers: &[Peer], results: &mut Results) -> Vec<Result
 }
 
 async fn latencies(peer: Peer, server: Server, rounds: usize) -> Result<Vec<f64>, Failure> {
-    let (mut driver, mut admin) = (peer.connect(&server.admin_url()).await?, server.admin().await);
-    let (lock, mut latencies) = (lock(peer), Vec::new());
+    let mut driver = peer.connect(&server.admin_url()).await?;
+    let mut admin = server.admin().await;
+    let lock = lock(peer);
+    let mut latencies = Vec::new();
     for _ in 0..rounds {
         driver.hold(&lock, LEASE).await?;
         let records = records(&mut admin, &lock, LEASE).await?;

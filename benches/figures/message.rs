@@ -15,18 +15,21 @@ const MESSAGES: usize = 500;
 /// Returns the time in seconds from each script call until its message arrives. Each follows `idle`, as a release
 /// follows its hold, because an idle machine responds more slowly.
 pub(super) async fn latencies(url: &str, idle: Duration) -> Result<Vec<f64>, Failure> {
-    let (sender, receiver) = (raw_client(url).await?, raw_client(url).await?);
+    let sender = raw_client(url).await?;
+    let receiver = raw_client(url).await?;
     receiver.subscribe("baseline").await?;
     // `subscribe` returns before the server has confirmed it.
     tokio::time::sleep(Duration::from_millis(100)).await;
     let script: String = sender.script_load("return redis.call('PUBLISH', 'baseline', ARGV[1])").await?;
     let measure = async move {
-        let (mut messages, mut timer, mut latencies) = (receiver.message_rx(), Timer::new()?, Vec::new());
+        let mut messages = receiver.message_rx();
+        let mut timer = Timer::new()?;
+        let mut latencies = Vec::new();
         for _ in 0..MESSAGES {
             timer.sleep(idle).await?;
             // The payload has the size of a grant.
-            let (publish, sent) =
-                (sender.evalsha::<i64, _, _, _>(&script, (), "g".repeat(120)), Instant::now());
+            let publish = sender.evalsha::<i64, _, _, _>(&script, (), "g".repeat(120));
+            let sent = Instant::now();
             let (published, latency) =
                 tokio::join!(publish, async { messages.recv().await.map(|_| sent.elapsed()) });
             published?;

@@ -107,7 +107,8 @@ impl Sweep {
         let callers = u32::try_from((LIMIT * load).as_micros() / (HOLD + self.round_trip).as_micros())?;
         // The callers start during one limit, and their first calls end during the next.
         let from = now() + u64::try_from((LIMIT * 2).as_nanos())?;
-        let (lock, until) = (format!("overload-{from}"), from + u64::try_from(ROUND.as_nanos())?);
+        let lock = format!("overload-{from}");
+        let until = from + u64::try_from(ROUND.as_nanos())?;
         let rushes = (0..).zip(drivers).map(|(client, driver)| {
             // These shares add up to `callers`.
             let tasks = (callers + client) / CLIENTS;

@@ -128,7 +128,8 @@ impl Round {
         let mut tasks = JoinSet::new();
         for (caller, client) in clients.iter().cycle().take(callers).enumerate() {
             let request = (self.workload.request)(caller);
-            let (client, name) = (client.clone(), name.clone());
+            let client = client.clone();
+            let name = name.clone();
             tasks.spawn(async move { (request, self.keep_calling(&client, &name, request).await) });
         }
         sleep_until(self.from).await;

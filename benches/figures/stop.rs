@@ -16,7 +16,8 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
     let url = server.admin_url();
     let clients = [Client::connect(&url).await?, Client::connect(&url).await?];
     let locks = [clients[0].lock("lock")?, clients[1].lock("lock")?];
-    let (mut hand_overs, mut requests) = (Vec::new(), Vec::new());
+    let mut hand_overs = Vec::new();
+    let mut requests = Vec::new();
     for _ in 0..results.rounds(ROUNDS) {
         // Waiting also opens the push connections.
         let lock = gap(async |side| locks[side].acquire().await, async |guard| guard.release().await);
@@ -25,7 +26,8 @@ pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
             requests.push(delivery(&locks[0], &locks[1]).await?);
         }
     }
-    let (hand_over, request) = (median(&hand_overs), median(&requests));
+    let hand_over = median(&hand_overs);
+    let request = median(&requests);
     let label = format!("Request to stop ({:.2} ms), vs a lock's hand-over", request * 1e3);
     results.target(&label, request / hand_over, "×", Target::AtMost(1.5), "");
     Ok(())

@@ -93,7 +93,8 @@ impl Library {
         for _ in 0..PROCESSES {
             drivers.push(peer.start(url).await?);
         }
-        let (name, version) = (peer.name, drivers[0].version().to_owned());
+        let name = peer.name;
+        let version = drivers[0].version().to_owned();
         let (throughput, hot) = Default::default();
         let mut library = Self { name, version, drivers, pairs: Vec::new(), throughput, hot, pace: 0.0 };
         // These rounds are a further warm-up.
@@ -141,7 +142,8 @@ impl Library {
         duration: Duration,
         samples: &mut Contention,
     ) -> Result<(), Failure> {
-        let (lock, start) = (format!("{}-hot", self.name), now());
+        let lock = format!("{}-hot", self.name);
+        let start = now();
         let end = start + u64::try_from(duration.as_nanos())?;
         let turns =
             self.drivers.iter_mut().map(|driver| driver.turns(&lock, contenders / PROCESSES, HOLD, end));

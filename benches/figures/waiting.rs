@@ -18,10 +18,13 @@ const LEASE: Duration = Duration::from_secs(6);
 const BATCH_PER_LOCK: u32 = 2;
 
 pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
-    let (server, empty_server) = (start_server(results).await, Server::dedicated().await);
+    let server = start_server(results).await;
+    let empty_server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (queues, empty) = (Queues::on(&server).await?, Queues::on(&empty_server).await?);
-    let (resident, memory) = (resident_bytes(), info(&mut admin).await.memory);
+    let queues = Queues::on(&server).await?;
+    let empty = Queues::on(&empty_server).await?;
+    let resident = resident_bytes();
+    let memory = info(&mut admin).await.memory;
 
     let mut table = Table::new(
         "Waiters",
@@ -71,8 +74,10 @@ struct Queues {
 impl Queues {
     async fn on(server: &Server) -> Result<Self, Failure> {
         let client = || Client::builder(&server.url()).prefix(server.prefix()).lease(LEASE).connect();
-        let (holder, waiting) = (client().await?, client().await?);
-        let (mut guards, mut locks) = (Vec::new(), Vec::new());
+        let holder = client().await?;
+        let waiting = client().await?;
+        let mut guards = Vec::new();
+        let mut locks = Vec::new();
         for lock in 0..LOCKS {
             let name = format!("order:{lock:03}");
             guards.push(holder.lock(&name)?.acquire().await?);
@@ -110,7 +115,8 @@ impl Queues {
 
     /// Returns the time in seconds for one more batch to join, and removes it.
     async fn time_batch(&self) -> Result<f64, Failure> {
-        let (before, started) = (self.len().await?, Instant::now());
+        let before = self.len().await?;
+        let started = Instant::now();
         let waiters = self.add_batch().await?;
         let elapsed = started.elapsed();
         waiters.iter().for_each(AbortHandle::abort);

@@ -37,15 +37,18 @@ impl DelayedLink {
     pub(crate) async fn to(server: &Server, round_trip: Duration) -> Result<Self, Failure> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
-        let (address, target) = (listener.local_addr()?.to_string(), server.address().to_owned());
-        let (delay, (stop, stopped)) = (Arc::new(AtomicU64::new(0)), oneshot::channel());
+        let address = listener.local_addr()?.to_string();
+        let target = server.address().to_owned();
+        let delay = Arc::new(AtomicU64::new(0));
+        let (stop, stopped) = oneshot::channel();
         let relay = relay(listener, target, delay.clone(), stopped);
         thread::spawn(move || {
             tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(relay)
         });
 
         let mut connection = server.login(&address).await?;
-        let (mut one_way, mut measured) = (round_trip.as_secs_f64() / 3.0, 0.0);
+        let mut one_way = round_trip.as_secs_f64() / 3.0;
+        let mut measured = 0.0;
         // Half steps, because one measurement is noisy. The last ones only measure.
         let mut last = Vec::new();
         for step in 0..12 {
@@ -76,7 +79,8 @@ async fn relay(
     delay: Arc<AtomicU64>,
     stopped: oneshot::Receiver<()>,
 ) -> io::Result<()> {
-    let (listener, (sender, chunks)) = (TcpListener::from_std(listener)?, mpsc::unbounded_channel());
+    let listener = TcpListener::from_std(listener)?;
+    let (sender, chunks) = mpsc::unbounded_channel();
     let accept = async {
         loop {
             tokio::spawn(connect(listener.accept().await?.0, target.clone(), sender.clone()));
@@ -91,7 +95,8 @@ async fn relay(
 
 /// Relays one connection until either side closes it.
 async fn connect(client: TcpStream, target: String, chunks: mpsc::UnboundedSender<Chunk>) -> io::Result<()> {
-    let (client, server) = (Arc::new(client), Arc::new(TcpStream::connect(target).await?));
+    let client = Arc::new(client);
+    let server = Arc::new(TcpStream::connect(target).await?);
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     tokio::select! {

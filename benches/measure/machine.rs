@@ -24,7 +24,8 @@ pub(crate) fn describe_machine() -> String {
     let model = model.map_or("an unknown processor", |(_, model)| model);
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let kernel = uname();
-    let (system, release) = (kernel.sysname().to_string_lossy(), kernel.release().to_string_lossy());
+    let system = kernel.sysname().to_string_lossy();
+    let release = kernel.release().to_string_lossy();
     let release = release.split('-').next().unwrap_or_default();
     format!("{cores} cores of {model}, {system} {release}")
 }

@@ -33,10 +33,12 @@ pub(crate) async fn check(filter: &str) -> Result<(), Failure> {
 }
 
 async fn exercise(peer: &Peer, url: &str, admin: &mut Admin) -> Result<String, Failure> {
-    let (mut one, mut other) = (peer.start(url).await?, peer.start(url).await?);
+    let mut one = peer.start(url).await?;
+    let mut other = peer.start(url).await?;
     let pair = one.pairs("check-pairs", 64, 1_000).await? / 1_000;
 
-    let (hold, until) = (Duration::from_millis(5), now() + 2_000_000_000);
+    let hold = Duration::from_millis(5);
+    let until = now() + 2_000_000_000;
     let turns = async |driver: &mut Driver| driver.turns("check-turns", 4, hold, until).await;
     let (mut turns, other_turns) = tokio::try_join!(turns(&mut one), turns(&mut other))?;
     turns.extend(other_turns);

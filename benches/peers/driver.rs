@@ -130,7 +130,8 @@ impl Driver {
     /// Makes tasks call for one lock again and again, and counts how the calls end.
     pub(crate) async fn rush(&mut self, lock: &str, rush: Rush) -> Result<Tally, Failure> {
         let Rush { tasks, hold, wait, limit, from, until } = rush;
-        let (hold, limit) = (hold.as_micros(), limit.as_micros());
+        let hold = hold.as_micros();
+        let limit = limit.as_micros();
         self.send(&format!("rush {lock} {tasks} {hold} {wait:?} {limit} {from} {until}")).await?;
         let reply =
             self.expect_reply("rush", Duration::from_nanos(until.saturating_sub(now())) + TIMEOUT).await?;

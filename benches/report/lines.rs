@@ -33,7 +33,8 @@ pub(super) fn draw(root: &Area<'_>, curves: &Curves) -> Result<(), Failure> {
         .y_desc(&curves.y_label)
         .axis_desc_style(font(13).color(&INK))
         .draw()?;
-    let (mut others, mut ends) = (OTHER_LINES.into_iter(), Vec::new());
+    let mut others = OTHER_LINES.into_iter();
+    let mut ends = Vec::new();
     for (name, values) in &curves.lines {
         let (colour, width) =
             if name == LEASEHOLD.name { (PRIMARY, 3) } else { (others.next().unwrap_or(INK), 1) };

@@ -42,7 +42,8 @@ fn run(sections: &[Results]) -> Option<String> {
         several => format!("runs that began at {} UTC", several.join(" and ")),
     };
     let minutes = sections.iter().map(|results| results.seconds).sum::<u64>().div_ceil(60);
-    let (machine, server) = (distinct(|results| &results.machine), distinct(|results| &results.server));
+    let machine = distinct(|results| &results.machine);
+    let server = distinct(|results| &results.server);
     let mut lines = vec![format!(
         "The figures are from {runs} and measured for {minutes} minutes, on {} with {}.",
         machine.join(" and "),

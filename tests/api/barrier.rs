@@ -12,8 +12,10 @@ use crate::support::TIMEOUT;
 #[tokio::test]
 async fn barrier_releases_when_all_parties_arrive() {
     let server = Server::start().await;
-    let (a, b) = (client(&server).await, client(&server).await);
-    let (a, b) = (a.barrier("start", 3).unwrap(), b.barrier("start", 3).unwrap());
+    let a = client(&server).await;
+    let b = client(&server).await;
+    let a = a.barrier("start", 3).unwrap();
+    let b = b.barrier("start", 3).unwrap();
     for _ in 0..3 {
         assert!(
             a.wait_timeout(Duration::from_millis(300)).await.unwrap().is_err(),

@@ -16,8 +16,12 @@ macro_rules! each_warns {
 
 macro_rules! check_old_lines {
     ($client:ident $(, $async:tt $await:tt)?) => {
-        let (lock, all, election) = ($client.lock("a")?, $client.all(["a", "b"])?, $client.election("a")?);
-        let (rw, pool, numbers) = ($client.rw_lock("c")?, $client.semaphore("d", 2)?, $client.numbered_permits("e", 1)?);
+        let lock = $client.lock("a")?;
+        let all = $client.all(["a", "b"])?;
+        let election = $client.election("a")?;
+        let rw = $client.rw_lock("c")?;
+        let pool = $client.semaphore("d", 2)?;
+        let numbers = $client.numbered_permits("e", 1)?;
         let mut holders = vec![
             lock.acquire()$(.$await)??,
             rw.write()$(.$await)??,

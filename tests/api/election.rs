@@ -31,7 +31,8 @@ async fn next_leader(leaders: &mut Watch<Option<Leader>>) -> (u64, String) {
 #[tokio::test]
 async fn candidates_lead_in_order_with_rising_terms() {
     let server = Server::start().await;
-    let (observer, lock) = (election(&server).await, client(&server).await.lock("a").unwrap());
+    let observer = election(&server).await;
+    let lock = client(&server).await.lock("a").unwrap();
     let mut leaders = observer.observe();
     assert!(next(&mut leaders).await.is_none());
     assert!(observer.leader().await.unwrap().is_none());
@@ -60,7 +61,8 @@ async fn candidates_lead_in_order_with_rising_terms() {
 #[tokio::test]
 async fn a_limited_campaign_reports_the_leader_and_leaves_the_queue() {
     let server = Server::start().await;
-    let (one, two) = (election(&server).await, election(&server).await);
+    let one = election(&server).await;
+    let two = election(&server).await;
     let lock = client(&server).await.lock("a").unwrap();
     let first = one.no_wait().campaign("one").await.unwrap();
     let busy = two.no_wait().campaign("two").await.unwrap_busy();
@@ -74,7 +76,8 @@ async fn a_limited_campaign_reports_the_leader_and_leaves_the_queue() {
         drop(first);
     };
     let (second, ()) = tokio::join!(async { two.max_wait(Duration::MAX).campaign("two").await }, resign);
-    let (second, leader) = (second.unwrap(), one.leader().await.unwrap().unwrap());
+    let second = second.unwrap();
+    let leader = one.leader().await.unwrap().unwrap();
     assert_eq!((leader.term(), leader.value()), (second.term(), "two"));
 }
 
@@ -181,7 +184,8 @@ async fn an_election_rejects_a_name_that_another_kind_uses() {
 async fn an_election_rejects_a_value_of_another_program() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let (election, mut admin) = (election(&server).await, server.admin().await);
+    let election = election(&server).await;
+    let mut admin = server.admin().await;
     admin.call(&["SET", election.name(), "data"]).await;
     assert_eq!(election.leader().await.unwrap_err().kind(), ErrorKind::Foreign);
     assert_eq!(election.campaign("me").await.unwrap_err().kind(), ErrorKind::Foreign);
@@ -194,7 +198,8 @@ async fn an_election_rejects_a_value_of_another_program() {
 async fn a_value_is_never_attributed_to_another_holder() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let (election, lock) = (client.election("a").unwrap(), client.lock("a").unwrap());
+    let election = client.election("a").unwrap();
+    let lock = client.lock("a").unwrap();
     let leadership = election.campaign("one").await.unwrap();
     assert_eq!(leadership.scope(election.campaign("two")).await.unwrap_err().kind(), ErrorKind::Invalid);
 
@@ -213,7 +218,8 @@ async fn a_value_is_never_attributed_to_another_holder() {
 async fn an_observer_never_sees_an_older_term_after_a_newer_one() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let (election, mut admin) = (election(&server).await, server.admin().await);
+    let election = election(&server).await;
+    let mut admin = server.admin().await;
     let first = election.campaign("old").await.unwrap();
     let copy = format!("{{{}}}:copy", election.name());
     let copy_hash = "redis.call('HSET', KEYS[2], unpack(redis.call('HGETALL', KEYS[1])))";
@@ -298,7 +304,8 @@ async fn a_leader_restores_a_value_that_the_server_has_lost() {
 async fn a_full_server_accepts_the_value_of_a_queued_candidate() {
     redis_only!("configures the server");
     let server = Server::dedicated().await;
-    let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
+    let lock = client(&server).await.lock("a").unwrap();
+    let mut admin = server.admin().await;
     let first = election(&server).await.campaign("one").await.unwrap();
     let second = spawn_campaign(election(&server).await, "two");
     until_queued(&lock, 1).await;

@@ -146,7 +146,8 @@ async fn concurrent_count_downs_each_count_once() {
     let clients = [client(&server).await, client(&server).await];
     let latch = clients[0].latch("a").unwrap();
     assert!(latch.try_close(100).await.unwrap().is_ok());
-    let (mut waiters, mut counts) = (JoinSet::new(), JoinSet::new());
+    let mut waiters = JoinSet::new();
+    let mut counts = JoinSet::new();
     for n in 0..100 {
         let latch = clients[n % 2].latch("a").unwrap();
         waiters.spawn({
@@ -167,8 +168,8 @@ async fn concurrent_count_downs_each_count_once() {
 async fn one_poll_releases_all_latch_waiters() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, polling) =
-        (client(&server).await, client_builder(&server).without_push().connect().await.unwrap());
+    let one = client(&server).await;
+    let polling = client_builder(&server).without_push().connect().await.unwrap();
     let ready = one.latch("ready").unwrap();
     assert!(ready.try_close(1).await.unwrap().is_ok());
     let mut waiting = JoinSet::new();

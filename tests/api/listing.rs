@@ -77,7 +77,8 @@ async fn waiters_are_listed_in_order_with_their_labels_and_times() {
     let client = client(&server).await;
     let _reader = client.rw_lock("a").unwrap().read().await.unwrap();
     let lock = client.rw_lock("a").unwrap();
-    let (writer, reader) = (lock.clone().label("a b|c").unwrap(), lock.anonymous());
+    let writer = lock.clone().label("a b|c").unwrap();
+    let reader = lock.anonymous();
     let _first = tokio::spawn(async move { writer.write().await });
     inspector.wait_for_queue_len("a", 1).await;
     tokio::time::sleep(ms(200)).await;

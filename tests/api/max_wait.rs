@@ -11,7 +11,8 @@ use tokio::time::Instant;
 async fn each_call_of_a_stored_handle_gets_the_whole_limit() -> Result<(), Error> {
     let client = Store::new().client();
     let lock = client.lock("a")?.max_wait(ms(2_000)).min_hold(ms(60_000))?;
-    let (holder, started) = (client.lock("a")?.acquire().await?, Instant::now());
+    let holder = client.lock("a")?.acquire().await?;
+    let started = Instant::now();
     for error in [
         lock.acquire().await.unwrap_err(),
         lock.wait_until_free().await.unwrap_err(),
@@ -33,7 +34,8 @@ async fn the_retry_delay_of_a_slot_counts_against_the_limit() -> Result<(), Erro
     let slot = Slot::named("today")?.retry_after(ms(5_000))?;
     let once = async |limit| lock.max_wait(ms(limit)).once(&slot, async |_| Err::<(), _>(())).await;
     drop(once(0).await?);
-    let (_holder, started) = (lock.acquire().await?, Instant::now());
+    let _holder = lock.acquire().await?;
+    let started = Instant::now();
     assert_eq!(once(4_000).await.unwrap_err().kind(), ErrorKind::TooSoon);
     assert!(once(7_000).await.is_busy());
     assert_eq!(started.elapsed().as_secs(), 7);

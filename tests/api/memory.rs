@@ -40,7 +40,8 @@ async fn takes<T>(expected: Duration, future: impl Future<Output = T>) -> T {
 async fn every_kind_is_renewed_for_an_hour_of_paused_time() {
     for kind in KINDS {
         let store = Store::new();
-        let (handle, rival) = (kind.handle(&store.client(), "a"), kind.rival(&store.client(), "a"));
+        let handle = kind.handle(&store.client(), "a");
+        let rival = kind.rival(&store.client(), "a");
         let hold = handle.acquire_free().await;
         assert!(takes(HOUR, rival.max_wait(HOUR).acquire()).await.is_busy());
         assert_eq!(hold.state(), HoldState::Safe);
@@ -53,7 +54,8 @@ async fn every_kind_is_renewed_for_an_hour_of_paused_time() {
 #[tokio::test(start_paused = true)]
 async fn disconnected_holder_is_lost_before_a_waiter_takes_over() {
     let store = Store::new();
-    let (one, two) = (store.client(), store.client());
+    let one = store.client();
+    let two = store.client();
     let first = acquire_free(&lock(&one)).await;
     assert!(store.disconnect(&one));
     let waiter = spawn_waiter(&two).await;
@@ -89,9 +91,11 @@ async fn disconnected_waiter_is_skipped_and_keeps_its_place() {
     // After a minute, the store removes the waiter, which then queues again with its ticket.
     for outage in [SECOND, 3 * LEASE] {
         let store = Store::new();
-        let (away, other) = (store.client(), store.client());
+        let away = store.client();
+        let other = store.client();
         let holder = acquire_free(&lock(&other)).await;
-        let (first, second) = (spawn_waiter(&away).await, spawn_waiter(&other).await);
+        let first = spawn_waiter(&away).await;
+        let second = spawn_waiter(&other).await;
         let third = spawn_waiter(&other).await;
         assert!(store.disconnect(&away));
         drop(holder);
@@ -127,7 +131,8 @@ async fn barrier_does_not_count_a_disconnected_party() {
 #[tokio::test(start_paused = true)]
 async fn latch_waiter_sees_an_opening_that_it_missed() {
     let store = Store::new();
-    let (away, latch) = (store.client(), store.client().latch("a").unwrap());
+    let away = store.client();
+    let latch = store.client().latch("a").unwrap();
     assert!(latch.try_close(1).await.unwrap().is_ok());
     let theirs = away.latch("a").unwrap();
     let waiter = tokio::spawn(async move { theirs.wait().await.unwrap() });
@@ -209,7 +214,8 @@ async fn other_threads_read_the_paused_clock() {
     let store = Store::new();
     let guard = acquire_free(&lock(&store.client()).fixed(2 * HOUR).unwrap()).await;
     sleep(HOUR).await;
-    let (expected, held) = (guard.remaining(), guard.held());
+    let expected = guard.remaining();
+    let held = guard.held();
     assert!(expected < HOUR && expected > HOUR / 2, "{expected:?}");
     std::thread::scope(|threads| {
         assert_eq!(threads.spawn(|| held.remaining()).join().unwrap(), expected);
@@ -221,7 +227,8 @@ async fn other_threads_read_the_paused_clock() {
 
 #[tokio::test(start_paused = true)]
 async fn periodic_slot_follows_the_paused_clock() {
-    let (lock, hourly) = (lock(&Store::new().client()), Slot::every(HOUR).unwrap());
+    let lock = lock(&Store::new().client());
+    let hourly = Slot::every(HOUR).unwrap();
     for _ in 0..2 {
         let run = || lock.once(&hourly, async |_| Ok::<_, ()>(()));
         assert!(matches!(run().await.unwrap(), Once::Ran(_)));
@@ -248,7 +255,8 @@ async fn real_client_ignores_the_paused_clock() {
 fn blocking_clients_need_no_runtime() {
     let store = Store::new();
     let connect = || store.blocking_builder().lease(ms(600)).connect().unwrap();
-    let (one, two) = (connect(), connect());
+    let one = connect();
+    let two = connect();
     let first = one.lock("a").unwrap().acquire().unwrap();
     assert!(store.disconnect(one.as_async()));
     let second = two.lock("a").unwrap().max_wait(TIMEOUT).acquire().unwrap();
@@ -259,7 +267,9 @@ fn blocking_clients_need_no_runtime() {
 
 #[test]
 fn runtime_shutdown_does_not_wait_for_releases() {
-    let (store, own, other) = (Store::new(), current_thread_runtime(), current_thread_runtime());
+    let store = Store::new();
+    let own = current_thread_runtime();
+    let other = current_thread_runtime();
     let client = own.block_on(async { store.client() });
     // The client's own runtime is idle, so the release is never sent.
     other.block_on(async { drop(Kind::Lock.handle(&client, "a").acquire_free().await) });
@@ -271,7 +281,8 @@ fn runtime_shutdown_does_not_wait_for_releases() {
 
 #[test]
 fn store_keeps_its_time_across_runtimes() {
-    let (store, mut last) = (Store::new(), 0);
+    let store = Store::new();
+    let mut last = 0;
     for _ in 0..2 {
         current_thread_runtime().block_on(async {
             tokio::time::pause();

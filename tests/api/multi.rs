@@ -69,7 +69,8 @@ async fn multi_reports_obstacles_like_a_single_lock() {
     let busy = all.no_wait().acquire().await.unwrap_busy();
     assert!(matches!(busy.holder(), Some(Holder::Resting(_))), "{busy}");
 
-    let (b, c) = (inspector.key("b"), inspector.key("c"));
+    let b = inspector.key("b");
+    let c = inspector.key("c");
     inspector.admin.call(&["DEL", &b]).await;
     inspector.admin.call(&["SET", &c, "x"]).await;
     let error = all.no_wait().acquire().await.unwrap_err();

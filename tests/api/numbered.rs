@@ -68,7 +68,8 @@ async fn waiters_get_the_freed_numbers_in_order_of_arrival() {
     let mut granted = Vec::new();
     for (waiter, index) in waiters.into_iter().zip([2, 0, 0]) {
         let freed = held.remove(index);
-        let (number, token) = (freed.number(), freed.token());
+        let number = freed.number();
+        let token = freed.token();
         release(freed).await;
         let next = within("the first waiter gets the number", TIMEOUT, waiter).await.unwrap();
         assert!(next.number() == number && next.token() > token, "{next:?}");
@@ -80,7 +81,8 @@ async fn waiters_get_the_freed_numbers_in_order_of_arrival() {
 async fn expiry_and_a_forced_release_free_only_their_number() {
     let server = Server::start().await;
     let gpus = permits(&client(&server).await, 3);
-    let (stuck, kept) = (take(&gpus).await, take(&gpus).await);
+    let stuck = take(&gpus).await;
+    let kept = take(&gpus).await;
     let crashed = take(&gpus.clone().fixed(ms(500)).unwrap()).await;
     let second = within("the lease expires", TIMEOUT, gpus.acquire()).await.unwrap();
     assert!(second.number() == 2 && !crashed.is_held());
@@ -100,14 +102,16 @@ async fn each_number_fences_its_own_resource() {
     }
     let server = Server::start().await;
     let gpus = permits(&client(&server).await, 2);
-    let (zero, one) = (take(&gpus).await, take(&gpus).await);
+    let zero = take(&gpus).await;
+    let one = take(&gpus).await;
     assert_eq!(one.token().resource(), format!("{}#1", key(&server, "a")));
     let stale = zero.token();
     release(zero).await;
     let again = take(&gpus).await;
 
     let store_server = Server::dedicated().await;
-    let (store, recorder) = (Store::on(&store_server).await, Recorder::new("numbers"));
+    let store = Store::on(&store_server).await;
+    let recorder = Recorder::new("numbers");
     assert!(store.append(&again.token(), "a", &recorder, "a").await);
     assert!(store.append(&one.token(), "b", &recorder, "b").await, "another number has an older token");
     assert!(!store.append(&stale, "c", &recorder, "c").await);
@@ -117,14 +121,16 @@ async fn each_number_fences_its_own_resource() {
 #[tokio::test]
 async fn clients_with_different_sizes_never_share_a_number() {
     let server = Server::start().await;
-    let (client, mut rng) = (client(&server).await, Rng::new(1));
+    let client = client(&server).await;
+    let mut rng = Rng::new(1);
     let mut held: Vec<Permit> = Vec::new();
     for _ in 0..400 {
         if !held.is_empty() && rng.once_in(3) {
             release(held.swap_remove(rng.index(held.len()))).await;
             continue;
         }
-        let (size, before) = (u32::try_from(1 + rng.below(8)).unwrap(), numbers(&held));
+        let size = u32::try_from(1 + rng.below(8)).unwrap();
+        let before = numbers(&held);
         match permits(&client, size).no_wait().acquire().await.or_busy() {
             Ok(permit) => {
                 assert!(
@@ -197,7 +203,8 @@ async fn numbers_stay_exclusive_when_either_key_is_lost() {
 async fn another_value_at_the_order_key_is_reported_and_kept() {
     redis_only!("it writes a foreign value");
     let server = Server::start().await;
-    let (mut admin, order) = (server.admin().await, side_key(&server, "a", "permits"));
+    let mut admin = server.admin().await;
+    let order = side_key(&server, "a", "permits");
     let gpus = permits(&client(&server).await, 3);
     for write in [["RPUSH", &order, "1", "2"], ["ZADD", &order, "1", "theirs"]] {
         admin.call(&write).await;

@@ -50,7 +50,8 @@ struct Player {
 
 impl Player {
     async fn play(&mut self, action: Action) -> Result<String, Error> {
-        let (client, name) = (&self.client, self.name.as_str());
+        let client = &self.client;
+        let name = self.name.as_str();
         let index = match action {
             Action::Acquire(kind) => {
                 let was_free = client.inspect(name).await?.is_free();
@@ -92,7 +93,8 @@ impl Player {
 
     /// Returns the results of all inspections, without times, tokens and IDs.
     async fn view(&self) -> Result<String, Error> {
-        let (client, name) = (&self.client, self.name.as_str());
+        let client = &self.client;
+        let name = self.name.as_str();
         let seen = client.inspect(name).await?;
         let index = |hold: &SeenHold| {
             self.holds.iter().position(|(_, known, _)| known.holder().owner() == hold.holder().owner())
@@ -121,13 +123,18 @@ impl Player {
 #[tokio::test]
 async fn store_and_scripts_answer_an_operator_alike() {
     redis_only!("it compares a server with the store");
-    let (server, store) = (Server::start().await, Store::new());
-    let (clients, mut admin) = ([client(&server).await, store.client()], server.admin().await);
+    let server = Server::start().await;
+    let store = Store::new();
+    let clients = [client(&server).await, store.client()];
+    let mut admin = server.admin().await;
     for seed in 0..12 {
-        let (mut rng, name, mut history) = (Rng::new(seed), format!("a{seed}"), Vec::new());
+        let mut rng = Rng::new(seed);
+        let name = format!("a{seed}");
+        let mut history = Vec::new();
         let mut players =
             clients.clone().map(|client| Player { client, name: name.clone(), holds: Vec::new() });
-        let (key, mut kind) = (key(&server, &name), Kind::Lock);
+        let key = key(&server, &name);
+        let mut kind = Kind::Lock;
         for step in 0..80 {
             if rng.once_in(4) {
                 kind = *rng.one_of(&KINDS);
@@ -164,7 +171,8 @@ async fn store_and_scripts_answer_an_operator_alike() {
 async fn name_whose_shared_holds_have_expired_is_free_for_every_kind() {
     redis_only!("it edits a record");
     let server = Server::start().await;
-    let (client, mut admin) = (client(&server).await, server.admin().await);
+    let client = client(&server).await;
+    let mut admin = server.admin().await;
     for (old, new) in KINDS[1..].iter().flat_map(|old| KINDS.map(|new| (*old, new))) {
         let name = format!("{old:?}{new:?}");
         let _expired = acquire(&client, old, &name).await.unwrap();
@@ -194,7 +202,8 @@ async fn number_of_a_lost_record_is_free_for_a_smaller_size() {
 #[tokio::test]
 async fn long_queue_is_listed_in_order() {
     let server = Server::start().await;
-    let (client, mut inspector) = (client(&server).await, Inspector::on(&server).await);
+    let client = client(&server).await;
+    let mut inspector = Inspector::on(&server).await;
     let _guard = acquire(&client, Kind::Lock, "a").await.unwrap();
     let labels: Vec<_> = (0..110).map(|index| index.to_string()).collect();
     for (index, label) in labels.iter().enumerate() {

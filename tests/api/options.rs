@@ -21,8 +21,10 @@ async fn one_function_sets_the_options_of_every_primitive() {
     for is_anonymous in [false, true] {
         let server = Server::start().await;
         let client = client(&server).await;
-        let (schema, permits) = (client.rw_lock("d"), client.semaphore("e", 2));
-        let (schema, permits) = (configure(schema, is_anonymous), configure(permits, is_anonymous));
+        let schema = client.rw_lock("d");
+        let permits = client.semaphore("e", 2);
+        let schema = configure(schema, is_anonymous);
+        let permits = configure(permits, is_anonymous);
         let _holds = (
             configure(client.lock("a"), is_anonymous).acquire().await.unwrap(),
             configure(client.all(["b"]), is_anonymous).acquire().await.unwrap(),
@@ -47,7 +49,8 @@ async fn one_function_sets_the_options_of_every_primitive() {
 async fn a_multi_lock_reserves_its_locks_only_if_it_got_all_of_them() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
+    let a = client.lock("a").unwrap();
+    let b = client.lock("b").unwrap();
     let all = client.all(["a", "b"]).unwrap().min_hold(HOUR).unwrap();
     let holder = acquire_free(&b).await;
     assert!(all.max_wait(ms(1_000)).acquire().await.is_busy());

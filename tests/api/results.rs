@@ -43,8 +43,8 @@ async fn into_result_returns_the_error_of_the_work_in_its_own_type() -> anyhow::
 async fn into_result_reports_a_loss_that_only_the_release_finds() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let (lock, rival) =
-        (client.lock("a").unwrap(), leasehold::blocking::Client::from(client).lock("a").unwrap());
+    let lock = client.lock("a").unwrap();
+    let rival = leasehold::blocking::Client::from(client).lock("a").unwrap();
     let work = move |_| {
         assert_eq!(rival.force_release(&rival.inspect()?)?, Evicted::Freed);
         io::Result::Ok(())
@@ -92,7 +92,8 @@ async fn the_result_of_a_slot_fails_if_the_success_is_not_recorded() {
 async fn try_run_skips_the_work_while_the_primitive_is_busy() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let (lock, permit) = (client.lock("a").unwrap(), client.semaphore("b", 1).unwrap());
+    let lock = client.lock("a").unwrap();
+    let permit = client.semaphore("b", 1).unwrap();
     let all = client.all(["a", "c"]).unwrap();
     let holders = (acquire_free(&lock).await, permit.acquire().await.unwrap());
     let busy = lock.no_wait().run(must_not_run).await.unwrap_busy();
@@ -140,8 +141,10 @@ async fn a_guard_stops_its_work_when_the_lock_is_lost() {
 async fn each_refusal_has_its_reason_and_the_deprecated_forms_agree() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let (schema, latch) = (client.rw_lock("a").unwrap(), client.latch("b").unwrap());
-    let (reader, other) = (schema.read().await.unwrap(), schema.read().await.unwrap());
+    let schema = client.rw_lock("a").unwrap();
+    let latch = client.latch("b").unwrap();
+    let reader = schema.read().await.unwrap();
+    let other = schema.read().await.unwrap();
     assert_eq!(reader.try_upgrade().await.unwrap(), Err(Refused::OtherReaders));
     assert!(!reader.upgrade().await.unwrap());
     assert_eq!(other.release().await.unwrap(), leasehold::Outcome::Released);
@@ -153,7 +156,8 @@ async fn each_refusal_has_its_reason_and_the_deprecated_forms_agree() {
     assert_eq!(latch.wait_timeout(Duration::ZERO).await.unwrap(), Err(Refused::StillClosed));
     assert!(!latch.wait_within(Duration::ZERO).await.unwrap());
 
-    let (pair, single) = (client.barrier("c", 2).unwrap(), client.barrier("d", 1).unwrap());
+    let pair = client.barrier("c", 2).unwrap();
+    let single = client.barrier("d", 1).unwrap();
     assert!(single.wait_within(TIMEOUT).await.unwrap());
     assert_eq!(pair.wait_timeout(Duration::ZERO).await.unwrap(), Err(Refused::PartiesMissing));
 }

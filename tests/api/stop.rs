@@ -34,7 +34,8 @@ async fn long_reason_is_rejected_before_anything_is_written() {
 async fn another_library_cannot_be_asked() {
     redis_only!("it writes a foreign value");
     let server = Server::start().await;
-    let (mut admin, key) = (server.admin().await, key(&server, "a"));
+    let mut admin = server.admin().await;
+    let key = key(&server, "a");
     admin.call(&["SET", &key, "theirs"]).await;
     assert_eq!(ask(&client(&server).await.lock("a").unwrap(), "").await, StopOutcome::Unsupported);
     assert_eq!(admin.call(&["GET", &key]).await.text(), "theirs");
@@ -52,7 +53,8 @@ async fn holder_without_push_learns_from_its_renewal() {
 #[tokio::test]
 async fn request_follows_a_hand_off() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let hand_off = guard.hand_off().unwrap();
     assert_eq!(ask(&two.lock("a").unwrap(), "why").await, StopOutcome::Requested);
@@ -64,7 +66,8 @@ async fn request_follows_a_hand_off() {
 async fn request_affects_one_reader_and_outlasts_an_upgrade() {
     let server = Server::start().await;
     let lock = client(&server).await.rw_lock("a").unwrap();
-    let (asked, other) = (lock.read().await.unwrap(), lock.read().await.unwrap());
+    let asked = lock.read().await.unwrap();
+    let other = lock.read().await.unwrap();
     let seen = lock.inspect().await.unwrap();
     let hold = seen.holds().iter().find(|hold| hold.holder().owner() == asked.owner_id()).unwrap();
     assert_eq!(lock.request_stop(hold, "why").await.unwrap(), StopOutcome::Requested);
@@ -81,8 +84,10 @@ async fn request_affects_one_reader_and_outlasts_an_upgrade() {
 async fn asked_leader_steps_down_and_campaigns_behind_the_others() {
     for cleans_up in [false, true] {
         let server = Server::start().await;
-        let (one, two) = (client(&server).await, client(&server).await);
-        let (election, rival) = (one.election("a").unwrap(), two.election("a").unwrap());
+        let one = client(&server).await;
+        let two = client(&server).await;
+        let election = one.election("a").unwrap();
+        let rival = two.election("a").unwrap();
         let (started, mut terms) = mpsc::unbounded_channel();
         let leader = tokio::spawn(async move {
             let lead = async |held: Held| {
@@ -119,7 +124,8 @@ async fn asked_leader_steps_down_and_campaigns_behind_the_others() {
 #[tokio::test]
 async fn stopped_work_does_not_close_its_slot() {
     let server = Server::start().await;
-    let (lock, slot) = (client(&server).await.lock("report").unwrap(), Slot::named("monday").unwrap());
+    let lock = client(&server).await.lock("report").unwrap();
+    let slot = Slot::named("monday").unwrap();
     let stops_early = async |held: Held| {
         assert_eq!(ask(&lock, "maintenance").await, StopOutcome::Requested);
         held.confirm().await.unwrap();
@@ -148,7 +154,8 @@ async fn stopped_work_does_not_close_its_slot() {
 #[tokio::test(start_paused = true)]
 async fn a_run_fails_only_if_its_work_has_heeded_the_request() -> anyhow::Result<()> {
     let client = leasehold::memory::Store::new().client();
-    let (lock, all) = (client.lock("b")?, client.all(["a", "b"])?);
+    let lock = client.lock("b")?;
+    let all = client.all(["a", "b"])?;
     for checks_for_stop in [true, false] {
         let work = async |held: Held| {
             assert_eq!(ask(&lock, "why").await, StopOutcome::Requested);

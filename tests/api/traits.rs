@@ -11,7 +11,8 @@ use serde_json::{json, to_value};
 #[tokio::test(start_paused = true)]
 async fn a_cloned_builder_has_its_own_options() {
     let base = Store::new().builder().prefix("app:");
-    let (web, batch) = (base.clone().label("web").connect().await.unwrap(), base.connect().await.unwrap());
+    let web = base.clone().label("web").connect().await.unwrap();
+    let batch = base.connect().await.unwrap();
     let _holds =
         (web.lock("a").unwrap().acquire().await.unwrap(), batch.lock("b").unwrap().acquire().await.unwrap());
     for (name, label) in [("a", Some("web")), ("b", None)] {
@@ -47,7 +48,8 @@ async fn a_leadership_can_be_used_like_a_guard_for_fencing() {
 async fn the_failure_of_a_scheduled_job_includes_its_causes() {
     let lock = Store::new().client().lock("a").unwrap();
     let scheduler = lock.scheduler(Slot::cron(Schedule::new("@daily", "UTC").unwrap())).unwrap();
-    let (stop, mut runs) = (CancellationToken::new(), 0);
+    let stop = CancellationToken::new();
+    let mut runs = 0;
     let work = async |_, _| {
         runs += 1;
         stop.cancel();
@@ -62,7 +64,8 @@ async fn the_failure_of_a_scheduled_job_includes_its_causes() {
 async fn snapshots_serialize_with_stable_fields() {
     let store = Store::new();
     let client = store.builder().label("web").connect().await.unwrap();
-    let (election, lock) = (client.election("a").unwrap(), client.lock("a").unwrap());
+    let election = client.election("a").unwrap();
+    let lock = client.lock("a").unwrap();
     let free =
         json!({"state": "free", "holder": null, "remaining_ms": null, "waiters": 0, "foreign_type": null});
     assert_eq!(to_value(lock.inspect().await.unwrap()).unwrap(), free);

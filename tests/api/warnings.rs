@@ -21,8 +21,10 @@ macro_rules! each_warns {
 }
 
 async fn async_api(client: &Client, slot: &Slot, open: &OpenSlot, seen: &Seen) -> anyhow::Result<()> {
-    let (lock, election) = (client.lock("a")?, client.election("a")?);
-    let (latch, barrier) = (client.latch("a")?, client.barrier("a", 2)?);
+    let lock = client.lock("a")?;
+    let election = client.election("a")?;
+    let latch = client.latch("a")?;
+    let barrier = client.barrier("a", 2)?;
     let guard = lock.acquire().await?;
     let job = async |_| Err::<(), _>(std::io::Error::other("failed"));
     each_warns! { unused_must_use:
@@ -62,8 +64,10 @@ fn blocking_api(
     open: &blocking::OpenSlot,
     seen: &Seen,
 ) -> anyhow::Result<()> {
-    let (lock, election) = (client.lock("a")?, client.election("a")?);
-    let (latch, barrier) = (client.latch("a")?, client.barrier("a", 2)?);
+    let lock = client.lock("a")?;
+    let election = client.election("a")?;
+    let latch = client.latch("a")?;
+    let barrier = client.barrier("a", 2)?;
     let guard = lock.acquire()?;
     let job = |_| Err::<(), _>(std::io::Error::other("failed"));
     each_warns! { unused_must_use:

@@ -35,7 +35,8 @@ async fn until_holder(watch: &mut Watch<Seen>, guard: Option<&Guard>) {
 }
 
 async fn follows_changes(watcher: &Client, holder: &Client) {
-    let (lock, mut watch) = (holder.lock("a").unwrap(), watcher.lock("a").unwrap().watch());
+    let lock = holder.lock("a").unwrap();
+    let mut watch = watcher.lock("a").unwrap().watch();
     assert!(next(&mut watch).await.is_free());
     let first = acquire_free(&lock).await;
     assert_eq!(token(&next(&mut watch).await), Some(first.token().sequence()));
@@ -78,9 +79,10 @@ async fn watch_polls_without_a_push_connection() {
 #[tokio::test]
 async fn watch_has_no_backlog() {
     let server = Server::start().await;
-    let (lock, watched) =
-        (client(&server).await.lock("a").unwrap(), client(&server).await.lock("a").unwrap());
-    let (mut slow, mut fast) = (watched.watch(), watched.watch());
+    let lock = client(&server).await.lock("a").unwrap();
+    let watched = client(&server).await.lock("a").unwrap();
+    let mut slow = watched.watch();
+    let mut fast = watched.watch();
     assert!(next(&mut slow).await.is_free());
     let mut guard = None;
     for _ in 0..2 {
@@ -187,7 +189,8 @@ async fn dropped_watches_leave_nothing_in_the_tracking_table() {
 
     // This watch is dropped while its first read is in flight.
     let mut watch = client.lock("c").unwrap().watch();
-    let (mut admin, before) = (server.admin().await, stats(&mut server.admin().await).await);
+    let mut admin = server.admin().await;
+    let before = stats(&mut server.admin().await).await;
     assert_eq!(admin.call(&["CLIENT", "PAUSE", "60000", "WRITE"]).await.error(), None);
     let read_is_paused = eventually("the read arrives", SOON, async || {
         let clients = admin.call(&["CLIENT", "LIST"]).await.text();
@@ -208,7 +211,8 @@ async fn dropped_watches_leave_nothing_in_the_tracking_table() {
 #[tokio::test]
 async fn dropping_a_watch_does_not_silence_other_watches() {
     let server = Server::start().await;
-    let (lock, other) = (client(&server).await.lock("a").unwrap(), client(&server).await.lock("a").unwrap());
+    let lock = client(&server).await.lock("a").unwrap();
+    let other = client(&server).await.lock("a").unwrap();
     let mut watches = [other.watch(), lock.watch()];
     assert!(next(&mut watches[0]).await.is_free());
     // A watch starts when it is first polled. This one is therefore its client's only watch, and the next is not.

@@ -13,7 +13,8 @@ use crate::support::{TIMEOUT, within};
 #[tokio::test]
 async fn every_kind_is_acquired_if_free_and_busy_without_queueing_otherwise() {
     let server = Server::dedicated().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let mut inspector = Inspector::on(&server).await;
     for kind in KINDS {
         let name = format!("{kind:?}");

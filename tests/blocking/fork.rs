@@ -18,7 +18,8 @@ fn a_forked_child_is_told_to_create_a_new_client() {
     let url = &server.admin_url();
     let client = Client::builder(url).lease(Duration::from_secs(600)).without_push().connect().unwrap();
     let lock = client.lock("a").unwrap();
-    let (guard, dropped) = (lock.acquire().unwrap(), client.lock("b").unwrap().acquire().unwrap());
+    let guard = lock.acquire().unwrap();
+    let dropped = client.lock("b").unwrap().acquire().unwrap();
     // SAFETY: the only other threads are the test runner, which waits, and the client's, which is idle.
     #[expect(unsafe_code, reason = "the test needs a real fork")]
     let ForkResult::Parent { child } = unsafe { fork() }.unwrap() else {

@@ -29,7 +29,8 @@ fn builder(server: &Server) -> ClientBuilder<Client> {
 
 fn two_clients() -> (Server, Client, Client) {
     let server = run(Server::dedicated());
-    let (one, two) = (builder(&server).connect().unwrap(), builder(&server).connect_lazy().unwrap());
+    let one = builder(&server).connect().unwrap();
+    let two = builder(&server).connect_lazy().unwrap();
     (server, one, two)
 }
 
@@ -76,8 +77,8 @@ fn a_loss_is_reported_to_a_watching_thread_and_by_run() {
 #[test]
 fn a_watching_thread_ends_when_the_lock_is_released() {
     let (_server, one, _) = two_clients();
-    let (single, multi) =
-        (one.lock("a").unwrap().acquire().unwrap(), one.all(["b", "c"]).unwrap().acquire().unwrap());
+    let single = one.lock("a").unwrap().acquire().unwrap();
+    let multi = one.all(["b", "c"]).unwrap().acquire().unwrap();
     let views = (single.held(), multi.held());
     let watcher = thread::spawn(move || [views.0.lost(), views.1.lost()]);
     drop((single, multi));
@@ -249,8 +250,9 @@ fn work_runs_until_it_succeeds_in_a_slot() {
     use leasehold::{Once, Slot};
 
     let (_server, one, two) = two_clients();
-    let (lock, rival, slot) =
-        (one.lock("a").unwrap(), two.lock("a").unwrap(), Slot::named("monday").unwrap());
+    let lock = one.lock("a").unwrap();
+    let rival = two.lock("a").unwrap();
+    let slot = Slot::named("monday").unwrap();
     let SlotState::Open(open) = rival.check_slot(&slot).unwrap() else { panic!("the slot is closed") };
     assert!(matches!(lock.once(&slot, |_| Err::<(), _>(7)), Ok(Once::Failed(7))));
     // The output does not have to be `Send`.
@@ -272,8 +274,8 @@ fn work_runs_until_it_succeeds_in_a_slot() {
 fn a_quorum_lock_has_no_slots() {
     let servers = [(); 3].map(|()| run(Server::dedicated()));
     let client = QuorumClient::builder(servers.iter().map(Server::url)).prefix(servers[0].prefix());
-    let (lock, slot) =
-        (client.connect().unwrap().lock("a").unwrap(), leasehold::Slot::named("monday").unwrap());
+    let lock = client.connect().unwrap().lock("a").unwrap();
+    let slot = leasehold::Slot::named("monday").unwrap();
     for error in [lock.once(&slot, |_| Ok::<_, ()>(())).unwrap_err(), lock.last_success().unwrap_err()] {
         assert!(error.kind() == ErrorKind::Invalid && error.to_string().contains("quorum"), "{error}");
     }
@@ -285,7 +287,8 @@ fn a_quorum_lock_has_no_slots() {
 #[test]
 fn an_election_is_observed_and_run_again_after_a_loss() {
     let (_server, one, two) = two_clients();
-    let (lock, mut leaders) = (two.lock("a").unwrap(), two.election("a").unwrap().observe());
+    let lock = two.lock("a").unwrap();
+    let mut leaders = two.election("a").unwrap().observe();
     assert!(leaders.next().unwrap().unwrap().is_none());
     assert!(leaders.next_within(Duration::from_millis(20)).is_none());
     let election = one.election("a").unwrap().renewed(LEASE).unwrap();
@@ -314,7 +317,8 @@ fn a_scheduler_repeats_a_failure_and_finishes_its_run_at_shutdown() {
     use leasehold::{CancellationToken, Schedule, Slot};
 
     let (_server, client, _) = two_clients();
-    let (lock, shutdown) = (client.lock("a").unwrap(), CancellationToken::new());
+    let lock = client.lock("a").unwrap();
+    let shutdown = CancellationToken::new();
     let slot = Slot::cron(Schedule::new("* * * * * *", "UTC").unwrap()).attempts(2).unwrap();
     let work = |_, attempt: leasehold::SlotAttempt| {
         if attempt.number() == 1 {
@@ -337,7 +341,8 @@ fn the_in_memory_store_works_inside_an_async_task() {
     for mut runtime in
         [tokio::runtime::Builder::new_current_thread(), tokio::runtime::Builder::new_multi_thread()]
     {
-        let (runtime, finished) = (runtime.enable_all().build().unwrap(), finished.clone());
+        let runtime = runtime.enable_all().build().unwrap();
+        let finished = finished.clone();
         let task = async move {
             let lock =
                 leasehold::memory::Store::new().blocking_builder().connect().unwrap().lock("a").unwrap();
@@ -353,7 +358,8 @@ fn the_in_memory_store_works_inside_an_async_task() {
 #[test]
 fn a_limited_campaign_and_a_new_value_work_without_async() {
     let (_server, one, two) = two_clients();
-    let (one, two) = (one.election("a").unwrap(), two.election("a").unwrap());
+    let one = one.election("a").unwrap();
+    let two = two.election("a").unwrap();
     let mut leadership = one.no_wait().campaign("starting").unwrap();
     assert!(two.max_wait(LEASE).campaign("two").is_busy());
     leadership.set_value("ready").unwrap();
@@ -363,8 +369,8 @@ fn a_limited_campaign_and_a_new_value_work_without_async() {
 #[test]
 fn a_numbered_permit_is_listed_and_stopped_without_async() {
     let store = leasehold::memory::Store::new();
-    let (one, two) =
-        (store.blocking_builder().connect().unwrap(), store.blocking_builder().connect().unwrap());
+    let one = store.blocking_builder().connect().unwrap();
+    let two = store.blocking_builder().connect().unwrap();
     let permit = one.numbered_permits("a", 2).unwrap().acquire().unwrap();
     let worker = thread::spawn(move || permit.run(|number, held| (number, held.stop_requested())).output);
     let listed: Vec<_> = two.list(None).map(Result::unwrap).collect();

@@ -62,7 +62,9 @@ async fn cluster_failovers_give_no_second_holder() {
     else {
         return;
     };
-    let (url, prefix, ack) = (cluster.url(), cluster.prefix(), Ack::replicas(1).timeout(ms(300)));
+    let url = cluster.url();
+    let prefix = cluster.prefix();
+    let ack = Ack::replicas(1).timeout(ms(300));
     let clients = [acknowledged(&url, prefix, ack).await, acknowledged(&url, prefix, ack).await];
     let mut workload = Workload::start(&clients, ms(3_000)).await;
     let [first, second] = cluster.nodes() else { unreachable!() };
@@ -100,7 +102,8 @@ async fn cluster_failovers_give_no_second_holder() {
 #[tokio::test]
 async fn acknowledgement_follows_an_address_to_the_new_primary() {
     let Some(servers) = Replicated::start(1).await else { return };
-    let (old, new) = (servers.primary(), &servers.replicas()[0]);
+    let old = servers.primary();
+    let new = &servers.replicas()[0];
     for server in [old, new] {
         server.admin().await.call(&["ACL", "SETUSER", server.user(), "-info"]).await;
     }

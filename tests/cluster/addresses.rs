@@ -111,10 +111,8 @@ async fn an_unreachable_address_is_traced_to_the_cluster() {
 async fn an_unreachable_address_is_traced_to_the_sentinel() {
     let Some(group) = Sentinel::start(1).await else { return };
     let sentinel = group.sentinels()[0].address();
-    let (builder, announcer) = (
-        || builder(&group.url_through(sentinel), group.prefix()),
-        format!("the Sentinel {sentinel} announces"),
-    );
+    let builder = || builder(&group.url_through(sentinel), group.prefix());
+    let announcer = format!("the Sentinel {sentinel} announces");
     let mistranslated = builder().map_address(|_| format!("127.0.0.1:{CLOSED_PORT}")).connect().await;
     assert_explained(&mistranslated.unwrap_err(), &announcer, group.nodes()[0].address());
 

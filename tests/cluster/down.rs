@@ -31,7 +31,8 @@ async fn call_behind_a_clusterdown_reply_is_cleaned_up() {
     let slow = Duration::from_secs(10);
     let builder = through(&relay, &cluster).retry(slow, slow, Duration::ZERO).command_timeout(slow);
     let client = builder.connect().await.unwrap();
-    let (refused, served) = (client.lock("refused").unwrap(), client.lock("served").unwrap());
+    let refused = client.lock("refused").unwrap();
+    let served = client.lock("served").unwrap();
     assert_eq!(acquire_free(&served).await.release().await.unwrap(), Outcome::Released);
     eventually("both connections are open", TIMEOUT, async || {
         node.admin().await.call(&["CLIENT", "LIST"]).await.text().matches("name=leasehold-").count() >= 2

@@ -18,7 +18,8 @@ async fn waiters_keep_their_order_and_their_push_after_a_move_and_a_failover() {
     if cluster.nodes()[0].version_number() < (7, 0) {
         return leasehold_testkit::print_notice("skipped: this server has no shard channels");
     }
-    let (url, prefix) = (cluster.url(), cluster.prefix());
+    let url = cluster.url();
+    let prefix = cluster.prefix();
     let holder = builder(&url, prefix).lease(LONG).connect().await.unwrap();
     let mut guard = acquire_free(&holder.lock("job").unwrap()).await;
     let key = guard.lock().to_owned();

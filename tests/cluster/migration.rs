@@ -23,7 +23,8 @@ async fn reshard_under_contention(atomically: bool) {
     let nodes = Cluster::builder().primaries(2);
     let nodes = if atomically { nodes.with_atomic_migration() } else { nodes };
     let Some(cluster) = nodes.start().await else { return };
-    let (url, prefix) = (cluster.url(), cluster.prefix());
+    let url = cluster.url();
+    let prefix = cluster.prefix();
     let clients = [connect(&url, prefix).await, connect(&url, prefix).await];
     let mut long_holds = Vec::new();
     for (name, kind) in NAMES.into_iter().zip([Kind::Lock, Kind::Reader, Kind::Permit]) {
@@ -68,14 +69,16 @@ async fn atomic_resharding_keeps_exclusion_and_every_hold() {
 #[tokio::test]
 async fn a_stalled_migration_keeps_the_hold_and_blocks_acquisitions() {
     let Some(cluster) = Cluster::start(2, 0).await else { return };
-    let (url, prefix) = (cluster.url(), cluster.prefix());
+    let url = cluster.url();
+    let prefix = cluster.prefix();
     let holder = builder(&url, prefix).lease(ms(3_000)).connect().await.unwrap();
     let other = builder(&url, prefix).command_timeout(ms(300)).connect().await.unwrap();
     let mut cases = Vec::new();
     for placement in 0..16 {
         let name = format!("job-{placement}");
         let guard = acquire_free(&holder.lock(&name).unwrap()).await;
-        let (key, waiter) = (guard.lock().to_owned(), spawn_waiter(other.lock(&name).unwrap()));
+        let key = guard.lock().to_owned();
+        let waiter = spawn_waiter(other.lock(&name).unwrap());
         wait_for_queue(cluster.primary_of(&key).await, &key, 1).await;
         let migration = cluster.begin_migration(&key, other_node(&cluster, &key).await).await;
         let keys = BTreeSet::from_iter(migration.remaining_keys().await);
@@ -109,7 +112,8 @@ async fn a_stalled_migration_keeps_the_hold_and_blocks_acquisitions() {
 #[tokio::test]
 async fn a_release_waits_for_the_migration_and_then_hands_over() {
     let Some(cluster) = Cluster::start(2, 0).await else { return };
-    let (url, prefix) = (cluster.url(), cluster.prefix());
+    let url = cluster.url();
+    let prefix = cluster.prefix();
     let holder = builder(&url, prefix).lease(LONG).command_timeout(ms(200)).connect().await.unwrap();
     let guard = acquire_free(&holder.lock("job").unwrap()).await;
     let key = guard.lock().to_owned();

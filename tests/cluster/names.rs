@@ -57,10 +57,12 @@ async fn use_other_primitives(one: &Client, two: &Client, name: &str) {
         assert_eq!(released.unwrap(), Outcome::Released);
         assert_eq!(next.unwrap().release().await.unwrap(), Outcome::Released);
     }
-    let (latch, other) = (one.latch(name).unwrap(), two.latch(name).unwrap());
+    let latch = one.latch(name).unwrap();
+    let other = two.latch(name).unwrap();
     assert!(latch.try_close(1).await.unwrap().is_ok());
     assert_eq!(tokio::try_join!(other.wait(), latch.count_down()).unwrap(), ((), 0));
-    let (barrier, other) = (one.barrier(name, 2).unwrap(), two.barrier(name, 2).unwrap());
+    let barrier = one.barrier(name, 2).unwrap();
+    let other = two.barrier(name, 2).unwrap();
     tokio::try_join!(barrier.wait(), other.wait()).unwrap();
 }
 

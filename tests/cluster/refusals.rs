@@ -31,7 +31,8 @@ async fn wait_until_ready(client: &Client) {
 #[tokio::test]
 async fn health_names_the_reason_why_no_lock_can_be_acquired() {
     let Some(servers) = Replicated::start(1).await else { return };
-    let (primary, replica) = (servers.primary(), &servers.replicas()[0]);
+    let primary = servers.primary();
+    let replica = &servers.replicas()[0];
     assert_not_ready(&connect(&replica.url(), servers.prefix()).await, "READONLY").await;
 
     let client = connect(&servers.url(), servers.prefix()).await;

@@ -28,7 +28,8 @@ pub(crate) async fn assert_every_shard_works(cluster: &Cluster, client: &Client)
 #[tokio::test]
 async fn every_way_to_connect_reaches_every_shard() {
     let Some(cluster) = Cluster::start(3, 0).await else { return };
-    let (url, prefix) = (cluster.url(), cluster.prefix());
+    let url = cluster.url();
+    let prefix = cluster.prefix();
     let fred = Builder::from_config(Config::from_url(&url.replacen("://", "-cluster://", 1)).unwrap())
         .build()
         .unwrap();
@@ -150,7 +151,8 @@ async fn pairs_with_one_hash_tag_share_calls_and_wake_redisson() {
 async fn waiters_poll_if_the_prefix_puts_their_channel_into_another_slot() {
     let Some(cluster) = Cluster::start(2, 0).await else { return };
     let url = cluster.nodes()[0].admin_url();
-    let (holder, other) = (connect(&url, "p{").await, connect(&url, "p{").await);
+    let holder = connect(&url, "p{").await;
+    let other = connect(&url, "p{").await;
     let guard = acquire_free(&holder.lock("tag}job").unwrap().renewed(LONG).unwrap()).await;
     let lock = other.lock("tag}job").unwrap().renewed(ms(3_000)).unwrap();
     let waiter = spawn_waiter(lock.clone());

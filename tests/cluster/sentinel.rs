@@ -15,7 +15,8 @@ async fn a_failover_is_followed_with_the_first_sentinel_down() {
     group.sentinels()[0].kill().await;
     let holder = builder(&group.url(), group.prefix()).lease(LONG).connect().await.unwrap();
     assert_eq!(holder.topology(), Topology::Sentinel);
-    let (old, replica) = (group.primary().await, group.replicas().await[0]);
+    let old = group.primary().await;
+    let replica = group.replicas().await[0];
     let kept = acquire_free(&holder.lock("kept").unwrap()).await;
     let waiter = spawn_waiter(connect(&group.url(), group.prefix()).await.lock("kept").unwrap());
     wait_for_queue(replica, kept.lock(), 1).await;

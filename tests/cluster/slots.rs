@@ -11,7 +11,8 @@ use crate::cluster::support::{builder, connect, finish};
 #[tokio::test]
 async fn no_slot_runs_after_its_success_across_a_migration_and_a_failover() {
     let Some(cluster) = Cluster::start(2, 1).await else { return };
-    let (url, prefix) = (cluster.url(), cluster.prefix());
+    let url = cluster.url();
+    let prefix = cluster.prefix();
     let client = async || builder(&url, prefix).lease(ms(2_000)).connect().await.unwrap();
     let mut workload = SlotWorkload::start(&[client().await, client().await], &mut Rng::new(1)).await;
     workload.wait_for_slots(8).await;
@@ -38,7 +39,8 @@ async fn an_acknowledged_success_survives_the_crash_of_the_primary() {
     let [primary, promoted, behind] = cluster.nodes() else { unreachable!() };
     // Every acknowledgement then comes from the replica that is promoted.
     behind.cut_replication().await;
-    let (url, prefix) = (cluster.seeds_url(), cluster.prefix());
+    let url = cluster.seeds_url();
+    let prefix = cluster.prefix();
     let client = async || {
         builder(&url, prefix).acknowledge(Ack::replicas(1)).lease(ms(2_000)).connect().await.unwrap()
     };
@@ -56,7 +58,8 @@ async fn an_acknowledged_success_survives_the_crash_of_the_primary() {
 #[expect(deprecated, reason = "`recheck` is a released method")]
 async fn a_replica_does_not_answer_the_check_under_the_lock() {
     let Some(servers) = Replicated::start(1).await else { return };
-    let (primary, replica) = (servers.primary(), &servers.replicas()[0]);
+    let primary = servers.primary();
+    let replica = &servers.replicas()[0];
     let client = connect(&servers.url(), servers.prefix()).await;
     let lock = client.lock("a").unwrap().fixed(ms(1_500)).unwrap();
     let SlotState::Open(open) = lock.check_slot(&Slot::named("x").unwrap()).await.unwrap() else {

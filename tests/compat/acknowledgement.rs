@@ -14,7 +14,8 @@ use crate::compat::{join, spawn_waiter};
 async fn versions_take_turns_in_order_and_by_push() {
     let Some(servers) = Replicated::start(1).await else { return };
     for (index, snapshot) in Snapshot::all().into_iter().enumerate() {
-        let (server, job) = (servers.primary(), Resource::lock(&format!("job-{index}")));
+        let server = servers.primary();
+        let job = Resource::lock(&format!("job-{index}"));
         let mut old = OldClient::connect(server, snapshot).await;
         let builder = leasehold_tests::client_builder(server).command_timeout(TIMEOUT);
         let lock = builder.acknowledge(Ack::replicas(1)).connect().await.unwrap().lock(&job.name).unwrap();

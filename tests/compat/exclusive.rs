@@ -155,7 +155,8 @@ async fn concurrent_new_operations_respect_old_holders_and_waiters() {
             attempts.spawn(async move { (index, lock.no_wait().acquire().await.unless_busy()) });
         }
 
-        let (mut guards, mut waiters) = (Vec::new(), Vec::new());
+        let mut guards = Vec::new();
+        let mut waiters = Vec::new();
         for (index, guard) in attempts.join_all().await {
             assert_eq!(guard.is_some(), index % 2 == 1, "{}", names[index]);
             if let Some(guard) = guard {

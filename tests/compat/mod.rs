@@ -50,7 +50,8 @@ impl Pair {
     async fn each_of(snapshots: Vec<Snapshot>, test: impl AsyncFn(Self)) {
         let runs = snapshots.into_iter().map(async |snapshot| {
             let server = Arc::new(Server::dedicated().await);
-            let (old, new) = (OldClient::connect(&server, snapshot).await, connect(&server).await);
+            let old = OldClient::connect(&server, snapshot).await;
+            let new = connect(&server).await;
             test(Self { old, new: new.clone(), server: Arc::clone(&server) }).await;
             // A release that is pending when the server stops would delay the runtime's shutdown.
             new.close_within(TIMEOUT).await;

@@ -85,7 +85,8 @@ async fn new_release_notifies_old_readers_in_one_message() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
         let read = Resource::reader("rw");
         let guard = new.rw_lock("rw").unwrap().write().await.unwrap();
-        let (first, second) = (old.enqueue(&read).await, old.enqueue(&read).await);
+        let first = old.enqueue(&read).await;
+        let second = old.enqueue(&read).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
 
         let message = old.message().await;

@@ -75,7 +75,8 @@ impl OldQuorum {
 async fn old_majority_excludes_new_client() {
     for snapshot in Snapshot::all() {
         let servers = servers().await;
-        let (mut old, new) = (OldQuorum::connect(&servers, &snapshot).await, connect(&servers).await);
+        let mut old = OldQuorum::connect(&servers, &snapshot).await;
+        let new = connect(&servers).await;
         let (job, lock) = (Resource::lock("job"), new.lock("job").unwrap());
         let owner = old.0[0].owner(&job);
         let token = old.acquire(&owner).await;
@@ -95,7 +96,8 @@ async fn old_majority_excludes_new_client() {
 async fn new_majority_excludes_old_client() {
     for snapshot in Snapshot::all() {
         let servers = servers().await;
-        let (mut old, new) = (OldQuorum::connect(&servers, &snapshot).await, connect(&servers).await);
+        let mut old = OldQuorum::connect(&servers, &snapshot).await;
+        let new = connect(&servers).await;
         let job = Resource::lock("job");
         let guard = acquire_free(&new.lock("job").unwrap()).await;
         let token = guard.token().sequence();
@@ -127,9 +129,11 @@ async fn new_majority_excludes_old_client() {
 async fn new_client_outvotes_and_preserves_old_minority() {
     for snapshot in Snapshot::all() {
         let servers = servers().await;
-        let (mut old, new) = (OldQuorum::connect(&servers, &snapshot).await, connect(&servers).await);
+        let mut old = OldQuorum::connect(&servers, &snapshot).await;
+        let new = connect(&servers).await;
         let last = &mut old.0[2];
-        let (owner, floor) = (last.owner(&Resource::lock("job")), last.time().await);
+        let owner = last.owner(&Resource::lock("job"));
+        let floor = last.time().await;
         let token = last.vote(&owner, floor).await.0.token();
 
         let guard = acquire_free(&new.lock("job").unwrap()).await;
@@ -146,9 +150,12 @@ async fn new_client_outvotes_and_preserves_old_minority() {
 async fn both_versions_share_the_record_of_server_age() {
     for snapshot in Snapshot::all() {
         let servers = servers().await;
-        let (mut old, new) = (OldQuorum::connect(&servers, &snapshot).await, connect(&servers).await);
-        let (job, other) = (Resource::lock("job"), Resource::lock("other"));
-        let (first, second) = (old.0[0].owner(&other), old.0[0].owner(&Resource::lock("third")));
+        let mut old = OldQuorum::connect(&servers, &snapshot).await;
+        let new = connect(&servers).await;
+        let job = Resource::lock("job");
+        let other = Resource::lock("other");
+        let first = old.0[0].owner(&other);
+        let second = old.0[0].owner(&Resource::lock("third"));
         let floor = old.0[0].time().await;
         let recorded_by_old = old.0[0].vote(&first, floor).await.1.unwrap();
 

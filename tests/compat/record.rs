@@ -60,7 +60,8 @@ async fn record_snapshot() {
     let version = library_version();
     let snapshot = current_scripts();
     assert_library_sends(&snapshot).await;
-    let (dir, records) = (root().join(&version), slots::record().await);
+    let dir = root().join(&version);
+    let records = slots::record().await;
     let digest = snapshot
         .save(&dir, &Snapshot::all())
         .unwrap_or_else(|error| panic!("cannot create the snapshot of {version}: {error}"));
@@ -115,7 +116,8 @@ async fn assert_library_sends(snapshot: &Snapshot) {
 }
 
 async fn wait_until_sent(server: &Server, snapshot: &Snapshot, name: &str) {
-    let (mut admin, digest) = (server.admin().await, sha1(&snapshot.0[name]));
+    let mut admin = server.admin().await;
+    let digest = sha1(&snapshot.0[name]);
     let is_cached = async || admin.call(&["SCRIPT", "EXISTS", &digest]).await.array()[0].int() == 1;
     eventually(&format!("the library has sent {name} as assembled here"), TIMEOUT, is_cached).await;
 }
@@ -127,7 +129,8 @@ async fn cached_scripts(server: &Server) -> usize {
 
 async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapshot) {
     let lock = client.lock("lock").unwrap().confirm_first();
-    let (first, next) = (acquire_free(&lock).await, lock.clone());
+    let first = acquire_free(&lock).await;
+    let next = lock.clone();
     let waiter = tokio::spawn(async move { next.acquire().await.unwrap() });
     eventually("the waiter is queued", TIMEOUT, async || {
         lock.inspect().await.unwrap().held().unwrap().waiters() == 1
@@ -138,7 +141,8 @@ async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapsh
     renew_raise_and_release(client.adopt(&handed_off).await.unwrap()).await;
 
     let semaphore = client.semaphore("semaphore", 1).unwrap();
-    let (first, next) = (semaphore.acquire().await.unwrap(), semaphore.clone());
+    let first = semaphore.acquire().await.unwrap();
+    let next = semaphore.clone();
     let waiter = tokio::spawn(async move { next.acquire().await.unwrap() });
     eventually("the waiter is queued", TIMEOUT, async || semaphore.inspect().await.unwrap().waiters() == 1)
         .await;

@@ -9,8 +9,9 @@ use crate::compat::{HOUR, Pair, finish, join, raise, spawn_waiter};
 #[tokio::test]
 async fn readers_share_and_writers_exclude() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (read, write, lock) =
-            (Resource::reader("rw"), Resource::writer("rw"), new.rw_lock("rw").unwrap());
+        let read = Resource::reader("rw");
+        let write = Resource::writer("rw");
+        let lock = new.rw_lock("rw").unwrap();
         let (reader, token) = old.acquire(&read).await;
         assert!(lock.no_wait().write().await.is_busy());
         let guard = lock.no_wait().read().await.unwrap();
@@ -36,8 +37,9 @@ async fn readers_share_and_writers_exclude() {
 #[tokio::test]
 async fn queued_writer_blocks_later_readers_of_the_other_version() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (read, write, lock) =
-            (Resource::reader("rw"), Resource::writer("rw"), new.rw_lock("rw").unwrap());
+        let read = Resource::reader("rw");
+        let write = Resource::writer("rw");
+        let lock = new.rw_lock("rw").unwrap();
         let guard = lock.read().await.unwrap();
         let writer = old.enqueue(&write).await;
         assert!(lock.no_wait().read().await.is_busy());
@@ -57,7 +59,8 @@ async fn queued_writer_blocks_later_readers_of_the_other_version() {
 #[tokio::test]
 async fn upgrade_and_downgrade_account_for_the_other_version() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (read, lock) = (Resource::reader("rw"), new.rw_lock("rw").unwrap());
+        let read = Resource::reader("rw");
+        let lock = new.rw_lock("rw").unwrap();
         let (owner, _) = old.acquire(&Resource::writer("rw")).await;
         assert!(old.change_share(&owner, 1, 1).await);
         let guard = lock.no_wait().read().await.unwrap();
@@ -104,7 +107,8 @@ async fn semaphore_counts_permits_of_both_versions() {
 #[tokio::test]
 async fn semaphore_size_applies_to_both_versions() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (permit, semaphore) = (Resource::permits("pool", 1, 1), new.semaphore("pool", 1).unwrap());
+        let permit = Resource::permits("pool", 1, 1);
+        let semaphore = new.semaphore("pool", 1).unwrap();
         old.acquire(&permit).await;
         old.resize(&permit, 2).await;
         let _guard = semaphore.no_wait().acquire().await.unwrap();
@@ -121,7 +125,8 @@ async fn semaphore_size_applies_to_both_versions() {
 #[tokio::test]
 async fn raised_counter_applies_to_both_versions() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (permit, semaphore) = (Resource::permits("pool", 1, 3), new.semaphore("pool", 3).unwrap());
+        let permit = Resource::permits("pool", 1, 3);
+        let semaphore = new.semaphore("pool", 3).unwrap();
         let (owner, token) = old.acquire(&permit).await;
         let raised = old.raise(&owner, token + HOUR).await.unwrap();
         assert!(raised > token + HOUR);

@@ -11,8 +11,8 @@ async fn released_client_asks_a_new_holder() {
         if !old.is_since_0_3() {
             return;
         }
-        let (exclusive, reader) =
-            (new.lock("a").unwrap().acquire().await, new.rw_lock("rw").unwrap().read().await);
+        let exclusive = new.lock("a").unwrap().acquire().await;
+        let reader = new.rw_lock("rw").unwrap().read().await;
         for (guard, resource) in
             [(exclusive.unwrap(), Resource::lock("a")), (reader.unwrap(), Resource::reader("rw"))]
         {
@@ -27,7 +27,8 @@ async fn released_client_asks_a_new_holder() {
 #[tokio::test]
 async fn client_with_a_version_4_uuid_cannot_be_asked() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (lock, rw_lock) = (new.lock("a").unwrap(), new.rw_lock("rw").unwrap());
+        let lock = new.lock("a").unwrap();
+        let rw_lock = new.rw_lock("rw").unwrap();
         let holds = [old.acquire(&Resource::lock("a")).await, old.acquire(&Resource::reader("rw")).await];
         let outcome = lock.request_stop(&lock.inspect().await.unwrap(), "why").await;
         assert_eq!(outcome.unwrap(), StopOutcome::Unsupported);
@@ -43,8 +44,10 @@ async fn client_with_a_version_4_uuid_cannot_be_asked() {
 #[tokio::test]
 async fn released_client_inspects_and_waits_for_an_asked_holder() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (lock, rw_lock) = (new.lock("a").unwrap(), new.rw_lock("rw").unwrap());
-        let (exclusive, reader) = (lock.acquire().await.unwrap(), rw_lock.read().await.unwrap());
+        let lock = new.lock("a").unwrap();
+        let rw_lock = new.rw_lock("rw").unwrap();
+        let exclusive = lock.acquire().await.unwrap();
+        let reader = rw_lock.read().await.unwrap();
         let _ = lock.request_stop(&lock.inspect().await.unwrap(), "a b+c").await.unwrap();
         let _ = rw_lock.request_stop(&rw_lock.inspect().await.unwrap().holds()[0], "a b+c").await.unwrap();
         for (guard, resource) in [(exclusive, Resource::lock("a")), (reader, Resource::writer("rw"))] {
@@ -62,7 +65,8 @@ async fn released_client_inspects_and_waits_for_an_asked_holder() {
 #[tokio::test]
 async fn waiters_of_both_versions_are_listed() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
-        let (resource, lock) = (Resource::lock("a"), new.lock("a").unwrap().label("new one").unwrap());
+        let resource = Resource::lock("a");
+        let lock = new.lock("a").unwrap().label("new one").unwrap();
         let (holder, _) = old.acquire(&resource).await;
         let waiter = spawn_waiter(&mut old, &resource, async move { lock.acquire().await.unwrap() }).await;
         let last = old.enqueue(&resource).await;

@@ -60,7 +60,8 @@ async fn wait_until_queued_or_refused(lock: &Lock, waiter: &JoinHandle<Result<Gu
 async fn tolerates_one_server_denying_commands() {
     for nth in [0, 2] {
         let servers = Servers::start().await;
-        let (a, b) = (servers.client(LEASE).await, servers.client(LEASE).await);
+        let a = servers.client(LEASE).await;
+        let b = servers.client(LEASE).await;
         let (a, contended) = (a.lock("a").unwrap(), b.lock("a").unwrap());
         let held = a.acquire().await.unwrap();
         deny(&servers.0[nth]).await;
@@ -90,7 +91,8 @@ async fn tolerates_one_server_denying_commands() {
 async fn denied_claim_falls_back_to_the_next_server() {
     let servers = Servers::start().await;
     let lease = Duration::from_secs(6);
-    let (a, b) = (servers.client(lease).await, servers.client(lease).await);
+    let a = servers.client(lease).await;
+    let b = servers.client(lease).await;
     let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
     let held = a.acquire().await.unwrap();
     let waiter = tokio::spawn(async move { b.acquire().await });
@@ -114,7 +116,8 @@ async fn waiter_polls_when_subscribe_is_denied() {
     let Member { server, .. } = &servers.0[0];
     let deny = ["ACL", "SETUSER", server.user(), "-subscribe"];
     assert_eq!(server.admin().await.call(&deny).await.error(), None);
-    let (a, b) = (servers.client(LEASE).await, servers.client(LEASE).await);
+    let a = servers.client(LEASE).await;
+    let b = servers.client(LEASE).await;
     let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
     let held = a.acquire().await.unwrap();
     let waiter = tokio::spawn(async move { b.acquire().await });

@@ -40,10 +40,12 @@ impl Setup {
 async fn check(server: Builder, fault: impl AsyncFnOnce(&mut Setup)) {
     let server = server.dedicated().start().await;
     let builder = client_builder(&server).lease(TIMEOUT * 10).command_timeout(ms(500));
-    let (idle, client) = (client(&server).await, builder.connect().await.unwrap());
+    let idle = client(&server).await;
+    let client = builder.connect().await.unwrap();
     let mut pairs = Vec::new();
     for (name, kind) in [("a", Kind::Lock), ("b", Kind::Reader), ("c", Kind::Permit)] {
-        let (hold, rival) = (kind.handle(&client, name).acquire().await.unwrap(), kind.rival(&client, name));
+        let hold = kind.handle(&client, name).acquire().await.unwrap();
+        let rival = kind.rival(&client, name);
         pairs.push((hold, tokio::spawn(async move { rival.acquire().await })));
         Inspector::on(&server).await.wait_for_queue_len(name, 1).await;
     }
@@ -178,7 +180,8 @@ async fn fault_f35_connection_limit_is_reached() {
 async fn fault_f34_permission_is_revoked() {
     let server = Server::dedicated().await;
     let lock = client(&server).await.lock("a").unwrap().renewed(ms(1_500)).unwrap();
-    let (guard, mut admin) = (acquire_free(&lock).await, server.admin().await);
+    let guard = acquire_free(&lock).await;
+    let mut admin = server.admin().await;
     let revoke = async {
         wait_for_waiters(&lock, 1, TIMEOUT).await;
         admin.call(&["ACL", "SETUSER", server.user(), "-evalsha"]).await;
@@ -213,7 +216,8 @@ async fn fault_f39_the_runtime_is_blocked_for_several_leases() {
         let lease = ms(3_000);
         let [kept, passed] =
             ["kept", "passed"].map(|name| setup.client.lock(name).unwrap().renewed(lease).unwrap());
-        let (guard, released) = (acquire_free(&kept).await, acquire_free(&passed).await);
+        let guard = acquire_free(&kept).await;
+        let released = acquire_free(&passed).await;
         let block = async {
             wait_for_waiters(&passed, 1, TIMEOUT).await;
             drop(released);

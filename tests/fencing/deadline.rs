@@ -36,7 +36,8 @@ async fn timeout_lasts_as_long_as_the_hold() {
     let lock = Store::new().client().lock("statement").unwrap();
     let guard = acquire_free(&lock.clone().fixed(Duration::from_millis(400)).unwrap()).await;
     assert_eq!(guard.timeout(async { 7 }).await, Ok(7));
-    let (started, certain) = (Instant::now(), guard.remaining());
+    let started = Instant::now();
+    let certain = guard.remaining();
     let result = guard.timeout(std::future::pending::<()>()).await;
     assert_eq!(result, Err(LostReason::Expired));
     assert!((certain..Duration::from_millis(400)).contains(&started.elapsed()), "{:?}", started.elapsed());

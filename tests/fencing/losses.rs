@@ -150,7 +150,8 @@ async fn lower_tokens_are_rejected_until_repaired() {
         ("clock-based", client(&server).await),
         ("plain", client_builder(&server).plain_tokens().connect().await.unwrap()),
     ] {
-        let (key, fence) = (inspector.key(name), inspector.side_key(name, "fence"));
+        let key = inspector.key(name);
+        let fence = inspector.side_key(name, "fence");
         let lock = client.lock(name).unwrap();
         let stock: Memory<u32> = Memory::new();
         let mut last = None;

@@ -206,7 +206,8 @@ impl Locks {
         };
         let guard = self.clients[0].lock(&name).unwrap().acquire().await.unwrap();
         let old = token_of(&guard);
-        let ((mut stale, old_steps), (mut successor, new_steps)) = (step_channel(), step_channel());
+        let (mut stale, old_steps) = step_channel();
+        let (mut successor, new_steps) = step_channel();
         let (begin, begun) = oneshot::channel();
         let controller = async {
             stale.advance(first).await;

@@ -3,7 +3,8 @@
 async fn request(address: &str, line: &str) -> std::io::Result<String> {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    let (mut stream, mut reply) = (tokio::net::TcpStream::connect(address).await?, String::new());
+    let mut stream = tokio::net::TcpStream::connect(address).await?;
+    let mut reply = String::new();
     stream.write_all(format!("{line} HTTP/1.0\r\n\r\n").as_bytes()).await?;
     stream.read_to_string(&mut reply).await?;
     Ok(reply[9..12].to_owned())
@@ -11,8 +12,10 @@ async fn request(address: &str, line: &str) -> std::io::Result<String> {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
-    let (store, listener) = (leasehold::memory::Store::new(), TcpListener::bind("127.0.0.1:0").await?);
-    let (address, (stop, stopped)) = (listener.local_addr()?.to_string(), tokio::sync::oneshot::channel::<()>());
+    let store = leasehold::memory::Store::new();
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let address = listener.local_addr()?.to_string();
+    let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let check = async {
         let _stop = stop;
         assert_eq!(request(&address, "POST /orders/7/ship").await?, "204");

@@ -29,7 +29,8 @@ fn block_until(what: &str, limit: Duration, condition: impl Fn() -> bool) {
 #[tokio::test]
 async fn every_kind_of_hold_outlasts_a_blocked_runtime() {
     let server = Server::start().await;
-    let (worker, rival) = (client(&server).await, client(&server).await);
+    let worker = client(&server).await;
+    let rival = client(&server).await;
     let mut holds = Vec::new();
     for kind in KINDS {
         holds.push(kind.handle(&worker, &format!("{kind:?}")).renewed(LEASE).acquire_free().await);
@@ -66,7 +67,9 @@ async fn an_expiry_is_reported_in_every_way_while_the_runtime_is_blocked() {
     let relay = Relay::to(&server);
     let client = builder_via(&relay, &server).lease(LEASE).connect().await.unwrap();
     let guard = acquire_free(&client.lock("a").unwrap()).await;
-    let (token, states, held) = (guard.cancellation_token(), guard.states(), guard.held());
+    let token = guard.cancellation_token();
+    let states = guard.states();
+    let held = guard.held();
     let lost = thread::spawn(move || current_thread_runtime().block_on(held.lost()));
     relay.pause(Direction::Both);
     // None of these reads the clock, so only the background thread can make them true.

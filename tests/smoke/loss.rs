@@ -50,7 +50,8 @@ async fn deleted_key_is_reported() {
 #[tokio::test]
 async fn forced_release_frees_the_inspected_hold_and_notifies_its_holder() {
     let server = Server::start().await;
-    let (one, two) = (client_with_push(&server).await, client(&server).await);
+    let one = client_with_push(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let operator = two.lock("a").unwrap();
     let seen = operator.inspect().await.unwrap();

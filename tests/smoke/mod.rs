@@ -50,7 +50,8 @@ async fn release_and_drop_free_the_lock() {
 #[tokio::test]
 async fn a_waiter_of_another_client_is_served_by_push() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let waiter = tokio::spawn({

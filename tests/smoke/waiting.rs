@@ -37,7 +37,8 @@ async fn waiters_of_three_clients_are_served_in_order() {
 #[tokio::test]
 async fn a_waiter_that_gives_up_or_is_dropped_leaves_the_queue() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let lock = one.lock("a").unwrap();
     let guard = acquire_free(&lock).await;
     let waiting = two.lock("a").unwrap();
@@ -54,7 +55,8 @@ async fn a_waiter_that_gives_up_or_is_dropped_leaves_the_queue() {
 #[tokio::test]
 async fn wait_until_free_does_not_keep_the_lock() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let observer = tokio::spawn({
@@ -70,7 +72,8 @@ async fn wait_until_free_does_not_keep_the_lock() {
 #[tokio::test]
 async fn closing_ends_waits_and_frees_holds() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let held = acquire_free(&two.lock("held").unwrap()).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let waiter = tokio::spawn({

@@ -59,11 +59,15 @@ pub fn run_if_requested() {
     let [count, lease, url, prefix, lock] = fields[..] else { panic!("malformed role: {fields:?}") };
     let (count, lease): (usize, u64) =
         (count.parse().expect("invalid count"), lease.parse().expect("invalid lease"));
-    let (url, prefix, lock) = (url.to_owned(), prefix.to_owned(), lock.to_owned());
+    let url = url.to_owned();
+    let prefix = prefix.to_owned();
+    let lock = lock.to_owned();
     tokio::runtime::Runtime::new().expect("cannot create a runtime").block_on(async move {
         let mut clients = JoinSet::new();
         for _ in 0..count {
-            let (url, prefix, lock) = (url.clone(), prefix.clone(), lock.clone());
+            let url = url.clone();
+            let prefix = prefix.clone();
+            let lock = lock.clone();
             clients.spawn(async move {
                 let client = Client::builder(&url).prefix(&prefix).connect().await.expect("cannot connect");
                 let lock = client.lock(&lock).expect("invalid name").renewed(Duration::from_millis(lease));

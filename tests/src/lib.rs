@@ -60,7 +60,8 @@ pub fn builder_via(relay: &Relay, server: &Server) -> ClientBuilder {
 
 /// Returns a client builder that connects to `server` through a relay or proxy.
 pub fn builder_through(detour: &Detour, server: &Server) -> ClientBuilder {
-    let (builder, detour) = (Client::builder(detour.url()), detour.clone());
+    let builder = Client::builder(detour.url());
+    let detour = detour.clone();
     builder.prefix(server.prefix()).map_address(move |announced| detour.map_address(announced))
 }
 

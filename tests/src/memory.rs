@@ -128,7 +128,8 @@ impl SimulatedServer {
     /// Returns `None` if the name is in use without a holder, because the store does not show that record's expiry.
     fn pttl(&self, name: &str) -> Option<i64> {
         let is_used = || self.0.names().iter().any(|used| used == name);
-        let (was_used, holds) = (is_used(), self.0.holds(name));
+        let was_used = is_used();
+        let holds = self.0.holds(name);
         let millis = holds.iter().filter_map(|hold| match hold.remaining() {
             Remaining::For(remaining) => i64::try_from(remaining.as_millis()).ok(),
             _ => None,

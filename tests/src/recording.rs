@@ -83,7 +83,8 @@ impl RecordingLock {
     fn record_acquired(&self, op: &str, guard: &Guard) {
         let at = Recorder::now();
         let until = at + micros(guard.remaining());
-        let (holder, token) = (guard.owner_id(), guard.token().sequence());
+        let holder = guard.owner_id();
+        let token = guard.token().sequence();
         self.recorder.record_at(at, op, Event::Acquired { holder, token, until });
     }
 }

@@ -89,7 +89,9 @@ impl SlotWorkload {
         let lock = |client: &Client| client.lock(LOCK).expect("invalid name");
         let mut tasks = JoinSet::new();
         for client in clients.iter().chain(clients) {
-            let (shared, lock, mut rng) = (shared.clone(), lock(client), rng.split());
+            let shared = shared.clone();
+            let lock = lock(client);
+            let mut rng = rng.split();
             tasks.spawn(async move {
                 while !shared.stopping.load(Ordering::Relaxed) {
                     let lag = if rng.once_in(4) { rng.below(5) } else { 0 };
@@ -151,7 +153,8 @@ impl Log {
     fn check(&self, confirmation: Confirmation) {
         for report in &self.reports {
             let mut runs = self.runs.iter().filter(|run| run.slot == report.slot);
-            let (owner, token) = (report.success.holder().owner(), report.success.token());
+            let owner = report.success.holder().owner();
+            let token = report.success.token();
             let happened =
                 runs.clone().any(|run| run.succeeded && (&*run.owner, run.token) == (owner, token));
             assert!(happened, "no successful run matches {report:?}");
@@ -172,9 +175,12 @@ impl Shared {
     async fn call(&self, lock: &Lock, slot: u64, rng: &mut Rng) {
         let op = self.recorder.next_op_id();
         self.recorder.record(&op, Event::acquire(lock.name()));
-        let (duration, succeeds, waits) = (ms(rng.below(8)), !rng.once_in(3), !rng.once_in(4));
+        let duration = ms(rng.below(8));
+        let succeeds = !rng.once_in(3);
+        let waits = !rng.once_in(4);
         let cancel_after = if rng.once_in(6) { ms(rng.below(20)) } else { Duration::MAX };
-        let (named, started) = (numbered(slot), AtomicBool::new(false));
+        let named = numbered(slot);
+        let started = AtomicBool::new(false);
         let work = |held| self.work(held, (&op, &started), slot, duration, succeeds);
         let call = async {
             if waits { lock.once(&named, work).await } else { lock.no_wait().once(&named, work).await }
@@ -205,13 +211,15 @@ impl Shared {
         duration: Duration,
         succeeds: bool,
     ) -> Result<(), ()> {
-        let (started, remaining) = (Recorder::now(), held.remaining());
+        let started = Recorder::now();
+        let remaining = held.remaining();
         if remaining.is_zero() {
             // The thread was paused after the library had checked the hold.
             return Err(());
         }
         has_started.store(true, Ordering::Relaxed);
-        let (owner, token) = (held.owner_id(), held.token().sequence());
+        let owner = held.owner_id();
+        let token = held.token().sequence();
         let until = started + u64::try_from(remaining.as_micros()).unwrap_or(0);
         self.recorder.record_at(started, op, Event::Acquired { holder: owner.clone(), token, until });
         let _release = RecordRelease(&self.recorder, op);

@@ -41,7 +41,8 @@ impl Store {
     /// The two steps are deliberately not atomic: without the token check, a stale holder would overwrite the
     /// update of its successor.
     pub async fn append(&self, token: &Token, id: &str, recorder: &Recorder, op: &str) -> bool {
-        let (mark, list) = (format!("mark:{}", token.resource()), list_key(token.resource()));
+        let mark = format!("mark:{}", token.resource());
+        let list = list_key(token.resource());
         let fence = RedisFence::new(self.0.clone(), token.resource()).timeout(TIMEOUT);
         let read = FencedCommand::new("GET").key(&list);
         let Ok((claim, before)) = fence.claim_and_call(token, mark, read).await else { return false };

@@ -120,12 +120,14 @@ async fn a_distant_server_with_a_password_and_a_database_works_with_defaults() {
     let relay = Relay::to(&server);
     relay.delay(Direction::Both, ms(200));
     let connect = |url: String| Client::builder(&format!("{url}/3")).prefix(server.prefix()).connect();
-    let (near, far) = (connect(server.url()).await.unwrap(), connect(relay.url()).await.unwrap());
+    let near = connect(server.url()).await.unwrap();
+    let far = connect(relay.url()).await.unwrap();
     // After its handshake, the background connection reads the server's settings, which `connect` does not wait for.
     let round_trips: Vec<_> = relay.conns().iter().map(Conn::round_trips).collect();
     let extra: u64 = round_trips.iter().map(|count| count.saturating_sub(4)).sum();
     assert!(extra <= 1, "the handshakes took {round_trips:?}");
-    let (near, far) = (near.lock("a").unwrap(), far.lock("a").unwrap());
+    let near = near.lock("a").unwrap();
+    let far = far.lock("a").unwrap();
     let first = acquire_free(&near).await;
     let release = async {
         wait_for_waiters(&near, 1, SOON).await;

@@ -64,7 +64,8 @@ impl Drop for Kvrocks {
 #[tokio::test]
 async fn contenders_hold_the_lock_in_turn_with_rising_tokens() {
     let Some(server) = Kvrocks::start().await else { return };
-    let (holder, last_token) = (tokio::sync::Mutex::new(()), Mutex::new(None));
+    let holder = tokio::sync::Mutex::new(());
+    let last_token = Mutex::new(None);
     let contenders = join_all((0..6).map(async |_| {
         let lock = server.client().await.lock("a").unwrap();
         for _ in 0..25 {
@@ -82,9 +83,11 @@ async fn contenders_hold_the_lock_in_turn_with_rising_tokens() {
 #[tokio::test]
 async fn waiter_is_served_by_push() {
     let Some(server) = Kvrocks::start().await else { return };
-    let (holder, waiter) = (server.client().await, server.client().await);
+    let holder = server.client().await;
+    let waiter = server.client().await;
     until_push_works(&waiter).await;
-    let (guard, lock) = (acquire_free(&holder.lock("a").unwrap()).await, waiter.lock("a").unwrap());
+    let guard = acquire_free(&holder.lock("a").unwrap()).await;
+    let lock = waiter.lock("a").unwrap();
     let (acquired, ()) = tokio::join!(timeout(ms(8_000), lock.acquire()), async {
         wait_for_waiters(&lock, 1, TIMEOUT).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -96,7 +99,8 @@ async fn waiter_is_served_by_push() {
 #[tokio::test]
 async fn holds_are_renewed_and_their_loss_is_reported() {
     let Some(server) = Kvrocks::start().await else { return };
-    let (client, other) = (server.client().await, server.client().await);
+    let client = server.client().await;
+    let other = server.client().await;
     let _fixed = acquire_free(&client.lock("fixed").unwrap().fixed(ms(1_500)).unwrap()).await;
     let renewed = acquire_free(&client.lock("renewed").unwrap().renewed(ms(2_000)).unwrap()).await;
     sleep(ms(3_000)).await;

@@ -89,7 +89,8 @@ async fn assert_concurrent_acquisitions_work(service: &Service) -> Client {
 }
 
 async fn assert_multi_locks_work(service: &Service) {
-    let (one, two) = (service.client(LONG_LEASE).await, service.client(LONG_LEASE).await);
+    let one = service.client(LONG_LEASE).await;
+    let two = service.client(LONG_LEASE).await;
     let all = one.all(names().take(3)).unwrap();
     let guard = all.no_wait().acquire().await.unwrap();
     assert_busy(&two, names().take(3)).await;
@@ -148,8 +149,10 @@ async fn concurrent_acquisitions_detect_a_proxy_that_enforces_slots() {
 
 #[tokio::test]
 async fn renewals_detect_a_proxy_that_enforces_slots() {
-    let (service, lease) = (Service::standalone(&[Restriction::OneSlot]).await, ms(1_500));
-    let (client, mut guards) = (service.client(lease).await, Vec::new());
+    let service = Service::standalone(&[Restriction::OneSlot]).await;
+    let lease = ms(1_500);
+    let client = service.client(lease).await;
+    let mut guards = Vec::new();
     for name in names() {
         guards.push(acquire_free(&client.lock(&name).unwrap()).await);
     }

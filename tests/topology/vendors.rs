@@ -44,7 +44,8 @@ async fn connection_limit_of_upstash_is_temporary() {
 
 #[tokio::test]
 async fn unsupported_command_of_envoy_is_a_refusal() {
-    let (server, log) = (Server::start().await, Log::capture());
+    let server = Server::start().await;
+    let log = Log::capture();
     let proxy = Proxy::to(&server);
     answer(&proxy, &["SUBSCRIBE"], "-unsupported command 'SUBSCRIBE'\r\n", usize::MAX);
     let guard = acquire_free(&client(&server).await.lock("a").unwrap()).await;
@@ -81,7 +82,8 @@ async fn call_that_gets_noauth_may_have_run() {
 #[tokio::test]
 async fn server_that_evicts_keys_is_reported_once() {
     let server = Server::builder().arg("maxmemory", "100mb").arg("maxmemory-policy", "volatile-lru");
-    let (server, log) = (server.start().await, Log::capture());
+    let server = server.start().await;
+    let log = Log::capture();
     let lock = client(&server).await.lock("a").unwrap();
     log.wait_for_count("maxmemory-policy is volatile-lru", 1).await;
     server.restart().await;
@@ -96,7 +98,8 @@ async fn server_that_cannot_evict_is_not_reported() {
     for (setting, value) in [("maxmemory", "100mb"), ("maxmemory-policy", "allkeys-lru")] {
         let server = Server::builder().arg(setting, value).start().await;
         let mut admin = server.admin().await;
-        let (before, client) = (stats(&mut admin).await.of("info"), client(&server).await);
+        let before = stats(&mut admin).await.of("info");
+        let client = client(&server).await;
         // Four in the handshakes and two in the check. Each poll adds one.
         let mut polls = 0;
         eventually("the client has checked the server", TIMEOUT, async || {
@@ -111,7 +114,8 @@ async fn server_that_cannot_evict_is_not_reported() {
 
 #[tokio::test]
 async fn garnet_and_active_active_databases_are_reported() {
-    let (server, log) = (Server::start().await, Log::capture());
+    let server = Server::start().await;
+    let log = Log::capture();
     let imitations: [(&[&str], _, _); 2] = [
         (&["INFO", "server"], "garnet_version:1.0.64\r\nredis_version:7.4.3\r\n", "--lua-transaction-mode"),
         (&["INFO", "crdt"], "# CRDT Context\r\ncrdt_config_version:1\r\n", "Active-Active"),

@@ -90,7 +90,8 @@ async fn nested_calls_reenter_and_exclude_each_other() {
             join_all([inner(), inner()]).await;
             // A nested scope must not wait for the enclosing call, whichever view it starts from.
             drop(guard.scope(inner()).await.unwrap());
-            let (lock, sum) = (lock.clone(), sum.clone());
+            let lock = lock.clone();
+            let sum = sum.clone();
             let task = tokio::spawn(async move { held.scope(lock.run(|_| add_one(sum))).await });
             drop(task.await.unwrap().unwrap());
         })
@@ -148,7 +149,8 @@ async fn wait_for_a_concurrent_call_ends_with_the_hold() {
 #[tokio::test(start_paused = true)]
 async fn multi_lock_takes_no_turn_before_it_has_the_earlier_locks() {
     let client = Store::new().client();
-    let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
+    let a = client.lock("a").unwrap();
+    let b = client.lock("b").unwrap();
     let all = client.all(["a", "b"]).unwrap();
     let guard = b.acquire().await.unwrap();
     let one_by_one = a.run(async |_| {
@@ -166,7 +168,8 @@ async fn multi_lock_takes_no_turn_before_it_has_the_earlier_locks() {
 #[tokio::test(start_paused = true)]
 async fn multi_lock_takes_no_lock_that_a_concurrent_call_needs() {
     let client = Store::new().client();
-    let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
+    let a = client.lock("a").unwrap();
+    let b = client.lock("b").unwrap();
     let all = client.all(["a", "b"]).unwrap();
     let guard = a.acquire().await.unwrap();
     let one_by_one = a.run(async |_| {

@@ -124,7 +124,8 @@ impl Request<'_> {
     async fn acquire(&self, mode: Mode, wait: Duration) -> Result<Result<Guard, String>, leasehold::Error> {
         let started = Instant::now();
         let remaining = || if wait == UNLIMITED { wait } else { wait.saturating_sub(started.elapsed()) };
-        let (mut current, mut reported) = (mode, false);
+        let mut current = mode;
+        let mut reported = false;
         // Without `--wait`, a server that cannot give a lock is an error, like one that is unreachable. A wait would
         // retry it.
         let mut is_first_try = self.lock_options.wait_limit().is_none();
@@ -186,7 +187,8 @@ impl Request<'_> {
     }
 
     fn configure<P: HoldOptions>(&self, primitive: P) -> Result<P, leasehold::Error> {
-        let (name, options) = (self.name.to_owned(), &self.lock_options.hold);
+        let name = self.name.to_owned();
+        let options = &self.lock_options.hold;
         let report = move |busy: &Busy| info!(lock = name, "waiting for {name}: {busy}");
         let primitive = primitive.renewed(self.settings.lease(options.ttl))?.on_wait(report);
         match self.settings.label(options) {

@@ -154,7 +154,8 @@ pub(crate) async fn force_release(settings: &Settings, force: &ForceRelease) -> 
         Wanted::new(&client, settings, &force.name, force.if_holder.as_deref(), force.if_token.as_ref())
             .await?;
     let name = &wanted.reading.name;
-    let (lock, seen) = (client.lock(name)?, client.inspect(name).await?);
+    let lock = client.lock(name)?;
+    let seen = client.inspect(name).await?;
     let refuse = |reason: String| Failure::new(exit::NO, format!("not released: {reason}"));
     let (evicted, holder) = if let Some(value @ Seen::Foreign(_)) = seen.as_lock() {
         wanted.check_foreign(&seen).map_err(refuse)?;
@@ -251,7 +252,8 @@ impl<'w> Wanted<'w> {
 
     /// Describes how a hold differs from the selected one, if it does.
     fn mismatch(&self, hold: &SeenHold) -> Option<String> {
-        let (holder, name) = (hold.holder(), &self.full_name);
+        let holder = hold.holder();
+        let name = &self.full_name;
         let resource = hold.number().map_or_else(|| name.clone(), |number| format!("{name}#{number}"));
         match self.token {
             Some(TokenArg { key: Some(other), .. }) if *other != resource => {

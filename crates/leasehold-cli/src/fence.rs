@@ -53,7 +53,8 @@ async fn show(settings: &Settings, typed: &str) -> Result<Option<u64>, Failure> 
 /// Raises the counter of every reading of the name, and returns that of the literal one. An idle lock has no key that
 /// could show which one is meant, and a higher token is always safe.
 async fn raise(settings: &Settings, typed: &str, at_least: &TokenArg) -> Result<Option<u64>, Failure> {
-    let (mut keys, mut counters) = (Vec::new(), Vec::new());
+    let mut keys = Vec::new();
+    let mut counters = Vec::new();
     for Reading { name, .. } in readings(&settings.prefix, typed) {
         let key = format!("{}{name}", settings.prefix);
         let (counter, connection) =

@@ -21,7 +21,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         Cluster::start(3, 1).await.ok_or("this example needs a redis-server or valkey-server binary")?;
     // The URL of any node is enough.
     let builder = || Client::builder(&cluster.url()).prefix(cluster.prefix()).lease(LEASE);
-    let (client, rival) = (builder().connect().await?, builder().connect().await?);
+    let client = builder().connect().await?;
+    let rival = builder().connect().await?;
     println!("connected to a {} with {} primaries", client.topology(), client.primaries().await?.len());
 
     let lock = client.lock("lock:import")?;

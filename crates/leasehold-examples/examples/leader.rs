@@ -31,7 +31,8 @@ async fn main() -> Result<()> {
     while replicas.len() > 1 {
         let index = replicas.iter().position(|replica| replica.name() == leader.value());
         replicas.remove(index.ok_or("the leader is not one of the replicas")?).kill().await?;
-        let (killed, previous) = (Instant::now(), leader.term());
+        let killed = Instant::now();
+        let previous = leader.term();
         replica::print("observer", &format!("killed {} with SIGKILL", leader.value()));
 
         leader = next_leader(&mut leaders).await?;

@@ -30,7 +30,9 @@ async fn serve(url: &str, name: &str, shutdown: impl Future) -> Result<()> {
 }
 
 async fn write_report(held: Held, attempt: SlotAttempt) -> std::io::Result<()> {
-    let (slot, number, token) = (attempt.slot(), attempt.number(), held.token().sequence());
+    let slot = attempt.slot();
+    let number = attempt.number();
+    let token = held.token().sequence();
     replica::log(&format!("starts attempt {number} of the report for {slot} with token {token}"));
     // DEMO ONLY: the loop records the panic and continues.
     assert!(number != 2, "the template is missing");
@@ -57,7 +59,8 @@ async fn demonstrate(url: &str) -> Result<()> {
     let lock = Client::connect(url).await?.lock(JOB)?;
     lock.forget_job().await?;
     let mut replicas = Replica::start_three(&[("LEASEHOLD_URL", url)]).await?;
-    let (mut succeeded, mut killed) = (Vec::new(), None);
+    let mut succeeded = Vec::new();
+    let mut killed = None;
     let mut has_paused = false;
     while succeeded.len() < 4 {
         sleep(Duration::from_millis(100)).await;

@@ -29,10 +29,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
             for _ in 0..10 {
                 let guard =
                     client.all([format!("account:{from}"), format!("account:{to}")])?.acquire().await?;
-                let (payer, payee) = (&accounts[from], &accounts[to]);
+                let payer = &accounts[from];
+                let payee = &accounts[to];
                 // A read-modify-write, which is correct only if no other transfer touches these accounts meanwhile.
-                let (debited, credited) =
-                    (payer.load(Ordering::SeqCst) - 10, payee.load(Ordering::SeqCst) + 10);
+                let debited = payer.load(Ordering::SeqCst) - 10;
+                let credited = payee.load(Ordering::SeqCst) + 10;
                 tokio::time::sleep(Duration::from_millis(2)).await;
                 payer.store(debited, Ordering::SeqCst);
                 payee.store(credited, Ordering::SeqCst);

@@ -52,7 +52,8 @@ fn gate() {
     for token in &tokens {
         gate.admit(token).expect("the token is newer");
     }
-    let (mut unfenced, mut fenced) = (Vec::new(), Vec::new());
+    let mut unfenced = Vec::new();
+    let mut fenced = Vec::new();
     for _ in 0..21 {
         let started = Instant::now();
         for token in tokens.iter().cycle().take(CALLS as usize) {
@@ -136,8 +137,11 @@ mod postgres {
         let fence = PgFence::new("orders");
         let sequential = PgFence::new("orders").sequential();
         let rows = PgRowFence::new("orders", "stock", "id");
-        let (mut unfenced, mut later, mut separate_claim, mut row_read, mut row_write) =
-            (Vec::new(), Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut unfenced = Vec::new();
+        let mut later = Vec::new();
+        let mut separate_claim = Vec::new();
+        let mut row_read = Vec::new();
+        let mut row_write = Vec::new();
         let mut inline_claim = Vec::new();
         let mut check_new_token = Vec::new();
         let mut check_new_resource = Vec::new();

@@ -303,7 +303,8 @@ mod tests {
         assert!(matches!(next.admit(&token(7, 2)), Err(FenceError::Duplicate { .. })));
         assert_eq!(next.admit(&token(7, 1)), Ok(Verdict::Same));
 
-        let (old, new) = (("stock", token(7, 1).mark()), ("stock", token(8, 1).mark()));
+        let old = ("stock", token(7, 1).mark());
+        let new = ("stock", token(8, 1).mark());
         for marks in [[old, new], [new, old]] {
             assert!(Gate::from_marks(marks).admit(&token(7, 1)).unwrap_err().is_refused(), "{marks:?}");
         }
@@ -312,7 +313,8 @@ mod tests {
     #[test]
     fn newer_holder_waits_for_open_passages() {
         let gate = Gate::new();
-        let (old, new) = (token(1, 1), token(2, 2));
+        let old = token(1, 1);
+        let new = token(2, 2);
         let Poll::Ready(Ok(open)) = poll(pin!(gate.enter(&old))) else { panic!("the gate is free") };
         let Poll::Ready(Ok(also_open)) = poll(pin!(gate.enter(&old))) else {
             panic!("a token can enter twice")
@@ -345,7 +347,9 @@ mod tests {
     #[test]
     fn overtaken_waiter_is_stale() {
         let gate = Gate::new();
-        let (first, second, third) = (token(1, 1), token(2, 2), token(3, 3));
+        let first = token(1, 1);
+        let second = token(2, 2);
+        let third = token(3, 3);
         let Poll::Ready(Ok(open)) = poll(pin!(gate.enter(&first))) else { panic!("the gate is free") };
         let mut overtaken = pin!(gate.enter(&second));
         assert!(poll(overtaken.as_mut()).is_pending());

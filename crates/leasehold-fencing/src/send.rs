@@ -68,7 +68,8 @@ impl Sender<'_> {
     /// Starts watching the connection to the owner of `key`. The future tells whether that connection is still in
     /// use. If so, fred cannot have dropped a command on it.
     fn watch_owner(self, key: &[u8]) -> impl Future<Output = bool> {
-        let (mut reconnects, mut changes) = (self.client.reconnect_rx(), self.client.cluster_change_rx());
+        let mut reconnects = self.client.reconnect_rx();
+        let mut changes = self.client.cluster_change_rx();
         let owner = Key::from(key).cluster_owner(self.client);
         async move {
             let Some(owner) = owner else { return false };

@@ -77,7 +77,9 @@ fn pexpire(keys: &mut Keyspace, now: i64, key: &[u8], ttl: i64, options: &[Bytes
 }
 
 fn set(keys: &mut Keyspace, now: i64, key: &[u8], value: &[u8], options: &[Bytes]) -> Outcome {
-    let (mut expires_at, mut applies, mut options) = (None, true, options.iter());
+    let mut expires_at = None;
+    let mut applies = true;
+    let mut options = options.iter();
     while let Some(option) = options.next().map(|option| upper(option)) {
         match &*option {
             "NX" | "XX" => applies = keys.get(key).is_some() == (option == "XX"),
@@ -144,7 +146,8 @@ fn on_hash(keys: &mut Keyspace, name: &str, key: &[u8], arguments: &[Bytes]) -> 
             count(removed)
         }
         ("HSET", [_, ..]) => {
-            let (before, mut after) = (fields.len(), 0);
+            let before = fields.len();
+            let mut after = 0;
             keys.edit_hash(key, |all| {
                 for pair in arguments.chunks(2) {
                     match all.iter_mut().find(|(field, _)| *field == pair[0]) {
@@ -188,7 +191,8 @@ fn on_sorted_set(keys: &mut Keyspace, name: &str, key: &[u8], arguments: &[Bytes
             if applies { on_sorted_set(keys, name, key, rest)? } else { count(0) }
         }
         ("ZADD", [score, member]) => {
-            let (new, old_rank) = ((float(score)?, member.clone()), rank(member));
+            let new = (float(score)?, member.clone());
+            let old_rank = rank(member);
             if old_rank.is_none_or(|rank| members[rank] != new) {
                 keys.edit_sorted_set(key, |all| {
                     if let Some(rank) = old_rank {

@@ -30,7 +30,8 @@ pub(crate) fn run(monitored: Option<&Monitored>, arguments: &[Bytes]) -> Outcome
         }
         ("MASTER", None) => Err("ERR No such master with that name".into()),
         ("MASTER", Some((Monitored { name, epoch, down_after, .. }, (host, port)))) => {
-            let (down_after, epoch) = (down_after.to_string(), epoch.to_string());
+            let down_after = down_after.to_string();
+            let epoch = epoch.to_string();
             let fields = [
                 "name",
                 name,

@@ -174,8 +174,9 @@ impl Server {
     /// Makes the server a replica or a primary. Either change disconnects its own replicas.
     pub fn set_replica(&mut self, is_replica: bool) {
         let State { replication, connections, .. } = &mut self.state;
-        (replication.is_replica, replication.acknowledged, replication.unsent) =
-            (is_replica, BTreeMap::new(), Vec::new());
+        replication.is_replica = is_replica;
+        replication.acknowledged = BTreeMap::new();
+        replication.unsent = Vec::new();
         let blocked =
             connections.open.iter().filter(|(_, connection)| is_replica && connection.waiting.is_some());
         for client in blocked.map(|(client, _)| *client).collect::<Vec<_>>() {
@@ -255,10 +256,12 @@ impl Server {
             && let Some(command) = connection.input.pop_front()
         {
             let Some((name, arguments)) = command.split_first() else { continue };
-            let (is_asking, is_caching) = (connection.is_asking, connection.is_caching);
+            let is_asking = connection.is_asking;
+            let is_caching = connection.is_caching;
             let name = upper(name);
             // `CLIENT CACHING` applies to the next command that is not a `CLIENT` command.
-            (connection.is_asking, connection.is_caching) = (false, is_caching && name == "CLIENT");
+            connection.is_asking = false;
+            connection.is_caching = is_caching && name == "CLIENT";
             let caller = Caller { id, is_asking, is_caching, has_written: false };
             let outcome = self.execute(caller, &name, arguments);
             if let Some(reply) = outcome.unwrap_or_else(|error| Some(Reply::Error(error))) {
@@ -321,7 +324,8 @@ impl Server {
                 return Err("ERR WAIT cannot be used with replica instances.".into());
             }
             ("WAIT", [replicas, limit]) => {
-                let (replicas, limit) = (usize::try_from(integer(replicas)?).unwrap_or(0), integer(limit)?);
+                let replicas = usize::try_from(integer(replicas)?).unwrap_or(0);
+                let limit = integer(limit)?;
                 let reached = state.replication.replicas_at(connection.written_offset);
                 if reached < replicas {
                     let until = if limit == 0 { i64::MAX } else { state.now / 1_000 + limit };

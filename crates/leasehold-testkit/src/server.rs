@@ -106,7 +106,8 @@ impl Server {
         if config.unix || config.tls.is_some() || config.acl_rule.is_some() || !config.directives.is_empty() {
             needs_redis("server settings");
         }
-        let (slot, user) = (Slot::default(), User::with_random_password("nobody"));
+        let slot = Slot::default();
+        let user = User::with_random_password("nobody");
         Self {
             endpoint: Endpoint {
                 address: String::new(),
@@ -286,7 +287,8 @@ impl Server {
     }
 
     async fn node_admin(&self) -> Admin {
-        let (address, admin) = (self.plain_address(), &self.users().admin);
+        let address = self.plain_address();
+        let admin = &self.users().admin;
         let result = Admin::connect(address, &admin.name, &admin.password).await;
         result.unwrap_or_else(|error| panic!("cannot open an admin connection to {address}: {error}"))
     }

@@ -75,8 +75,9 @@ async fn poll_contended(fixture: &Fixture, when: CancelPoint, polls: usize) -> b
     let conflicting = fixture.rival().acquire_free().await;
     let ended = Arc::new(AtomicBool::new(false));
     let release = tokio::spawn({
-        let (mut inspector, name, ended) =
-            (Inspector::on(&fixture.server).await, fixture.kind.queue_name("a"), ended.clone());
+        let mut inspector = Inspector::on(&fixture.server).await;
+        let name = fixture.kind.queue_name("a");
+        let ended = ended.clone();
         async move {
             while inspector.queued(&name).await == 0 && !ended.load(Ordering::Acquire) {
                 tokio::task::yield_now().await;

@@ -21,13 +21,16 @@ struct Shared {
 /// waits.
 async fn assert_no_lost_update(kinds: &'static [Kind]) {
     let server = Server::start().await;
-    let (shared, mut tasks) = (Arc::<Shared>::default(), JoinSet::new());
+    let shared = Arc::<Shared>::default();
+    let mut tasks = JoinSet::new();
     for n in 0..4 {
         let client = client(&server).await;
         for task in 0..4 {
-            let (shared, client) = (shared.clone(), client.clone());
+            let shared = shared.clone();
+            let client = client.clone();
             tasks.spawn(async move {
-                let (mut rng, mut rounds) = (Rng::new(n * 4 + task), 0);
+                let mut rng = Rng::new(n * 4 + task);
+                let mut rounds = 0;
                 for _ in 0..25 {
                     let kind = *rng.one_of(kinds);
                     let handle = kind.handle(&client, "a");
@@ -38,8 +41,8 @@ async fn assert_no_lost_update(kinds: &'static [Kind]) {
                     };
                     let Some(hold) = hold else { continue };
                     let (share, capacity) = kind.share();
-                    let (share, capacity) =
-                        (usize::try_from(share).unwrap(), usize::try_from(capacity).unwrap());
+                    let share = usize::try_from(share).unwrap();
+                    let capacity = usize::try_from(capacity).unwrap();
                     let used = shared.used.fetch_add(share, Ordering::SeqCst) + share;
                     assert!(used <= capacity, "{kind:?}: {used} of {capacity}");
                     if share == capacity {

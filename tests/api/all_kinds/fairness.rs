@@ -36,10 +36,13 @@ impl History {
 async fn assert_not_overtaken(many: Kind, one: Kind) {
     let server = Server::start().await;
     let client = client_with_push(&server).await;
-    let (history, mut looping) = (History::default(), JoinSet::new());
+    let history = History::default();
+    let mut looping = JoinSet::new();
     let started = Arc::new(tokio::sync::Semaphore::new(0));
     for _ in 0..20 {
-        let (history, started, handle) = (history.clone(), started.clone(), many.handle(&client, "a"));
+        let history = history.clone();
+        let started = started.clone();
+        let handle = many.handle(&client, "a");
         looping.spawn(async move {
             history.acquire_once(&handle).await;
             started.add_permits(1);

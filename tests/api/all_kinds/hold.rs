@@ -12,7 +12,8 @@ use crate::support::TIMEOUT;
 #[tokio::test]
 async fn every_kind_acquires_excludes_and_releases() {
     for_each_kind(|fixture: Fixture| async move {
-        let (handle, rival) = (fixture.handle(), fixture.rival());
+        let handle = fixture.handle();
+        let rival = fixture.rival();
         let mut last = Vec::new();
         for _ in 0..2 {
             assert!(handle.inspect_holds().await.is_empty() && rival.inspect_holds().await.is_empty());

@@ -60,7 +60,8 @@ async fn force_released_hold_is_lost_as_taken() {
         // In a cluster, it is reported on the shard channel of the lock's hash tag.
         let name =
             if is_cluster() { format!("{{t:{}}}", fixture.kind.queue_name("a")) } else { "other".to_owned() };
-        let (ours, theirs) = (fixture.one.lock(&name).unwrap(), fixture.two.lock(&name).unwrap());
+        let ours = fixture.one.lock(&name).unwrap();
+        let theirs = fixture.two.lock(&name).unwrap();
         let other = theirs.acquire().await.unwrap();
         let mut inspector = Inspector::on(&fixture.server).await;
         let waiter = tokio::spawn(async move { ours.acquire().await.map(drop) });

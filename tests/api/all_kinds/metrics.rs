@@ -50,7 +50,8 @@ fn every_kind_records_the_same_metrics_as_the_lock() {
 
 async fn exercise_every_kind() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     for kind in KINDS {
         let name = format!("{kind:?}");
         let handle = kind.handle(&one, &name).metrics_class(&name);

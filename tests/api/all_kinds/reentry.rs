@@ -94,7 +94,8 @@ async fn owner_reenters_only_its_own_kind() {
         let hold = fixture.handle().acquire_free().await;
         let Hold::One(guard) = &hold else { return };
         let owner = guard.owner();
-        let (lock, rw_lock) = (fixture.one.lock("a").unwrap(), fixture.one.rw_lock("a").unwrap());
+        let lock = fixture.one.lock("a").unwrap();
+        let rw_lock = fixture.one.rw_lock("a").unwrap();
         let semaphore = fixture.one.semaphore("a", 3).unwrap();
         let numbered = fixture.one.numbered_permits("a", 1).unwrap();
         let entered = [

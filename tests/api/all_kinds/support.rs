@@ -19,7 +19,8 @@ pub(crate) struct Fixture {
 
 impl Fixture {
     pub(crate) async fn on(server: Server, kind: Kind) -> Self {
-        let (one, two) = (client(&server).await, client(&server).await);
+        let one = client(&server).await;
+        let two = client(&server).await;
         Self { kind, inspector: Inspector::on(&server).await, server, one, two }
     }
 

@@ -82,7 +82,8 @@ async fn hand_over_of_a_shared_hold_costs_one_extra_command() {
     let mut admin = server.admin().await;
     // With push, a hold that lasts a second would be renewed early.
     let a = client_builder(&server).without_push().lease(Duration::from_secs(600)).command_timeout(TIMEOUT);
-    let (a, b) = (a.connect().await.unwrap(), idle_client(&server).await);
+    let a = a.connect().await.unwrap();
+    let b = idle_client(&server).await;
     until_push_works(&b).await;
     for kind in ["lock", "rw", "semaphore"] {
         let mut calls = Stats::default();

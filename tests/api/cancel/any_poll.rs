@@ -68,7 +68,8 @@ async fn cancel_at_any_poll_on_a_free_lock() {
 async fn cancel_at_any_poll_on_a_contended_lock() {
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (holder, waiting) = (client(&server).await, client(&server).await);
+    let holder = client(&server).await;
+    let waiting = client(&server).await;
     for call in CALLS {
         for when in [CancelPoint::AfterPoll, CancelPoint::WhenWoken] {
             println!("{call:?} {when:?}");
@@ -182,7 +183,8 @@ async fn cancel_at_any_poll_of_a_release() {
 async fn cancel_at_any_poll_of_an_adoption() {
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (sender, client) = (client(&server).await, client(&server).await);
+    let sender = client(&server).await;
+    let client = client(&server).await;
     let hand_off = async || acquire_free(&sender.lock("a").unwrap()).await.hand_off().unwrap();
     // The first adoption gets a NOSCRIPT reply and needs extra polls, so make it now.
     drop(client.adopt(&hand_off().await).await.unwrap());

@@ -20,7 +20,8 @@ async fn close_leaves_no_subscription_connection_or_task() {
     let other = client_without_push(&server).await;
     let other_guard = acquire_free(&other.lock("b").unwrap()).await;
     until_quiet(&mut inspector.admin).await;
-    let (tasks, connections) = (task_count(), inspector.connections().await.len());
+    let tasks = task_count();
+    let connections = inspector.connections().await.len();
     for _ in 0..3 {
         let closing = client(&server).await;
         let guard = acquire_free(&closing.lock("a").unwrap()).await;
@@ -76,7 +77,8 @@ async fn last_drop_leaves_no_subscription_connection_or_task() {
         connection.split(' ').find(|field| field.starts_with("name=")).map(str::to_owned)
     };
     until_quiet(&mut inspector.admin).await;
-    let (tasks, others) = (task_count(), inspector.connections().await.iter().map(name).collect::<Vec<_>>());
+    let tasks = task_count();
+    let others = inspector.connections().await.iter().map(name).collect::<Vec<_>>();
     let dropped = client(&server).await;
     let guard = acquire_free(&dropped.lock("a").unwrap()).await;
     let lock = dropped.lock("b").unwrap();
@@ -104,7 +106,8 @@ fn waiter_outlives_the_runtime_that_created_the_client() {
     redis_only!("needs the background thread");
     let runtime =
         || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let (first, second) = (runtime(), runtime());
+    let first = runtime();
+    let second = runtime();
     let server = second.block_on(Server::start());
     let (lock, guard) = first.block_on(async {
         let lock = client(&server).await.lock("a").unwrap();

@@ -10,7 +10,8 @@ use leasehold_tests::{acquire_free, client, own_process};
 async fn cancelled_calls_do_not_shift_replies() {
     own_process!();
     let server = Server::dedicated().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let mut guards = Vec::new();
     for n in 0..20 {
         let lock = one.lock(&format!("a{n}")).unwrap().label(&format!("l{n}")).unwrap();

@@ -28,7 +28,8 @@ async fn resent_acquire_creates_one_hold() {
         proxy.inject(before, fault.clone());
         let guard = lock.acquire().await.unwrap();
         assert_eq!(proxy.counts().scripts - before, requests, "{fault:?}");
-        let (key, owner) = (inspector.key("a"), guard.owner_id());
+        let key = inspector.key("a");
+        let owner = guard.owner_id();
         assert_eq!(inspector.admin.call(&["HGET", &key, &owner]).await.text(), "1", "{fault:?}");
         assert_eq!(guard.release().await.unwrap(), Outcome::Released, "{fault:?}");
         assert_eq!(inspector.holder("a").await, None, "{fault:?}: one release frees the lock");

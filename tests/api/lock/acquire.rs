@@ -17,7 +17,8 @@ async fn acquire_fails_when_the_server_is_down() {
         client_builder(&server).command_timeout(ms(200)).wait_for_server(TIMEOUT).connect().await.unwrap();
     let lock = client.lock("a").unwrap();
     server.kill().await;
-    let (limited, at_once) = (lock.max_wait(ms(600)), lock.no_wait());
+    let limited = lock.max_wait(ms(600));
+    let at_once = lock.no_wait();
     let (wait, attempt, read) = tokio::join!(limited.acquire(), at_once.acquire(), lock.inspect());
     for error in [wait.unwrap_err(), attempt.unwrap_err(), read.unwrap_err()] {
         assert!(matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::TimedOut), "{error}");
@@ -27,7 +28,8 @@ async fn acquire_fails_when_the_server_is_down() {
 #[tokio::test]
 async fn is_held_works_from_any_task() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     assert!(guard.is_held());
     let view = guard.held();
@@ -45,7 +47,8 @@ async fn waits_for_different_locks_share_one_channel() {
     redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let one = client_without_push(&server).await;
+    let two = client(&server).await;
     let held = [acquire_free(&one.lock("a").unwrap()).await, acquire_free(&one.lock("b").unwrap()).await];
     let waiters = ["a", "b"].map(|name| {
         let lock = two.lock(name).unwrap();

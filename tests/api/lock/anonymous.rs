@@ -58,7 +58,8 @@ async fn anonymous_and_labelled_acquires_share_a_batch() {
     let mut tasks = JoinSet::new();
     // Enough locks to fill batches of the maximum size.
     for n in 0..1_100 {
-        let (lock, labelled) = (client.lock(&format!("own-{n}")).unwrap(), n % 2 == 0);
+        let lock = client.lock(&format!("own-{n}")).unwrap();
+        let labelled = n % 2 == 0;
         let lock = if labelled { lock } else { lock.anonymous() };
         tasks.spawn(async move { (acquire_free(&lock).await, lock, labelled) });
     }

@@ -41,7 +41,8 @@ async fn concurrent_operations_are_batched_and_stay_exclusive() {
     let holders: Arc<Vec<AtomicU32>> = Arc::new((0..TASKS / 4).map(|_| AtomicU32::new(0)).collect());
     for n in 0..TASKS {
         let index = if n % 2 == 0 { n / 4 } else { n % 8 };
-        let (lock, holders) = (client.lock(&format!("shared-{index}")).unwrap(), holders.clone());
+        let lock = client.lock(&format!("shared-{index}")).unwrap();
+        let holders = holders.clone();
         tasks.spawn(async move {
             for round in 0..ROUNDS {
                 let guard = if round % 3 == 2 {

@@ -41,7 +41,8 @@ async fn waiting_tasks_lose_no_update() {
     own_process!();
     let server = Server::start().await;
     for (clients, tasks_each, rounds) in [(1, 15, 1), (16, 1, 10), (100, 1, 1)] {
-        let (count, mut locks) = (Count::default(), Vec::new());
+        let count = Count::default();
+        let mut locks = Vec::new();
         for _ in 0..clients {
             locks.extend(vec![patient_client(&server).await.lock("a").unwrap(); tasks_each]);
         }
@@ -62,7 +63,8 @@ async fn concurrent_tries_lose_no_update() {
     let wins = if is_full_run() { 5_000 } else { 101 };
     for _ in 0..16 {
         let lock = client.lock("a").unwrap();
-        let (count, won) = (count.clone(), won.clone());
+        let count = count.clone();
+        let won = won.clone();
         tasks.spawn(async move {
             while won.get() < wins {
                 if let Ok(guard) = lock.no_wait().acquire().await.or_busy() {
@@ -80,7 +82,8 @@ async fn concurrent_tries_lose_no_update() {
 #[tokio::test]
 async fn aborted_waiters_do_not_disturb_the_queue() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let mut waiters = Vec::new();

@@ -52,7 +52,8 @@ async fn counters_of_a_thousand_new_names_a_second_stay_under_25_mb() {
     redis_only!("reads the server's statistics");
     own_process!();
     let server = Server::dedicated().await;
-    let (mut admin, client) = (server.admin().await, client(&server).await);
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
     acquire_and_release(&client.lock("loads-the-scripts").unwrap()).await;
     let before = used_memory(&mut admin).await;
     // Concurrently, so that no counter expires before the measurement on a busy machine.
@@ -78,8 +79,10 @@ async fn counters_of_a_thousand_new_names_a_second_stay_under_25_mb() {
 async fn a_counter_ahead_of_the_clock_outlives_its_token_on_every_path() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let (mut admin, client) = (server.admin().await, client(&server).await);
-    let (lock, counter) = (client.lock("a").unwrap(), counter_key(&server, "a"));
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    let counter = counter_key(&server, "a");
 
     let guard = acquire_free(&lock).await;
     let mut last = raise(&guard, guard.token().sequence() + 2 * DAY_MICROS).await;
@@ -121,7 +124,8 @@ async fn a_counter_ahead_of_the_clock_outlives_its_token_on_every_path() {
 async fn batched_acquires_keep_counters_that_are_ahead_of_the_clock() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let (mut admin, client) = (server.admin().await, client(&server).await);
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
     let ahead = acquire_and_release(&client.lock("now").unwrap()).await + 2 * DAY_MICROS;
     for n in 0..32 {
         admin.call(&["SET", &counter_key(&server, &n.to_string()), &ahead.to_string()]).await;
@@ -156,7 +160,8 @@ async fn tokens_rise_while_a_clock_that_was_set_back_catches_up() {
 async fn tokens_rise_after_a_hold_that_outlasts_its_counter() {
     redis_only!("moves the server's clock");
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
-    let (mut admin, client) = (server.admin().await, client(&server).await);
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
     let mut ahead = Duration::ZERO;
     for next in ["raise", "adopt", "acquire"] {
         let lock = client.lock(next).unwrap().fixed(HOUR).unwrap();
@@ -184,8 +189,10 @@ async fn tokens_rise_after_a_hold_that_outlasts_its_counter() {
 async fn adopt_and_raise_exceed_the_token_of_the_hold_without_counter_or_clock() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let (mut admin, client) = (server.admin().await, client(&server).await);
-    let (lock, counter) = (client.lock("a").unwrap(), counter_key(&server, "a"));
+    let mut admin = server.admin().await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap();
+    let counter = counter_key(&server, "a");
     let guard = acquire_free(&lock).await;
     let first = raise(&guard, guard.token().sequence() + DAY_MICROS).await;
     admin.call(&["DEL", &counter]).await;

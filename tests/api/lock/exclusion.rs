@@ -21,7 +21,8 @@ async fn one_of_twenty_concurrent_tries_wins() {
             let lock = clients[n % clients.len()].lock("a").unwrap();
             tries.spawn(async move { lock.no_wait().acquire().await.or_busy() });
         }
-        let (mut won, mut lost) = (Vec::new(), Vec::new());
+        let mut won = Vec::new();
+        let mut lost = Vec::new();
         for attempt in tries.join_all().await {
             match attempt {
                 Ok(guard) => won.push(guard),
@@ -42,7 +43,8 @@ async fn one_of_twenty_concurrent_tries_wins() {
 async fn stale_release_leaves_the_current_hold() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let one = client_without_push(&server).await;
+    let two = client(&server).await;
     let key = key(&server, "a");
     // Without push, the holder does not notice the deletion until it renews, after 10 s.
     let stale = acquire_free(&one.lock("a").unwrap()).await;
@@ -61,7 +63,8 @@ async fn stale_release_leaves_the_current_hold() {
 async fn stale_drop_leaves_the_current_hold() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let one = client_without_push(&server).await;
+    let two = client(&server).await;
     let key = key(&server, "a");
     let stale = acquire_free(&one.lock("a").unwrap()).await;
     admin.call(&["DEL", &key]).await;

@@ -11,8 +11,10 @@ use crate::support::{exists, key, until_queued};
 async fn force_release_frees_only_the_inspected_hold() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
-    let (lock, operator) = (one.lock("a").unwrap(), two.lock("a").unwrap());
+    let one = client(&server).await;
+    let two = client(&server).await;
+    let lock = one.lock("a").unwrap();
+    let operator = two.lock("a").unwrap();
     let key = key(&server, "a");
 
     let free = operator.inspect().await.unwrap();
@@ -45,7 +47,8 @@ async fn force_release_frees_only_the_inspected_hold() {
 #[tokio::test]
 async fn force_release_serves_the_next_waiter() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let stuck = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     let waiter = tokio::spawn({

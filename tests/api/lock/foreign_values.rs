@@ -140,7 +140,8 @@ async fn every_key_has_an_expiry_at_every_stage() {
     redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let assert_all_expire = async |admin: &mut Admin, stage: &str| {
         for key in keys(admin).await {
             assert_ne!(pttl(admin, &key).await, -1, "{key} has no expiry after {stage}");

@@ -81,7 +81,8 @@ fn drop_releases_while_the_runtime_is_idle() {
 #[test]
 fn drop_releases_on_another_runtime() {
     let mut fixture = Fixture::new();
-    let (runtime, other) = (multi_thread(), current_thread_runtime());
+    let runtime = multi_thread();
+    let other = current_thread_runtime();
     let (client, guard) = fixture.guard(&runtime, LONG_LEASE);
     other.block_on(async move { drop(guard) });
     fixture.assert_freed();
@@ -171,7 +172,8 @@ fn drop_releases_on_panic() {
 #[tokio::test]
 async fn dropping_the_last_handle_releases_and_stops_the_tasks() {
     let server = Server::dedicated().await;
-    let (mut admin, before) = (server.admin().await, task_count());
+    let mut admin = server.admin().await;
+    let before = task_count();
     for closes in [false, true] {
         let client = client(&server).await;
         let guard = acquire_a(&client).await;

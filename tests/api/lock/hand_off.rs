@@ -12,7 +12,9 @@ use crate::support::until_queued;
 #[tokio::test]
 async fn hand_off_transfers_a_hold_without_freeing_it() {
     let server = Server::start().await;
-    let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
+    let three = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let held = guard.held();
     let next = tokio::spawn({
@@ -47,7 +49,8 @@ async fn hand_off_transfers_a_hold_without_freeing_it() {
 #[tokio::test]
 async fn repeated_hand_offs_keep_the_lock() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let mut guard = acquire_free(&one.lock("a").unwrap().fixed(TIMEOUT).unwrap()).await;
     for step in 0..20 {
         let before = guard.token();
@@ -63,7 +66,8 @@ async fn repeated_hand_offs_keep_the_lock() {
 async fn hand_off_is_adopted_at_most_once() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let lock = two.lock("a").unwrap();
     let given = acquire_free(&one.lock("a").unwrap()).await.hand_off().unwrap();
     let before = stats(&mut admin).await;

@@ -74,7 +74,8 @@ async fn inspect_reports_the_last_renewal() {
 #[tokio::test]
 async fn handed_over_hold_shows_its_label_once_claimed() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap().label("first").unwrap()).await;
     let lock = two.lock("a").unwrap().label("second").unwrap();
     assert_eq!(current_hold(&lock).await.holder().label(), Some("first"));
@@ -98,7 +99,8 @@ async fn handed_over_hold_shows_its_label_once_claimed() {
 async fn busy_reports_holder_lease_and_queue_position() {
     let server = Server::start().await;
     let one = client_builder(&server).label("web-3").connect().await.unwrap();
-    let (two, three) = (client(&server).await, client(&server).await);
+    let two = client(&server).await;
+    let three = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let busy = assert_busy(&two.lock("a").unwrap()).await;
     let Some(Holder::Client(holder)) = busy.holder() else { panic!("{busy:?}") };
@@ -128,7 +130,8 @@ async fn removed_expiry_is_reported_and_restored() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let key = key(&server, "a");
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();

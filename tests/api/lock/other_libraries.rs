@@ -19,7 +19,8 @@ use crate::support::{key, pttl, side_key, until_queued};
 async fn set_nx_lock_is_busy_and_is_waited_for() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let (mut admin, key) = (server.admin().await, key(&server, "a"));
+    let mut admin = server.admin().await;
+    let key = key(&server, "a");
     for client in [client(&server).await, client_without_push(&server).await] {
         let lock = client.lock("a").unwrap();
         admin.call(&["SET", &key, "4f1c", "NX", "PX", "60000"]).await;
@@ -112,9 +113,11 @@ async fn release_leaves_the_lock_to_redisson_before_the_next_waiter() {
     }
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (unrestricted_client(&server).await, unrestricted_client(&server).await);
+    let one = unrestricted_client(&server).await;
+    let two = unrestricted_client(&server).await;
     let _waiter = redisson_waiter(&server, &["a".into()]).await;
-    let (guard, lock) = (acquire_free(&one.lock("a").unwrap()).await, two.lock("a").unwrap());
+    let guard = acquire_free(&one.lock("a").unwrap()).await;
+    let lock = two.lock("a").unwrap();
     let release = async {
         until_queued(&lock, 1).await;
         assert_eq!(guard.release().await.unwrap(), Outcome::Released);
@@ -135,11 +138,9 @@ async fn yield_is_announced_to_every_waiting_client() {
         return;
     }
     let server = Server::dedicated().await;
-    let (holder, first, last) = (
-        unrestricted_client(&server).await,
-        client_with_push(&server).await,
-        client_with_push(&server).await,
-    );
+    let holder = unrestricted_client(&server).await;
+    let first = client_with_push(&server).await;
+    let last = client_with_push(&server).await;
     let _waiter = redisson_waiter(&server, &["a".into()]).await;
     let lock = holder.lock("a").unwrap();
     let guard = acquire_free(&lock).await;

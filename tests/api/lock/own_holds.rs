@@ -40,7 +40,8 @@ async fn a_try_after_a_cancelled_try_acquires() {
 async fn inspect_and_upgrade_do_not_see_a_dropped_hold() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let (lock, shared) = (client.lock("a").unwrap(), client.rw_lock("b").unwrap());
+    let lock = client.lock("a").unwrap();
+    let shared = client.rw_lock("b").unwrap();
     for _ in 0..50 {
         drop(acquire_free(&lock).await);
         assert!(lock.inspect().await.unwrap().is_free());

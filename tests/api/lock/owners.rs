@@ -53,7 +53,8 @@ async fn views_and_owners_do_not_keep_the_lock() {
     let client = client(&server).await;
     let lock = client.lock("a").unwrap();
     let guard = acquire_free(&lock).await;
-    let (view, owner) = (guard.held(), guard.owner());
+    let view = guard.held();
+    let owner = guard.owner();
     let copies = (view.clone(), owner.clone());
     drop(copies);
     assert!(guard.confirm().await.is_ok(), "a dropped view releases nothing");
@@ -116,7 +117,8 @@ async fn ten_thousand_tasks_do_not_block_the_runtime() {
     let blockers = join_all(locks.iter().map(acquire_free)).await;
     let mut tasks = JoinSet::new();
     for n in 0..10_000 {
-        let (lock, inside) = (locks[n % NAMES].clone(), inside.clone());
+        let lock = locks[n % NAMES].clone();
+        let inside = inside.clone();
         tasks.spawn(async move {
             let guard = lock.acquire().await.unwrap();
             assert!(!inside[n % NAMES].swap(true, Ordering::AcqRel), "two holders");
@@ -140,7 +142,8 @@ async fn ten_thousand_tasks_do_not_block_the_runtime() {
 #[tokio::test]
 async fn every_hold_has_a_unique_owner() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let clone = one.clone();
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let busy = assert_busy(&clone.lock("a").unwrap()).await;

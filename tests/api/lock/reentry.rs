@@ -13,7 +13,8 @@ use crate::support::{key, pttl};
 async fn reentry_is_explicit_and_counted_locally() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let lock = one.lock("a").unwrap();
     let outer = acquire_free(&lock).await;
     assert!(assert_busy(&lock).await.holder().is_some(), "the same task does not re-enter implicitly");
@@ -40,7 +41,8 @@ async fn inner_release_does_not_shorten_the_lease() {
     let client = client(&server).await;
     let key = key(&server, "a");
     let guard = acquire_free(&client.lock("a").unwrap().fixed(Duration::from_secs(10)).unwrap()).await;
-    let (second, third) = (guard.reenter(), guard.reenter());
+    let second = guard.reenter();
+    let third = guard.reenter();
     assert_eq!(third.release().await.unwrap(), Outcome::StillHeld);
     assert_eq!(second.release().await.unwrap(), Outcome::StillHeld);
     assert!((5_000..=10_000).contains(&pttl(&mut admin, &key).await), "an inner release shortened the lease");
@@ -51,7 +53,8 @@ async fn inner_release_does_not_shorten_the_lease() {
 async fn acquire_inside_a_scope_reenters_the_hold() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let token = guard.token();
     let before = stats(&mut admin).await;

@@ -13,7 +13,8 @@ use crate::support::{DropFlag, exists, within};
 #[tokio::test]
 async fn run_releases_and_propagates_a_panic() {
     let server = Server::dedicated().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let lock = one.lock("a").unwrap();
     let failed = tokio::spawn(async move {
         lock.run(async |held| {

@@ -156,7 +156,8 @@ async fn owner_of_another_lock_is_rejected_before_any_command() {
     let mut admin = server.admin().await;
     // Without push, the hold is not renewed for 10 s.
     let client = client_builder(&server).without_push().connect().await.unwrap();
-    let (a, b) = (client.lock("a").unwrap(), client.lock("b").unwrap());
+    let a = client.lock("a").unwrap();
+    let b = client.lock("b").unwrap();
     let guard = acquire_free(&a).await;
     until_quiet(&mut admin).await;
     let before = stats(&mut admin).await;

@@ -11,7 +11,8 @@ use crate::support::until_queued;
 async fn wait_until_free_does_not_delay_later_waiters() {
     let server = Server::dedicated().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let lock = two.lock("a").unwrap();
     tokio::time::timeout(TIMEOUT, lock.wait_until_free()).await.unwrap().unwrap();
     until_free(&lock).await;

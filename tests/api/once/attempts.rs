@@ -37,7 +37,8 @@ async fn a_caller_waits_for_the_last_attempt_and_learns_its_result() {
     let lock = client(&server).await.lock("report").unwrap();
     for succeeds in [true, false] {
         let slot = named(&succeeds.to_string()).attempts(1).unwrap();
-        let (open, guard) = (expect_open(&lock, &slot).await, acquire_free(&lock).await);
+        let open = expect_open(&lock, &slot).await;
+        let guard = acquire_free(&lock).await;
         assert!(matches!(open.start(&guard).await.unwrap(), Start::Attempt(_)));
         assert!(lock.no_wait().once(&slot, must_not_run).await.is_busy());
         let waiter = lock.clone();
@@ -57,8 +58,10 @@ async fn a_caller_waits_for_the_last_attempt_and_learns_its_result() {
 #[tokio::test]
 async fn a_panic_and_a_lost_lock_each_use_an_attempt() {
     let server = Server::start().await;
-    let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday").attempts(2).unwrap());
-    let (panicking, own) = (lock.clone(), slot.clone());
+    let lock = client(&server).await.lock("report").unwrap();
+    let slot = named("monday").attempts(2).unwrap();
+    let panicking = lock.clone();
+    let own = slot.clone();
     assert!(tokio::spawn(async move { panicking.once(&own, must_not_run).await }).await.is_err());
     let limited = lock.clone().max_hold(ms(500)).unwrap();
     let error = limited.once(&slot, |_| pending::<Result<(), ()>>()).await.unwrap_err();
@@ -119,8 +122,10 @@ async fn force_reruns_a_failed_or_closed_slot_under_the_lock() {
 #[expect(deprecated, reason = "`recheck` is a released method")]
 async fn one_hold_can_make_several_attempts() {
     let server = Server::start().await;
-    let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday").attempts(3).unwrap());
-    let (open, guard) = (expect_open(&lock, &slot).await, acquire_free(&lock).await);
+    let lock = client(&server).await.lock("report").unwrap();
+    let slot = named("monday").attempts(3).unwrap();
+    let open = expect_open(&lock, &slot).await;
+    let guard = acquire_free(&lock).await;
     for number in [1, 2] {
         assert!(open.recheck(&guard).await.unwrap().is_none());
         let Start::Attempt(attempt) = open.start(&guard).await.unwrap() else { panic!("not started") };
@@ -137,8 +142,10 @@ async fn one_hold_can_make_several_attempts() {
 #[tokio::test]
 async fn a_late_failure_describes_its_own_attempt_and_spares_the_next() {
     let server = Server::start().await;
-    let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday"));
-    let (open, guard) = (expect_open(&lock, &slot).await, acquire_free(&lock).await);
+    let lock = client(&server).await.lock("report").unwrap();
+    let slot = named("monday");
+    let open = expect_open(&lock, &slot).await;
+    let guard = acquire_free(&lock).await;
     let Start::Attempt(first) = open.start(&guard).await.unwrap() else { panic!("not started") };
     assert_eq!(guard.release().await.unwrap(), Outcome::Released);
     let work = async |_| {

@@ -88,7 +88,8 @@ on_both! {
     }
 
     async fn a_slot_stays_closed_or_used_up_until_the_next_occurrence(calendar, lock) {
-        let (leap_day, new_year) = (cron("0 0 29 2 *", "UTC"), cron("0 0 1 1 *", "UTC"));
+        let leap_day = cron("0 0 29 2 *", "UTC");
+        let new_year = cron("0 0 1 1 *", "UTC");
         calendar.set("2032-02-29T00:00:05Z").await;
         let success = close(&lock, &leap_day).await;
         // A rerun by name has the retention of a named slot.
@@ -118,7 +119,8 @@ on_both! {
     }
 
     async fn the_next_run_reports_the_missed_occurrences(calendar, lock) {
-        let (log, nightly) = (Log::capture(), cron("0 2 * * *", "UTC"));
+        let log = Log::capture();
+        let nightly = cron("0 2 * * *", "UTC");
         for day in [10, 11, 15] {
             assert!(lock.job_status().await.unwrap().is_none_or(|job| job.missed().is_none()));
             calendar.set(&format!("2031-05-{day}T02:00:00Z")).await;
@@ -167,7 +169,8 @@ on_both! {
             calendar.set(&format!("2032-{month:02}-01T12:00:00Z")).await;
             for slot in [cron("0 0 * * *", "UTC"), Slot::every(DAY).unwrap()] {
                 fail(&lock, &slot, "no mail").await;
-                let (earlier, future) = (slot.clone().at(time(&due) - DAY), slot.at(time(&due) + DAY));
+                let earlier = slot.clone().at(time(&due) - DAY);
+                let future = slot.at(time(&due) + DAY);
                 for other in [earlier, future, named(&second_before), named(&format!("{due},"))].map(Slot::force) {
                     fail(&lock, &other, "no paper").await;
                     cancel(&lock, &other).await;
@@ -263,7 +266,8 @@ on_both! {
         calendar.set("2031-05-10T02:00:00Z").await;
         let guard = lock.acquire().await.unwrap();
         let _started = expect_open(&lock, &nightly).await.start(&guard).await.unwrap();
-        let (waiting, seen) = (expect_open(&lock, &nightly).await, lock.inspect().await.unwrap());
+        let waiting = expect_open(&lock, &nightly).await;
+        let seen = lock.inspect().await.unwrap();
         assert_eq!(lock.request_stop(&seen, "").await.unwrap(), leasehold::StopOutcome::Requested);
         drop(guard);
         let next = lock.run(async |held| waiting.start(&held).await).await.unwrap();
@@ -326,7 +330,8 @@ on_both! {
 async fn a_success_clears_a_failure_from_before_the_clock_was_set_back() {
     redis_only!("steps the server's clock");
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
-    let (lock, nightly) = (client(&server).await.lock("report").unwrap(), cron("0 2 * * *", "UTC"));
+    let lock = client(&server).await.lock("report").unwrap();
+    let nightly = cron("0 2 * * *", "UTC");
     clock.set(&server, time("2032-05-10T02:00:00Z")).await;
     fail(&lock, &nightly, "no mail").await;
     clock.set(&server, time("2031-05-10T02:00:00Z")).await;

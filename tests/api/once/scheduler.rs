@@ -27,7 +27,8 @@ struct Runs(Arc<Mutex<Vec<(SlotAttempt, Instant)>>>);
 impl Runs {
     /// Starts a replica whose work takes `duration` and fails in the first `failures` attempts of each slot.
     fn replica(&self, scheduler: Scheduler, duration: Duration, failures: u32) -> Replica {
-        let (runs, shutdown) = (self.clone(), CancellationToken::new());
+        let runs = self.clone();
+        let shutdown = CancellationToken::new();
         let task = tokio::spawn(scheduler.run(shutdown.clone().cancelled_owned(), move |_, attempt| {
             runs.0.lock().unwrap().push((attempt.clone(), Instant::now()));
             async move {
@@ -73,7 +74,9 @@ fn hourly() -> Slot {
 
 #[tokio::test]
 async fn three_replicas_run_each_occurrence_once() {
-    let (server, runs, slot) = (Server::start().await, Runs::default(), cron("* * * * * *", "UTC"));
+    let server = Server::start().await;
+    let runs = Runs::default();
+    let slot = cron("* * * * * *", "UTC");
     let mut replicas = Vec::new();
     for _ in 0..3 {
         replicas.push(runs.replica(scheduler(&client(&server).await, &slot), Duration::ZERO, 0));
@@ -97,7 +100,8 @@ async fn three_replicas_run_each_occurrence_once() {
 async fn the_loop_continues_after_the_servers_clock_is_set_back() {
     leasehold_tests::redis_only!("steps the server's clock");
     let Some((server, clock)) = Server::builder().with_clock().await else { return };
-    let (client, runs) = (client(&server).await, Runs::default());
+    let client = client(&server).await;
+    let runs = Runs::default();
     let replica = runs.replica(scheduler(&client, &cron("* * * * * *", "UTC")), Duration::ZERO, 0);
     for year in ["2032", "2031"] {
         clock.set(&server, time(&format!("{year}-05-17T02:00:00Z"))).await;
@@ -118,14 +122,16 @@ async fn no_occurrence_of_a_year_is_lost_or_run_twice() {
         [("Europe/Berlin", 2), ("America/Santiago", 0), ("Australia/Lord_Howe", 1), ("Asia/Tokyo", 3)]
     {
         let expression = format!("{} {hour} * * *", 1 + rng.below(59));
-        let (store, runs, slot) =
-            (Store::new(), Runs::default(), cron(&expression, zone).attempts(2).unwrap());
+        let store = Store::new();
+        let runs = Runs::default();
+        let slot = cron(&expression, zone).attempts(2).unwrap();
         let failures = u32::from(rng.once_in(2));
         let start = |rng: &mut Rng| {
             let duration = Duration::from_secs(rng.below(20));
             runs.replica(scheduler(&store.client(), &slot), duration, failures)
         };
-        let (end, mut replicas) = (Instant::now() + DAY * 365, vec![start(&mut rng), start(&mut rng)]);
+        let end = Instant::now() + DAY * 365;
+        let mut replicas = vec![start(&mut rng), start(&mut rng)];
         // Replicas are replaced, and the store is unreachable for less than the lateness limit.
         while Instant::now() + DAY * 4 < end {
             sleep(Duration::from_secs(rng.below(3 * 24 * 3600))).await;
@@ -160,7 +166,10 @@ async fn no_occurrence_of_a_year_is_lost_or_run_twice() {
 
 #[tokio::test(start_paused = true)]
 async fn after_downtime_only_the_latest_occurrence_runs_within_the_lateness_limit() {
-    let (log, store, runs, start) = (Log::capture(), Store::new(), Runs::default(), Instant::now());
+    let log = Log::capture();
+    let store = Store::new();
+    let runs = Runs::default();
+    let start = Instant::now();
     let client = store.client();
     let serve = async |until: u32| {
         let replica =
@@ -189,7 +198,10 @@ async fn after_downtime_only_the_latest_occurrence_runs_within_the_lateness_limi
 
 #[tokio::test(start_paused = true)]
 async fn a_long_run_is_reported_and_never_overlapped() {
-    let (log, store, runs, start) = (Log::capture(), Store::new(), Runs::default(), Instant::now());
+    let log = Log::capture();
+    let store = Store::new();
+    let runs = Runs::default();
+    let start = Instant::now();
     let replicas = [(); 2].map(|()| runs.replica(scheduler(&store.client(), &hourly()), MINUTE * 130, 0));
     sleep(MINUTE * 170).await;
     assert_eq!(runs.summary(start), ["00:30 #1 at 30", "02:30 #1 at 160"]);
@@ -217,7 +229,10 @@ async fn failures_are_recorded_and_repeated_after_the_delay_until_the_next_occur
         (2, &["00:30 #1 at 30", "00:30 #2 at 55", "01:30 #1 at 90"]),
         (9, &["00:30 #1 at 30", "00:30 #2 at 55", "00:30 #3 at 80", "01:30 #1 at 90"]),
     ] {
-        let (log, store, runs, start) = (Log::capture(), Store::new(), Runs::default(), Instant::now());
+        let log = Log::capture();
+        let store = Store::new();
+        let runs = Runs::default();
+        let start = Instant::now();
         let slot = hourly().attempts(attempts).unwrap().retry_after(MINUTE * 24).unwrap();
         let replica =
             |()| runs.replica(scheduler(&store.client(), &slot).max_lateness(MINUTE).unwrap(), MINUTE, 9);
@@ -241,8 +256,12 @@ async fn failures_are_recorded_and_repeated_after_the_delay_until_the_next_occur
 #[tokio::test(start_paused = true)]
 async fn another_replica_repeats_a_crashed_run_only_if_an_attempt_is_left() {
     for (attempts, expected) in [(1, &["00:30 #1 at 30"][..]), (2, &["00:30 #1 at 30", "00:30 #2 at 40"])] {
-        let (log, store, runs, start) = (Log::capture(), Store::new(), Runs::default(), Instant::now());
-        let (crashing, slot) = (store.client(), hourly().attempts(attempts).unwrap());
+        let log = Log::capture();
+        let store = Store::new();
+        let runs = Runs::default();
+        let start = Instant::now();
+        let crashing = store.client();
+        let slot = hourly().attempts(attempts).unwrap();
         let first = runs.replica(scheduler(&crashing, &slot), HOUR, 0);
         sleep(MINUTE * 31).await;
         // The run outlasts the lateness limit of the replica that takes over.
@@ -265,7 +284,10 @@ async fn another_replica_repeats_a_crashed_run_only_if_an_attempt_is_left() {
 
 #[tokio::test(start_paused = true)]
 async fn the_loop_outlasts_an_outage_and_the_loss_of_its_record() {
-    let (log, store, runs, start) = (Log::capture(), Store::new(), Runs::default(), Instant::now());
+    let log = Log::capture();
+    let store = Store::new();
+    let runs = Runs::default();
+    let start = Instant::now();
     let replica = runs.replica(scheduler(&store.client(), &hourly()), Duration::ZERO, 0);
     sleep(MINUTE * 20).await;
     store.disconnect_all();
@@ -290,7 +312,9 @@ async fn the_loop_outlasts_an_outage_and_the_loss_of_its_record() {
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_loop_sends_nothing_and_starts_on_time() {
-    let (store, runs, start) = (Store::new(), Runs::default(), Instant::now());
+    let store = Store::new();
+    let runs = Runs::default();
+    let start = Instant::now();
     let replica = runs.replica(scheduler(&store.client(), &cron("7 0 10 * * *", "UTC")), Duration::ZERO, 0);
     sleep(HOUR + MINUTE / 2).await;
     let before = store.requests();
@@ -323,8 +347,10 @@ async fn invalid_loops_and_a_closed_client_are_errors() {
 async fn shutdown_reaches_the_work_of_a_spawned_loop_with_any_usual_error_type() {
     macro_rules! check {
         ($run:ident, $error:expr) => {
-            let (client, token) = (Store::new().client(), CancellationToken::new());
-            let (scheduler, cancel) = (scheduler(&client, &hourly()), token.clone());
+            let client = Store::new().client();
+            let token = CancellationToken::new();
+            let scheduler = scheduler(&client, &hourly());
+            let cancel = token.clone();
             let task = tokio::spawn(async move {
                 let shutdown = async move {
                     sleep(MINUTE * 31).await;

@@ -35,7 +35,8 @@ async fn a_late_caller_learns_who_ran_the_slot_without_waiting() {
     let _busy = acquire_free(&one).await;
     let late = already_done(within("the late caller", TIMEOUT, two.once(&slot, must_not_run)).await);
     let skipping = already_done(two.no_wait().once(&slot, must_not_run).await);
-    let (record, last) = (first.record.unwrap(), two.last_success().await.unwrap().unwrap());
+    let record = first.record.unwrap();
+    let last = two.last_success().await.unwrap().unwrap();
     for success in [&record, &late, &skipping, &last] {
         let holder = success.holder();
         assert_eq!((success.token(), holder.owner()), (first.output.0, &*first.output.1));
@@ -79,7 +80,8 @@ async fn waiters_run_the_work_until_the_first_success() {
 #[tokio::test]
 async fn try_once_skips_a_busy_lock_and_leaves_the_slot_open() {
     let server = Server::start().await;
-    let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday"));
+    let lock = client(&server).await.lock("report").unwrap();
+    let slot = named("monday");
     let guard = acquire_free(&lock).await;
     let busy = lock.no_wait().once(&slot, must_not_run).await.unwrap_busy();
     assert_eq!(busy.holder().unwrap().client().unwrap().owner(), guard.owner_id());
@@ -91,7 +93,8 @@ async fn try_once_skips_a_busy_lock_and_leaves_the_slot_open() {
 #[tokio::test]
 async fn an_error_a_panic_or_a_cancellation_leaves_the_slot_open() {
     let server = Server::start().await;
-    let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday"));
+    let lock = client(&server).await.lock("report").unwrap();
+    let slot = named("monday");
     assert!(matches!(lock.once(&slot, async |_| Err::<(), _>(7)).await, Ok(Once::Failed(7))));
 
     let panicking = lock.clone();
@@ -118,13 +121,15 @@ async fn a_lost_lock_leaves_the_slot_open_and_keeps_the_output() {
     // A paused clock does not advance while the thread is blocked.
     keep_real_time();
     let server = Server::start().await;
-    let (lock, slot) = (client(&server).await.lock("report").unwrap(), named("monday"));
+    let lock = client(&server).await.lock("report").unwrap();
+    let slot = named("monday");
     let limited = lock.clone().max_hold(ms(200)).unwrap();
     let error = limited.once(&slot, |_| pending::<Result<(), ()>>()).await.unwrap_err();
     assert_eq!(error.lost_reason(), Some(LostReason::MaxHold));
 
     // The holder has not noticed this loss, so the server must refuse its record.
-    let (open, guard) = (expect_open(&lock, &slot).await, lock.acquire().await.unwrap());
+    let open = expect_open(&lock, &slot).await;
+    let guard = lock.acquire().await.unwrap();
     evict(&lock).await;
     assert_eq!(open.record_success(&guard).await.unwrap_err().kind(), ErrorKind::Lost);
     let guard = lock.acquire().await.unwrap();
@@ -182,9 +187,11 @@ async fn a_record_expires_and_a_longer_wait_fails_instead_of_repeating_the_work(
     let server = Server::start().await;
     let lock = client(&server).await.lock("report").unwrap();
     let slot = named("monday").retention(Duration::from_secs(1)).unwrap();
-    let (open, guard) = (expect_open(&lock, &slot).await, acquire_free(&lock).await);
+    let open = expect_open(&lock, &slot).await;
+    let guard = acquire_free(&lock).await;
     let waiter = tokio::spawn({
-        let (lock, slot) = (lock.clone(), slot.clone());
+        let lock = lock.clone();
+        let slot = slot.clone();
         async move { lock.once(&slot, must_not_run).await }
     });
     until_queued(&lock, 1).await;
@@ -220,8 +227,10 @@ fn invalid_slots_are_rejected() {
 #[tokio::test]
 async fn another_kind_and_another_hold_are_rejected() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
-    let (lock, slot) = (one.lock("a").unwrap(), named("monday"));
+    let one = client(&server).await;
+    let two = client(&server).await;
+    let lock = one.lock("a").unwrap();
+    let slot = named("monday");
     let permit = one.semaphore("a", 2).unwrap().acquire().await.unwrap();
     let error = lock.once(&slot, must_not_run).await.unwrap_err();
     assert!(error.kind() == ErrorKind::WrongKind && error.to_string().contains("a semaphore"), "{error}");

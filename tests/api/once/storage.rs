@@ -16,7 +16,8 @@ const DAY_MS: i64 = 24 * 3_600_000;
 async fn records_are_expiring_strings_beside_the_counter() {
     redis_only!("reads or writes raw keys");
     let server = Server::start().await;
-    let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
+    let lock = client(&server).await.lock("a").unwrap();
+    let mut admin = server.admin().await;
     let last = side_key(&server, "a", "fence:last-success");
     let is_about = |actual: i64, expected: i64| (expected - 60_000..=expected + 1).contains(&actual);
 
@@ -54,7 +55,8 @@ async fn records_do_not_depend_on_the_redisson_option_or_confuse_a_name_with_its
 async fn a_foreign_value_is_reported_before_the_work_runs_and_is_kept() {
     redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
-    let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
+    let lock = client(&server).await.lock("a").unwrap();
+    let mut admin = server.admin().await;
     let large = format!("leasehold:success slot=x 1 owner t1|{}", "x".repeat(2_000));
     for suffix in ["fence:slot=x", "fence:last-success", "fence:job", "fence:attempts-slot=x"] {
         let key = side_key(&server, "a", suffix);
@@ -90,8 +92,10 @@ async fn a_foreign_value_is_reported_before_the_work_runs_and_is_kept() {
 async fn a_full_server_still_records_a_success() {
     redis_only!("configures the server");
     let server = Server::dedicated().await;
-    let (lock, mut admin) = (client(&server).await.lock("a").unwrap(), server.admin().await);
-    let (open, guard) = (expect_open(&lock, &named("x")).await, acquire_free(&lock).await);
+    let lock = client(&server).await.lock("a").unwrap();
+    let mut admin = server.admin().await;
+    let open = expect_open(&lock, &named("x")).await;
+    let guard = acquire_free(&lock).await;
     assert_eq!(admin.call(&["CONFIG", "SET", "maxmemory", "1"]).await.error(), None);
     assert!(open.recheck(&guard).await.unwrap().is_none());
     open.record_success(&guard).await.unwrap();
@@ -102,8 +106,10 @@ async fn a_full_server_still_records_a_success() {
 async fn a_run_by_an_old_client_with_other_zone_rules_closes_the_nearest_occurrence() {
     redis_only!("edits the job's record");
     let server = Server::start().await;
-    let (lock, mut admin) = (client(&server).await.lock("report").unwrap(), server.admin().await);
-    let (key, nightly) = (side_key(&server, "report", "fence:job"), cron("0 2 * * *", "Europe/London"));
+    let lock = client(&server).await.lock("report").unwrap();
+    let mut admin = server.admin().await;
+    let key = side_key(&server, "report", "fence:job");
+    let nightly = cron("0 2 * * *", "Europe/London");
     close(&lock, &nightly.clone().at(time("2020-01-01T02:00:00Z"))).await;
 
     // A client of 0.3.0 runs the next night an hour early. It replaces `next_run`, but not `offsets`.

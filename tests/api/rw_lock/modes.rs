@@ -9,9 +9,12 @@ use crate::support::{TIMEOUT, until_queued};
 #[tokio::test]
 async fn readers_share_and_a_writer_excludes() {
     let server = Server::start().await;
-    let (a, b) = (client(&server).await, client(&server).await);
-    let (a, b) = (a.rw_lock("schema").unwrap(), b.rw_lock("schema").unwrap());
-    let (one, two) = (a.no_wait().read().await.unwrap(), b.no_wait().read().await.unwrap());
+    let a = client(&server).await;
+    let b = client(&server).await;
+    let a = a.rw_lock("schema").unwrap();
+    let b = b.rw_lock("schema").unwrap();
+    let one = a.no_wait().read().await.unwrap();
+    let two = b.no_wait().read().await.unwrap();
     assert!(one.token().sequence() < two.token().sequence());
     let refusal = a.no_wait().write().await.unwrap_busy();
     assert!(refusal.holder().unwrap().client().is_some(), "{refusal}");
@@ -56,8 +59,10 @@ async fn inspect_reports_read_and_write_modes() {
 #[tokio::test]
 async fn downgrade_admits_readers_and_upgrade_needs_the_only_reader() {
     let server = Server::start().await;
-    let (a, b) = (client(&server).await, client(&server).await);
-    let (a, b) = (a.rw_lock("schema").unwrap(), b.rw_lock("schema").unwrap());
+    let a = client(&server).await;
+    let b = client(&server).await;
+    let a = a.rw_lock("schema").unwrap();
+    let b = b.rw_lock("schema").unwrap();
     let guard = a.no_wait().write().await.unwrap();
     let reader = tokio::spawn({
         let b = b.clone();
@@ -79,8 +84,10 @@ async fn downgrade_admits_readers_and_upgrade_needs_the_only_reader() {
 #[tokio::test]
 async fn writer_reenters_as_a_reader() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
-    let (lock, other) = (one.rw_lock("a").unwrap(), two.rw_lock("a").unwrap());
+    let one = client(&server).await;
+    let two = client(&server).await;
+    let lock = one.rw_lock("a").unwrap();
+    let other = two.rw_lock("a").unwrap();
     let writer = lock.no_wait().write().await.unwrap();
     for _ in 0..2 {
         let reader = writer.scope(lock.read()).await.unwrap();

@@ -24,7 +24,8 @@ async fn queued_readers_get_one_message_per_client_and_script() {
         let inside = Arc::new(tokio::sync::Barrier::new(151));
         let mut readers = JoinSet::new();
         for n in 0..150 {
-            let (lock, inside) = (clients[n % 3].rw_lock("a").unwrap(), inside.clone());
+            let lock = clients[n % 3].rw_lock("a").unwrap();
+            let inside = inside.clone();
             readers.spawn(async move {
                 let guard = lock.read().await.unwrap();
                 inside.wait().await;
@@ -54,8 +55,9 @@ async fn queued_readers_get_one_message_per_client_and_script() {
 async fn force_release_of_a_writer_admits_all_readers() {
     let server = Server::start().await;
     let mut admin = server.admin().await;
-    let (a, b, operator) =
-        (idle_client(&server).await, idle_client(&server).await, idle_client(&server).await);
+    let a = idle_client(&server).await;
+    let b = idle_client(&server).await;
+    let operator = idle_client(&server).await;
     let writer = a.rw_lock("rw").unwrap().write().await.unwrap();
     let mut readers = JoinSet::new();
     for _ in 0..200 {

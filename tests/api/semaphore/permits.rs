@@ -57,14 +57,16 @@ async fn permits_are_granted_in_order_and_together_if_they_fit() {
         let pool = pool.clone();
         tokio::spawn(async move { pool.acquire_many(count).await.unwrap() })
     };
-    let (one, two) = (wait(2), wait(2));
+    let one = wait(2);
+    let two = wait(2);
     until_queued(&pool, 2).await;
     let big = wait(4);
     until_queued(&pool, 3).await;
     let small = wait(1);
     until_queued(&pool, 4).await;
     let _ = all.release().await.unwrap();
-    let (one, two) = (one.await.unwrap(), two.await.unwrap());
+    let one = one.await.unwrap();
+    let two = two.await.unwrap();
     assert!(one.is_held() && two.is_held(), "both requests fit");
     let _ = one.release().await.unwrap();
     assert!(pool.no_wait().acquire().await.is_busy(), "two permits are free, but the large request is first");

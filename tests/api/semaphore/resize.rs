@@ -10,7 +10,8 @@ use crate::support::{TIMEOUT, until_queued};
 #[tokio::test]
 async fn stored_size_overrides_the_size_of_a_handle() {
     let server = Server::start().await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let (pool, other) = (one.semaphore("pool", 1).unwrap(), two.semaphore("pool", 5).unwrap());
     pool.resize(1).await.unwrap();
     for _ in 0..2 {

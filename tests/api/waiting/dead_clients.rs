@@ -23,7 +23,8 @@ async fn killed_waiters_do_not_delay_a_live_one() {
     redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let one = client_without_push(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let mut dead = Child::start(10, &server, "a", LEASE);
     inspector.wait_for_queue_len("a", 10).await;
@@ -60,7 +61,8 @@ async fn empty_queue_is_deleted_and_side_keys_expire() {
     redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let mut waiters = Vec::new();
     for n in 0..4 {

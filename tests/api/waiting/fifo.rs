@@ -48,7 +48,9 @@ async fn waiters_are_served_in_arrival_order_across_clients() {
 async fn try_neither_overtakes_nor_queues() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
+    let three = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;
     let try_lock = three.lock("a").unwrap();
@@ -74,7 +76,9 @@ async fn try_neither_overtakes_nor_queues() {
 async fn timed_out_wait_reports_its_queue_position() {
     let server = Server::start().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two, three) = (client(&server).await, client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
+    let three = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap().label("the report").unwrap()).await;
     let mut waiters = Vec::new();
     for (n, waiting) in [&two, &three, &two].into_iter().enumerate() {
@@ -103,7 +107,8 @@ async fn short_waits_do_not_move_tickets_into_the_future() {
     redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let long_waiter = spawn_waiter(&mut inspector, "a", &one.lock("a").unwrap(), 1).await;
     let mut short = JoinSet::new();

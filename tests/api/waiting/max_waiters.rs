@@ -16,7 +16,8 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 async fn full_queue_fails_immediately_and_writes_nothing() {
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap().max_waiters(2).unwrap();
     let first = spawn_waiter(&mut inspector, "a", &lock, 1).await;
@@ -67,7 +68,8 @@ async fn dead_waiters_do_not_count_towards_the_limit() {
     redis_only!("starts other processes");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let one = client_without_push(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let mut dead = Child::start(2, &server, "a", Duration::from_secs(30));
     inspector.wait_for_queue_len("a", 2).await;

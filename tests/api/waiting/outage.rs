@@ -14,7 +14,8 @@ use crate::waiting::support::{TIMEOUT, spawn_waiter};
 async fn restart_serves_the_waiters_of_many_locks() {
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client(&server).await, client(&server).await);
+    let one = client(&server).await;
+    let two = client(&server).await;
     let mut held = Vec::new();
     let mut waiters = Vec::new();
     for n in 0..50 {

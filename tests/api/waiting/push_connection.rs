@@ -14,7 +14,8 @@ async fn waiter_polls_when_the_push_connection_is_refused() {
     redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let one = client_without_push(&server).await;
+    let two = client(&server).await;
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let lock = two.lock("a").unwrap();
     // A cluster client connects to a node at its first use.

@@ -72,7 +72,8 @@ async fn waiter_tolerates_invalid_messages_and_data_loss() {
     redis_only!("inspects connections");
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (client_without_push(&server).await, client(&server).await);
+    let one = client_without_push(&server).await;
+    let two = client(&server).await;
     let lease = Duration::from_secs(2);
     let guard = acquire_free(&one.lock("a").unwrap().renewed(lease).unwrap()).await;
     let waiter = spawn_waiter(&mut inspector, "a", &two.lock("a").unwrap(), 1).await;

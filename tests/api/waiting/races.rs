@@ -29,11 +29,13 @@ async fn releases_racing_with_enqueues_miss_no_wake_up() {
     own_process!();
     let server = Server::dedicated().await;
     let mut inspector = Inspector::on(&server).await;
-    let (one, two) = (patient_client(&server).await, patient_client(&server).await);
+    let one = patient_client(&server).await;
+    let two = patient_client(&server).await;
     let mut lanes = JoinSet::new();
     for lane in 0..LANES {
         let name = format!("a{lane}");
-        let (one, two) = (one.lock(&name).unwrap(), two.lock(&name).unwrap());
+        let one = one.lock(&name).unwrap();
+        let two = two.lock(&name).unwrap();
         lanes.spawn(async move {
             for round in 0..ROUNDS {
                 let guard = one.no_wait().acquire().await.expect("the lock is free");

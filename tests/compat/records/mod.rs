@@ -59,7 +59,8 @@ async fn time(server: &Server) -> i64 {
 }
 
 async fn dump(admin: &mut Admin) -> Vec<Value> {
-    let (mut names, mut stored) = (keys(admin).await, Vec::new());
+    let mut names = keys(admin).await;
+    let mut stored = Vec::new();
     names.sort();
     for key in names {
         let (command, values) = match &*admin.call(&["TYPE", &key]).await.text() {

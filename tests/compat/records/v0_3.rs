@@ -140,7 +140,8 @@ async fn stored_permits_keep_their_numbers_and_can_be_asked_to_stop() {
         for hold in permits.inspect().await.unwrap().holds() {
             assert_eq!(permits.request_stop(hold, "why").await.unwrap(), StopOutcome::Requested);
         }
-        let (first, second) = (permits.acquire().await.unwrap(), permits.acquire().await.unwrap());
+        let first = permits.acquire().await.unwrap();
+        let second = permits.acquire().await.unwrap();
         assert_eq!((first.number(), second.number(), permits.inspect().await.unwrap().used()), (3, 0, 4));
     }
 }

@@ -9,7 +9,8 @@ use super::fleet::{Fleet, Setup};
 #[tokio::test]
 async fn redisson_cannot_enter_or_unlock_a_leasehold_hold() {
     Fleet::standalone(Setup::Default, async |fleet| {
-        let (rust, java) = (fleet.rust().await, fleet.java().await);
+        let rust = fleet.rust().await;
+        let java = fleet.java().await;
         for ours in KINDS {
             let name = format!("{ours:?}");
             let hold = ours.handle(&rust, &name).acquire_free().await;
@@ -37,7 +38,8 @@ async fn redisson_cannot_enter_or_unlock_a_leasehold_hold() {
 #[tokio::test]
 async fn leasehold_cannot_enter_a_redisson_hold() {
     Fleet::standalone(Setup::Default, async |fleet| {
-        let (rust, java) = (fleet.rust().await, fleet.java().await);
+        let rust = fleet.rust().await;
+        let java = fleet.java().await;
         for theirs in JavaKind::ALL {
             let name = format!("{theirs:?}");
             let lock = fleet.java_lock(&java, theirs, &name);

@@ -22,7 +22,8 @@ fn longest_gap(start: Instant, turns: &[Instant], end: Instant) -> Duration {
 async fn measure(fleet: &Fleet, topology: &str) {
     let label = format!("Redisson {}, {topology}", fleet.jar.version());
     let clients = (&fleet.rust().await, &fleet.java().await);
-    let (mut rust, mut java) = (Vec::new(), Vec::new());
+    let mut rust = Vec::new();
+    let mut java = Vec::new();
     for round in 0..=WAKE_UPS {
         rust.push(wake_rust(fleet, clients, JavaKind::Plain, &format!("r{round}:")).await);
         java.push(wake_java(fleet, clients, JavaKind::Plain, &format!("j{round}:")).await);
@@ -31,14 +32,16 @@ async fn measure(fleet: &Fleet, topology: &str) {
         // The first round loads Java's classes.
         delays.remove(0);
         delays.sort_unstable();
-        let (median, max) = (delays[WAKE_UPS / 2], delays[WAKE_UPS - 1]);
+        let median = delays[WAKE_UPS / 2];
+        let max = delays[WAKE_UPS - 1];
         println!("{label}: a {waiter} waiter wakes after {median:.1?} (median), {max:.1?} (maximum)");
     }
     for contenders in [(1, 3), (3, 1)] {
         let start = OnceCell::new();
         let is_done = |_: &Turns| start.get_or_init(Instant::now).elapsed() >= CONTENTION;
         let Turns { rust, java } = contend(fleet, contenders, JavaKind::Plain, is_done).await;
-        let (start, end) = (*start.get().unwrap(), Instant::now());
+        let start = *start.get().unwrap();
+        let end = Instant::now();
         for (library, count, turns) in [("leasehold", contenders.0, rust), ("Redisson", contenders.1, java)] {
             let gap = longest_gap(start, &turns, end);
             println!("{label}: {count} of 4 in {library}: {} turns, at most {gap:.1?} apart", turns.len());

@@ -7,7 +7,8 @@ use leasehold_tests::{acquire_free, client};
 #[tokio::test]
 async fn a_set_nx_client_cannot_take_or_delete_a_hold() {
     let server = Server::start().await;
-    let (mut admin, key) = (server.admin().await, format!("{}job", server.prefix()));
+    let mut admin = server.admin().await;
+    let key = format!("{}job", server.prefix());
     let guard = acquire_free(&client(&server).await.lock("job").unwrap()).await;
     assert!(admin.call(&["SET", &key, "4f1c", "NX", "PX", "2000"]).await.is_nil());
 

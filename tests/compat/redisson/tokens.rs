@@ -52,7 +52,8 @@ impl Run {
     }
 
     async fn java_acquire(&self, lock: &JavaLock) -> JavaHold {
-        let (op, holder) = (self.recorder.next_op_id(), lock.owner().await);
+        let op = self.recorder.next_op_id();
+        let holder = lock.owner().await;
         self.recorder.record(&op, Event::acquire(&self.fleet.key(NAME)));
         let token = lock.lock().await;
         self.recorder.record(&op, Event::Acquired { holder, token, until: u64::MAX });
@@ -61,12 +62,15 @@ impl Run {
 
     /// Appends to the store from Java, and returns whether the store accepted the token.
     async fn java_write(&self, java: &JavaClient, hold: &JavaHold, number: u32) -> bool {
-        let (key, id) = (self.fleet.key(NAME), format!("{}#{number}", hold.op));
+        let key = self.fleet.key(NAME);
+        let id = format!("{}#{number}", hold.op);
         // Redisson's tokens have no holder, so all use the same one.
         let token = Token::new(&*key, hold.token, [0; 16]).unwrap().to_string();
         let (resource, rest) = token.split_once('@').unwrap();
         let (sequence, holder) = rest.split_once(':').unwrap();
-        let (mark, list, entry) = (format!("mark:{key}"), format!("list:{key}"), format!("{id} "));
+        let mark = format!("mark:{key}");
+        let list = format!("list:{key}");
+        let entry = format!("{id} ");
         let arguments =
             ["2", &mark, &list, sequence, holder, resource, "claim", "0", "0", "APPEND", &list, &entry];
         self.recorder.record(&hold.op, Event::Write { id: id.clone() });
@@ -92,7 +96,8 @@ async fn acquire(lock: &RecordingLock) -> RecordingGuard {
 #[tokio::test]
 async fn the_option_shares_the_token_sequence_with_redisson() {
     Fleet::standalone(Setup::WithOption, async |fleet| {
-        let (ours, java) = (fleet.rust().await.lock(NAME).unwrap(), fleet.java().await);
+        let ours = fleet.rust().await.lock(NAME).unwrap();
+        let java = fleet.java().await;
         let theirs = fleet.java_lock(&java, JavaKind::Fenced, NAME);
         let mut tokens = Vec::new();
         for _ in 0..3 {
@@ -142,7 +147,8 @@ async fn a_mixed_run_with_one_fenced_store_passes_the_checkers() {
 async fn a_store_refuses_the_stale_holder_of_either_library() {
     Fleet::standalone(Setup::WithOption, async |fleet| {
         let run = Run::new(fleet).await;
-        let (ours, java) = (run.rust_lock().await, run.fleet.java().await);
+        let ours = run.rust_lock().await;
+        let java = run.fleet.java().await;
         let theirs = run.fleet.java_lock(&java, JavaKind::Fenced, NAME);
 
         let mut stale = acquire(&ours).await;

@@ -126,12 +126,13 @@ async fn names_with_braces_are_shared_with_redisson() {
 #[tokio::test]
 async fn a_forced_release_wakes_a_redisson_waiter() {
     Fleet::standalone(Setup::Default, async |fleet| {
-        let (rust, java) = (fleet.rust().await, fleet.java().await);
+        let rust = fleet.rust().await;
+        let java = fleet.java().await;
         let _guard = acquire_free(&rust.lock("ours").unwrap()).await;
         fleet.java_lock(&java, JavaKind::Plain, "theirs").lock().await;
         for name in ["ours", "theirs"] {
-            let (lock, locked) =
-                (rust.lock(name).unwrap(), fleet.java_lock(&java, JavaKind::Plain, name).lock());
+            let lock = rust.lock(name).unwrap();
+            let locked = fleet.java_lock(&java, JavaKind::Plain, name).lock();
             fleet.wait_for_java_waiter(name).await;
             sleep(SETTLE).await;
             assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);

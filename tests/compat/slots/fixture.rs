@@ -61,11 +61,13 @@ fn calls() -> Vec<Value> {
 /// Runs each call with the current client, and returns the content of the file.
 pub(crate) async fn record() -> String {
     let server = Server::dedicated().await;
-    let (mut admin, mut cases) = (server.admin().await, Vec::new());
+    let mut admin = server.admin().await;
+    let mut cases = Vec::new();
     for call in calls() {
         let (lock, slot) = open(&server, &call).await;
         let success = close(&lock, &slot).await;
-        let (mut names, mut stored) = (keys(&mut admin).await, Vec::new());
+        let mut names = keys(&mut admin).await;
+        let mut stored = Vec::new();
         names.sort();
         for key in names {
             // `GET` fails for other types, which are not records of a success.

@@ -40,7 +40,8 @@ async fn for_each_job(test: impl AsyncFn(&mut OldClient, Job)) {
 /// Asserts that both clients read the same record.
 #[track_caller]
 fn assert_same(old: SlotReply, new: &Success) {
-    let (old, holder) = (old.success(), new.holder());
+    let old = old.success();
+    let holder = new.holder();
     let slot = match new.period() {
         Some(period) => FixedSlot::period(millis(PERIOD), micros(period.start)),
         None => FixedSlot::named(&new.slot_name().unwrap()),

@@ -86,7 +86,8 @@ async fn a_stored_success_closes_its_slot_and_stays_unchanged() {
     for (snapshot, cases) in fixture::all() {
         let mut old = OldClient::connect(&server, snapshot).await;
         for case in cases {
-            let (call, (last, record, id)) = (&case["call"], Stored::records(&case));
+            let call = &case["call"];
+            let (last, record, id) = Stored::records(&case);
             restore(&mut admin, &case).await;
             let (lock, slot) = open(&server, call).await;
             // The stored period is over. Its record is repeated for each period in which the calls below can begin.
@@ -125,7 +126,8 @@ async fn a_new_success_has_the_keys_and_lifetimes_of_a_stored_one() {
     for (snapshot, cases) in fixture::all() {
         let mut old = OldClient::connect(&server, snapshot).await;
         for case in cases {
-            let (call, (last, record, stored_id)) = (&case["call"], Stored::records(&case));
+            let call = &case["call"];
+            let (last, record, stored_id) = Stored::records(&case);
             admin.call(&["FLUSHALL"]).await;
             let (lock, slot) = open(&server, call).await;
             let success = close(&lock, &slot).await;

@@ -38,7 +38,8 @@ async fn killed_holder_blocks_the_lock_until_its_lease_expires() {
 async fn a_hold_that_was_handed_off_outlives_its_process() {
     let server = Server::dedicated().await;
     let client = client(&server).await;
-    let (mut first, mut second) = (Process::holder(&server).await, Process::holder(&server).await);
+    let mut first = Process::holder(&server).await;
+    let mut second = Process::holder(&server).await;
     first.send("hand-off a").await;
     let hand_off = first.expect_reply("handed-off").await;
     first.terminate();

@@ -34,7 +34,8 @@ struct Activity {
 #[tokio::main]
 async fn main() {
     let mut arguments = std::env::args().skip(1);
-    let (url, prefix) = (arguments.next().unwrap(), arguments.next().unwrap());
+    let url = arguments.next().unwrap();
+    let prefix = arguments.next().unwrap();
     let client = Client::builder(&url).prefix(&prefix).label("holder").connect().await.unwrap();
     let activity = Arc::new(Activity::default());
 
@@ -99,8 +100,8 @@ async fn serve(client: &Client, activity: &Arc<Activity>) {
                 });
             }
             ["activity"] => {
-                let (last_held, last_poll) =
-                    (activity.last_held.load(Ordering::SeqCst), activity.last_poll.load(Ordering::SeqCst));
+                let last_held = activity.last_held.load(Ordering::SeqCst);
+                let last_poll = activity.last_poll.load(Ordering::SeqCst);
                 println!("activity {last_held} {last_poll}");
             }
             _ => panic!("unknown command: {line}"),
@@ -110,7 +111,8 @@ async fn serve(client: &Client, activity: &Arc<Activity>) {
 
 /// Checks the hold continuously, locally from a thread and with the server from a task.
 fn check_continuously(held: Held, activity: Arc<Activity>) {
-    let (thread_held, thread_activity) = (held.clone(), activity.clone());
+    let thread_held = held.clone();
+    let thread_activity = activity.clone();
     std::thread::spawn(move || {
         loop {
             let start = now();

@@ -50,7 +50,8 @@ impl Fault {
             }
             // Deletes only the newest records, so that leaked keys remain.
             Self::Delete => {
-                let (mut admin, next) = (server.admin().await, soak.scenarios.get());
+                let mut admin = server.admin().await;
+                let next = soak.scenarios.get();
                 for name in (next.saturating_sub(50)..next).map(lock_name).chain(["held".to_owned()]) {
                     if admin.call(&["DEL", &format!("{}{name}", server.prefix())]).await.int() == 1 {
                         soak.count("deleted records");

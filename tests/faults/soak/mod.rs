@@ -40,19 +40,22 @@ async fn soak() {
     let length = Duration::from_secs(60 * env_number("LEASEHOLD_TEST_MINUTES").unwrap_or(20));
     let seed = env_number("LEASEHOLD_TEST_SEED").unwrap_or(1);
     print_notice(&format!("soak: {length:?}, LEASEHOLD_TEST_SEED={seed}"));
-    let (soak, mut rng) = (Soak::start().await, Rng::new(seed));
+    let soak = Soak::start().await;
+    let mut rng = Rng::new(seed);
     let samples = tokio::select! {
         () = soak.run_scenarios(rng.split()) => unreachable!(),
         () = soak.hold_and_watch() => unreachable!(),
         samples = soak.inject_and_sample(rng, length) => samples,
     };
 
-    let (scenarios, faults) = (soak.scenarios.get(), soak.faults.get());
+    let scenarios = soak.scenarios.get();
+    let faults = soak.faults.get();
     print_notice(&format!("{scenarios} scenarios on new names, {faults} faults"));
     print_notice(&format!("{:?}\n{}", soak.counts.borrow(), samples.table()));
     samples.assert_flat();
     for scenario in SCENARIOS {
-        let (completed, share) = (soak.total(&format!("{scenario:?}")), scenarios / SCENARIOS.len() as u64);
+        let completed = soak.total(&format!("{scenario:?}"));
+        let share = scenarios / SCENARIOS.len() as u64;
         assert!(completed > share / 2, "{scenario:?} completed {completed} of about {share} times");
     }
     assert!(scenarios >= length.as_secs() * 25, "only {scenarios} scenarios started");
@@ -123,7 +126,8 @@ impl Soak {
                 }
             }
         };
-        let (mut running, mut ticks) = (FuturesUnordered::new(), interval(PACE));
+        let mut running = FuturesUnordered::new();
+        let mut ticks = interval(PACE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             tokio::select! {
@@ -155,7 +159,8 @@ impl Soak {
     }
 
     async fn inject_and_sample(&self, mut rng: Rng, length: Duration) -> Samples {
-        let (start, mut samples) = (Instant::now(), Samples::new(length));
+        let start = Instant::now();
+        let mut samples = Samples::new(length);
         for &fault in FAULTS.iter().cycle().take_while(|_| start.elapsed() < length) {
             // A restart deletes all keys, which would hide a leak later in the run.
             if matches!(fault, Fault::Restart) && start.elapsed() > length / 8 {

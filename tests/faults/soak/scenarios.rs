@@ -69,7 +69,9 @@ impl Scenario {
         name: &str,
         rng: &mut Rng,
     ) -> Result<(), Error> {
-        let (first, second, pause) = (a.lock(name)?, b.lock(name)?, ms(rng.below(40)));
+        let first = a.lock(name)?;
+        let second = b.lock(name)?;
+        let pause = ms(rng.below(40));
         let hold = async |guard: Result<Guard, Error>, time| {
             let guard = guard?;
             if timeout(time, guard.lost()).await.is_ok() {
@@ -101,7 +103,8 @@ impl Scenario {
                 guard.lost().await;
             }
             Self::ReadWrite => {
-                let (first, second) = (a.rw_lock(name)?, b.rw_lock(name)?);
+                let first = a.rw_lock(name)?;
+                let second = b.rw_lock(name)?;
                 try_join!(
                     async { hold(first.read().await, pause).await },
                     async { hold(second.read().await, pause).await },
@@ -109,7 +112,8 @@ impl Scenario {
                 )?;
             }
             Self::Semaphore => {
-                let (first, second) = (a.semaphore(name, 2)?, b.semaphore(name, 2)?);
+                let first = a.semaphore(name, 2)?;
+                let second = b.semaphore(name, 2)?;
                 try_join!(async { hold(first.acquire().await, pause).await }, async {
                     hold(second.acquire_many(2).await, pause).await
                 },)?;
@@ -121,7 +125,8 @@ impl Scenario {
                 })?;
             }
             Self::Election => {
-                let (first, second) = (a.election(name)?, b.election(name)?);
+                let first = a.election(name)?;
+                let second = b.election(name)?;
                 let mut observer = second.observe();
                 let leadership = first.campaign("first").await?;
                 observer.next().await.transpose()?;

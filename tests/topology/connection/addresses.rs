@@ -36,7 +36,8 @@ fn rerun_with_two_addresses(name: &str) {
 async fn drop_packets(address: SocketAddr) -> (TcpListener, Vec<TcpStream>) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(address).unwrap();
-    let (listener, mut queued) = (socket.listen(1).unwrap(), Vec::new());
+    let listener = socket.listen(1).unwrap();
+    let mut queued = Vec::new();
     while let Ok(stream) = timeout(ms(500), TcpStream::connect(address)).await {
         queued.push(stream.unwrap());
     }

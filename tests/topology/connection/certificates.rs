@@ -100,7 +100,8 @@ async fn self_signed_certificate_must_be_valid_now_and_for_the_host() {
     if skip_in_container().await {
         return;
     }
-    let (mut expired, mut early) = (like_openssl(&[]), like_openssl(&[]));
+    let mut expired = like_openssl(&[]);
+    let mut early = like_openssl(&[]);
     expired.not_after = date_time_ymd(2001, 1, 1);
     early.not_before = date_time_ymd(3001, 1, 1);
     let ordinary = |mut params: CertificateParams| {
@@ -138,7 +139,8 @@ async fn server_must_have_the_key_of_the_trusted_certificate() {
             .unwrap()
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.clone())));
-        let (config, listener) = (Arc::new(config), TcpListener::bind("127.0.0.1:0").unwrap());
+        let config = Arc::new(config);
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("rediss://{}", listener.local_addr().unwrap());
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {

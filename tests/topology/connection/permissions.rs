@@ -29,7 +29,8 @@ async fn run_every_operation(url: &str, prefix: &str, admin: &mut Admin) -> Resu
     let one = Client::builder(url).prefix(prefix).label("one").connect().await?;
     let two = Client::builder(url).prefix(prefix).label("two").connect().await?;
     let name = format!("life-{}", url.len());
-    let (lock, rival) = (one.lock(&name)?.renewed(ms(1_200))?, two.lock(&name)?.renewed(ms(1_200))?);
+    let lock = one.lock(&name)?.renewed(ms(1_200))?;
+    let rival = two.lock(&name)?.renewed(ms(1_200))?;
     let guard = match busy_as_none(lock.no_wait().acquire().await)? {
         Some(guard) => guard,
         None => lock.acquire().await?,
@@ -219,7 +220,8 @@ async fn keys_and_channels_stay_within_their_prefix() {
     let rule = ACL_RULE.replace("&<prefix>push:*", "&<prefix>*"); // push channels of both prefixes
     let server = Server::builder().acl(&rule).dedicated().start().await;
     let mut admin = server.admin().await;
-    let (one, two) = (client(&server).await, client_builder(&server).prefix("t:b:").connect().await.unwrap());
+    let one = client(&server).await;
+    let two = client_builder(&server).prefix("t:b:").connect().await.unwrap();
     let guard = acquire_free(&one.lock("a").unwrap()).await;
     let other = acquire_free(&two.lock("a").unwrap()).await;
     assert_eq!((guard.lock(), other.lock()), ("t:a", "t:b:a"), "the prefixes must give separate locks");

@@ -74,7 +74,8 @@ async fn clients_survive_the_restart_of_a_tls_server() {
 #[ignore = "takes a minute of CPU time, and needs openssl"]
 async fn five_hundred_clients_survive_the_restart_of_a_tls_server() {
     let path = |name| format!("{}/storm-{}-{name}.pem", env!("CARGO_TARGET_TMPDIR"), std::process::id());
-    let (certificate, key) = (path("certificate"), path("key"));
+    let certificate = path("certificate");
+    let key = path("key");
     let generated = Command::new("openssl")
         .args(["req", "-x509", "-newkey", "rsa:4096", "-nodes", "-subj", "/CN=storm"])
         .args(["-out", &certificate, "-keyout", &key])

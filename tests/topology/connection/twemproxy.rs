@@ -52,7 +52,8 @@ impl Twemproxy {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        let (open, with_password) = (open.to_string(), with_password.to_string());
+        let open = open.to_string();
+        let with_password = with_password.to_string();
         let proxy = Self { process, directory, open, with_password, socket };
         eventually("twemproxy listens", SOON, async || {
             TcpStream::connect(&proxy.open).await.is_ok()
@@ -118,8 +119,8 @@ async fn lazy_client_reports_twemproxy_and_opens_few_connections() {
 /// Starts a server that replies to as many commands on its nth connection as `replies(n)` says, and then hangs up.
 async fn failing_server(replies: fn(usize) -> usize) -> (String, Arc<AtomicUsize>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (url, accepted) =
-        (format!("redis://{}", listener.local_addr().unwrap()), Arc::<AtomicUsize>::default());
+    let url = format!("redis://{}", listener.local_addr().unwrap());
+    let accepted = Arc::<AtomicUsize>::default();
     let count = Arc::clone(&accepted);
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {

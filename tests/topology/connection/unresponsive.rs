@@ -47,7 +47,8 @@ async fn disconnect_during_the_handshake_is_unavailable() {
     let server = Server::start().await;
     for fault in [Fault::Lost, Fault::ReplyLost] {
         for nth in 0..6 {
-            let (proxy, fault) = (Proxy::to(&server), fault.clone());
+            let proxy = Proxy::to(&server);
+            let fault = fault.clone();
             proxy.on_request(move |request| (request.nth == nth).then(|| fault.clone()));
             let client = Client::builder(&proxy.url()).prefix(server.prefix()).connect_timeout(ms(30_000));
             match client.connect().await {

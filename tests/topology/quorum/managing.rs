@@ -15,7 +15,8 @@ async fn holder_is_listed_and_asked_while_a_minority_is_down() {
     servers.sort_by(|a, b| a.address().cmp(b.address()));
     let connect =
         async || builder(&servers).lease(LONG_LEASE).command_timeout(ms(1_000)).connect().await.unwrap();
-    let (holder, operator) = (connect().await, connect().await);
+    let holder = connect().await;
+    let operator = connect().await;
     let guard = holder.lock("a").unwrap().acquire().await.unwrap();
     guard.confirm().await.unwrap();
     let lock = operator.lock("a").unwrap();
@@ -46,7 +47,8 @@ async fn state_is_unknown_if_a_silent_server_decides_it() {
     let servers = servers(3).await;
     let client = builder(&servers).lease(LONG_LEASE).connect().await.unwrap();
     // A key on the first server would block the queue.
-    let (mut admin, key) = (servers[2].admin().await, format!("{}a", servers[0].prefix()));
+    let mut admin = servers[2].admin().await;
+    let key = format!("{}a", servers[0].prefix());
     admin.call(&["SET", &key, "theirs", "EX", "600"]).await;
     let lock = client.lock("a").unwrap();
     let _guard = lock.max_wait(SOON).acquire().await.unwrap();

@@ -12,7 +12,8 @@ use super::support::{LONG_LEASE, SOON, builder, client, servers, wait_until_clea
 #[tokio::test]
 async fn lock_is_exclusive_and_busy_names_the_holder() {
     let servers = servers(3).await;
-    let (a, b) = (client(&servers).await, client(&servers).await);
+    let a = client(&servers).await;
+    let b = client(&servers).await;
     let (a, b) = (a.lock("a").unwrap(), b.lock("a").unwrap());
     let mut last = 0;
     for _ in 0..5 {
@@ -93,7 +94,8 @@ async fn server_without_a_readable_run_id_does_not_vote() {
 #[tokio::test]
 async fn busy_reports_the_minimum_hold_time() {
     let servers = servers(3).await;
-    let (a, b) = (client(&servers).await, client(&servers).await);
+    let a = client(&servers).await;
+    let b = client(&servers).await;
     let held = a.lock("a").unwrap().min_hold(SOON).unwrap().acquire().await.unwrap();
     let owner = held.owner_id();
     let _ = held.release().await.unwrap();

@@ -24,7 +24,8 @@ pub(super) fn normalize(root: &Command, mut argv: Vec<OsString>) -> Result<Vec<O
         let joined_layout = Layout::of(root, &joined);
         // In `acquire -w 42`, the number is the only candidate for the name.
         if joined_layout.is_run || joined_layout.has_name {
-            (argv, layout) = (joined, joined_layout);
+            argv = joined;
+            layout = joined_layout;
         }
     }
     if let Some((index, offset)) = layout.attached_time {
@@ -56,8 +57,12 @@ impl Layout {
     fn of(root: &Command, argv: &[OsString]) -> Self {
         let words: Vec<_> = argv.iter().map(|word| word.to_string_lossy()).collect();
         let word = |index: usize| words.get(index).map(|word| &**word);
-        let (mut layout, mut subcommand, mut index) = (Self::default(), None::<&Command>, 1);
-        let (mut is_run, mut has_name, mut has_line) = (false, false, false);
+        let mut layout = Self::default();
+        let mut subcommand = None::<&Command>;
+        let mut index = 1;
+        let mut is_run = false;
+        let mut has_name = false;
+        let mut has_line = false;
         while let Some(current) = word(index) {
             if current == "--" {
                 // A name that begins with a hyphen has to follow `--`, and with `-c` only a name can.

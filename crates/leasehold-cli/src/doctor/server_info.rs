@@ -86,7 +86,8 @@ impl ServerInfo {
         let Self { mut info, config, clock, .. } = Self::read(connection).await?;
         // Only an Active-Active database has this section.
         info.extend(fields(connection, &["INFO", "crdt"]).await.unwrap_or_default());
-        let (mut replicas, mut online_replicas) = (Vec::new(), 0);
+        let mut replicas = Vec::new();
+        let mut online_replicas = 0;
         for index in 0.. {
             let Some(line) = info.get(&format!("slave{index}")) else { break };
             let field = |name| line.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
@@ -131,7 +132,8 @@ impl ServerInfo {
 
     /// Reads what is needed from primaries and replicas alike.
     async fn read(connection: &RawConnection) -> Result<Self, Failure> {
-        let (info, mut config) = (fields(connection, &["INFO"]).await?, HashMap::new());
+        let info = fields(connection, &["INFO"]).await?;
+        let mut config = HashMap::new();
         for name in SETTINGS {
             // Many ACLs and hosting providers deny `CONFIG`.
             let Ok(reply) = connection.call(&["CONFIG", "GET", name]).await else { break };

@@ -125,8 +125,10 @@ fn failover(
 pub(super) fn shard_clocks(clocks: &[Offset]) -> Option<Finding> {
     const WHAT: &str = "shard clocks";
     let by_offset = |a: &&Offset, b: &&Offset| a.ms.total_cmp(&b.ms);
-    let (first, last) = (clocks.iter().min_by(by_offset)?, clocks.iter().max_by(by_offset)?);
-    let (spread, error) = (last.ms - first.ms, first.error_ms + last.error_ms);
+    let first = clocks.iter().min_by(by_offset)?;
+    let last = clocks.iter().max_by(by_offset)?;
+    let spread = last.ms - first.ms;
+    let error = first.error_ms + last.error_ms;
     let found = format!("the primaries differ by up to {spread:.1} ms (\u{b1}{error:.1})");
     (clocks.len() > 1).then(|| {
         if spread <= REPLICA_TOLERANCE_MS + error {

@@ -31,7 +31,9 @@ pub(crate) async fn jobs(settings: &Settings, options: &Jobs) -> ExitResult {
         let read = async |name: String| Ok((client.lock(&name)?.job_status().await?, name));
         stream::iter(names).map(read).buffered(CONCURRENT_READS).right_stream()
     };
-    let (mut output, mut is_healthy, mut failures) = (Output::new(options), true, Vec::new());
+    let mut output = Output::new(options);
+    let mut is_healthy = true;
+    let mut failures = Vec::new();
     let grace = options.overdue_after;
     while let Some(result) = reads.next().await {
         match result {

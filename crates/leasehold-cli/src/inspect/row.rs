@@ -158,7 +158,8 @@ impl Row {
     }
 
     fn with_redisson(self, lock: &SeenRedisson) -> Self {
-        let (state, owners) = (State::Redisson, lock.owners());
+        let state = State::Redisson;
+        let owners = lock.owners();
         let Some(is_written) = lock.is_written() else {
             return Self { state, owner: owners.first().cloned(), ..self };
         };

@@ -201,7 +201,8 @@ pub(crate) async fn wait(settings: &Settings, wait: &Wait, blocked: BlockedSigna
         name = name::resolve(&client, &settings.prefix, &wait.name) => name,
         signal = next_fatal(&signals) => return signal,
     };
-    let (lock, started) = (client.lock(&name)?, Instant::now());
+    let lock = client.lock(&name)?;
+    let started = Instant::now();
     let wait_until_free = async {
         // Without `--wait`, a server that cannot give a lock is an error, like one that is unreachable.
         if wait.wait.is_some() {
@@ -263,7 +264,8 @@ async fn poll_until_done(
             .map(str::to_owned)
             .collect()
     };
-    let (started, mut seen) = (Instant::now(), client.inspect(name).await?);
+    let started = Instant::now();
+    let mut seen = client.inspect(name).await?;
     let awaited = owners(&seen);
     while (seen.kind() == Some(Kind::Latch) && !seen.is_free()) || !owners(&seen).is_disjoint(&awaited) {
         let left = limit.map_or(Duration::MAX, |limit| limit.saturating_sub(started.elapsed()));

@@ -27,7 +27,8 @@ pub(crate) struct Success {
 
 impl Success {
     pub(crate) fn new(success: &leasehold::Success) -> Self {
-        let (holder, period) = (success.holder(), success.period());
+        let holder = success.holder();
+        let period = success.period();
         Self {
             slot: success.slot_name(),
             period_start: period.as_ref().map(|period| timestamp(period.start)),

@@ -138,7 +138,9 @@ mod tests {
     fn snapshot(at: u64, rows: &[(&str, u64)]) -> Snapshot {
         let row = |(name, token): &(&str, u64)| {
             let mut row = Row { name: (name).to_string(), key: (name).to_string(), ..Row::default() };
-            (row.state, row.token, row.remaining_ms) = (State::Held, Some(*token), Some(10));
+            row.state = State::Held;
+            row.token = Some(*token);
+            row.remaining_ms = Some(10);
             ((*name).to_owned(), (BootTime(at), row))
         };
         rows.iter().map(row).collect()
@@ -146,8 +148,8 @@ mod tests {
 
     #[test]
     fn reports_acquired_released_and_expired_locks() {
-        let (first, second) =
-            (snapshot(0, &[("a", 1), ("b", 1), ("c", 1)]), snapshot(5, &[("a", 1), ("c", 2)]));
+        let first = snapshot(0, &[("a", 1), ("b", 1), ("c", 1)]);
+        let second = snapshot(5, &[("a", 1), ("c", 2)]);
         let describe = |changes: Vec<(Change, &Row)>| {
             let descriptions = changes.iter().map(|(change, row)| format!("{change:?} {}", row.name));
             descriptions.collect::<Vec<_>>().join(", ")

@@ -52,12 +52,15 @@ const DUPLICATE_WINDOW: Duration = Duration::from_secs(1);
 pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
     let slot = slot::with_retries(slot::cron(&cron.expression, cron.tz.as_deref())?, &cron.retries)?;
     slot::check_retries(&slot, &cron.retries)?;
-    let (blocked, mode) = (BlockedSignals::block_for_job()?, Mode::Lock { min_hold: Duration::ZERO });
+    let blocked = BlockedSignals::block_for_job()?;
+    let mode = Mode::Lock { min_hold: Duration::ZERO };
     let plan = Plan::new(settings, &cron.name, mode, &cron.hold, &cron.job, blocked.previous_mask)?;
     // The worker's session has no controlling terminal.
     let plan = Plan { has_terminal: false, ..plan };
     plan.check_program()?;
-    let (parent, mut is_first, mut delay) = (getpid(), true, Duration::ZERO);
+    let parent = getpid();
+    let mut is_first = true;
+    let mut delay = Duration::ZERO;
     loop {
         let problem = match fork_worker() {
             Ok(Forked::Child { keep_running, relay }) => {
@@ -153,7 +156,8 @@ async fn wait_for_worker(
     blocked: &BlockedSignals,
     cron: &Cron,
 ) -> Result<Status, Failure> {
-    let (signals, exits) = (blocked.listen()?, Signals::child_exits()?);
+    let signals = blocked.listen()?;
+    let exits = Signals::child_exits()?;
     let unreadable = |error| Failure::system("cannot read signals", error);
     let mut terminate_at = BootTime::NEVER;
     let mut last_stop_request = None;
@@ -223,10 +227,12 @@ async fn work(
         return Ok(exit::OK);
     };
 
-    let (name, attempt) = (&plan.name, Attempt::new(slot, attempt, Some((scheduler, keep_running))));
+    let name = &plan.name;
+    let attempt = Attempt::new(slot, attempt, Some((scheduler, keep_running)));
     let run = attempt.describe(name);
     info!(lock = name, "starting {run}");
-    let (hold, mut summary) = (Hold { client, guard, attempt: Some(attempt) }, Summary::default());
+    let hold = Hold { client, guard, attempt: Some(attempt) };
+    let mut summary = Summary::default();
     match supervisor::run_job(plan, hold, signals, watchdog, &mut summary).await {
         Ok(Ended::Exited { .. }) => {
             if summary.failure.is_none() {

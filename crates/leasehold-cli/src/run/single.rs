@@ -67,7 +67,8 @@ async fn supervise(
     watchdog: UnixStream,
     summary: &mut Summary,
 ) -> ExitResult {
-    let (name, started) = (&run.name, Instant::now());
+    let name = &run.name;
+    let started = Instant::now();
     let entry = if let Some(slot) = slot {
         slot::enter(settings, run, slot, plan.mode, &signals).await
     } else {

@@ -49,7 +49,8 @@ pub(super) fn cron(expression: &str, zone: Option<&str>) -> Result<Slot, Failure
     let schedule =
         zone.map_or_else(|| Schedule::local(expression), |zone| Schedule::new(expression, zone))?;
     let variable = std::env::var("CRON_TZ").unwrap_or_default();
-    let (own, other) = (schedule.zone(), clean(&variable));
+    let own = schedule.zone();
+    let other = clean(&variable);
     // Schedules are equal if their zones are aliases.
     let daily = |zone| Schedule::new("@daily", zone).map_err(|_| zone);
     if !other.is_empty() && daily(own) != daily(other) {
@@ -191,8 +192,9 @@ async fn check(lock: &Lock, run: &Run, slot: &Slot) -> Result<SlotState, leaseho
     }
     // The library warns of an earlier run only for periods and schedules.
     if let (Some(attempt), SlotState::Open(_)) = (running.filter(|attempt| attempt.slot() != own), &state) {
-        let (name, other, host) =
-            (&run.name, attempt.slot(), attempt.holder().host().unwrap_or("another host"));
+        let name = &run.name;
+        let other = attempt.slot();
+        let host = attempt.holder().host().unwrap_or("another host");
         warn!(target: SCHEDULE, lock = name, "{name} cannot start for {own}: the run for {other} on {host} still holds the lock");
     }
     Ok(state)

@@ -49,7 +49,8 @@ pub(super) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> 
 /// Returns how long the occurrence `name` must stay closed, if the week of a named slot ends before the next occurrence.
 pub(super) fn retention(name: &str, job: Option<&JobStatus>) -> Option<Duration> {
     const DAY: Duration = Duration::from_secs(24 * 3600);
-    let (time, job) = (humantime::parse_rfc3339(name).ok()?, job?);
+    let time = humantime::parse_rfc3339(name).ok()?;
+    let job = job?;
     let next = Schedule::new(job.schedule()?, job.zone()?).ok()?.next_after(time)?;
     Some((next.duration_since(job.read_at()).ok()? + DAY).min(DAY * 3660)).filter(|time| *time > DAY * 7)
 }

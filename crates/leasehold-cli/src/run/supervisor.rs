@@ -47,7 +47,8 @@ pub(super) async fn run_job(
     watchdog: UnixStream,
     summary: &mut Summary,
 ) -> Result<Ended, Failure> {
-    (summary.obtained, summary.number) = (true, guard.permit_number());
+    summary.obtained = true;
+    summary.number = guard.permit_number();
     summary.token = Some(guard.token().to_string());
     (summary.slot, summary.attempt) =
         attempt.as_ref().map(|own| (own.started.slot(), own.started.number())).unzip();
@@ -198,7 +199,8 @@ impl Supervisor<'_> {
     async fn monitor(&mut self, mut valid_until: BootTime) -> Result<JobOutcome, Failure> {
         let poll_interval = (self.plan.lease / 20).clamp(Duration::from_millis(10), Duration::from_secs(2));
         let mut max_hold_at = self.plan.max_hold.map(|limit| self.acquired_at + limit);
-        let (mut loss_reported, mut stop_forwarded) = (false, false);
+        let mut loss_reported = false;
+        let mut stop_forwarded = false;
         let mut last_poll = clock::now();
         loop {
             let held = self.guard.held();

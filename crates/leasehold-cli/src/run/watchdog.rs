@@ -137,7 +137,8 @@ impl Watchdog<'_> {
         if job.status.is_none() {
             job.status = process_tree::exit_status(job.pid);
         }
-        let (pid, status) = (job.pid, job.status);
+        let pid = job.pid;
+        let status = job.status;
         let others = process_tree::reap_except(pid);
         if let Some(status) = status {
             // `reap_all` frees the job's PID for reuse, so it must not be signalled afterwards.

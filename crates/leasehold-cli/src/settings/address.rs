@@ -64,7 +64,8 @@ pub(super) fn parse(url: &str, tls: &Tls) -> Result<Address, Failure> {
         if url.contains("://") || url.contains("unix:/") || url.starts_with('/') { "" } else { "redis://" };
     let url = format!("{scheme}{url}");
     let mut info = ConnectionInfo::from_url(&url).map_err(|error| config_error(error.to_string()))?;
-    let (mut authorities, mut identity) = (None, None);
+    let mut authorities = None;
+    let mut identity = None;
     if let Some(ca) = &tls.ca {
         let pem = authorities.insert(input::read(FileOption::CA, ca)?);
         info =

@@ -108,7 +108,8 @@ async fn listings_merge_the_shards_and_name_an_unreachable_one() {
     // The library rejects this name, so the command looks for its shard itself.
     for (node, name) in cluster.nodes().iter().rev().zip(&names) {
         let name = format!("{{{}{name}}}:count", cluster.prefix());
-        let (mut admin, key) = (node.admin().await, format!("{}{name}", cluster.prefix()));
+        let mut admin = node.admin().await;
+        let key = format!("{}{name}", cluster.prefix());
         admin.call(&["SET", &key, "1"]).await;
         let exact = command(&cluster, &["list", "--json", &name]).await;
         assert_eq!(exact.names(), [name], "{exact:?}");

@@ -47,7 +47,8 @@ async fn replicas_share_the_occurrences_and_continue_after_a_failure() {
         let slot_of = |job: &JobStatus| job.last_success().and_then(leasehold::Success::slot_name);
         slot = slot_of(&wait_for_job(&lock, "another success", |job| slot_of(job) != slot).await);
     }
-    let (mut runs, mut log) = (Vec::new(), String::new());
+    let mut runs = Vec::new();
+    let mut log = String::new();
     for replica in replicas {
         let output = stop(replica).await;
         runs.extend(output.out.lines().map(str::to_owned));
@@ -113,7 +114,8 @@ async fn the_job_receives_term_after_the_shutdown_grace() {
 
 #[tokio::test]
 async fn a_missing_program_is_fatal_only_at_the_start() {
-    let (server, dir) = (Server::start().await, temp_dir("cron-program"));
+    let server = Server::start().await;
+    let dir = temp_dir("cron-program");
     let command = |program| {
         leasehold(&server, &["cron", "a", "* * * * * *", "--chdir", dir.to_str().unwrap(), program, "ran"])
     };
@@ -151,7 +153,8 @@ async fn a_later_worker_outlasts_refused_logins() {
 #[tokio::test]
 async fn a_run_that_an_outage_ended_is_recorded_when_the_server_returns_empty() {
     let server = Server::dedicated().await;
-    let (lock, relay) = (client(&server).await.lock("report").unwrap(), Relay::to(&server));
+    let lock = client(&server).await.lock("report").unwrap();
+    let relay = Relay::to(&server);
     let options = ["--ttl=2s", "-k=100ms", "--timeout=300ms", "--shutdown-grace=0s"];
     let mut command = every_second(&server, &options, "echo started; exec sleep 600");
     let mut cron = command.env("REDIS_URL", relay.url()).spawn().unwrap();

@@ -76,7 +76,8 @@ async fn watch_does_not_wait_for_a_frozen_primary() {
 #[tokio::test]
 async fn watch_does_not_wait_for_a_killed_cluster_primary() {
     let Some(cluster) = Cluster::builder().replicas(1).nodes(inspectable()).start().await else { return };
-    let (prefix, old) = (cluster.prefix(), &cluster.nodes()[0]);
+    let prefix = cluster.prefix();
+    let old = &cluster.nodes()[0];
     let name = cluster.name_on(old, "job").await;
     let watched = Watched::start(&cluster.seeds_url(), prefix, &name).await;
     cluster.wait_until_settled().await;
@@ -131,8 +132,10 @@ async fn run_keeps_its_lock_and_watch_continues_through_a_failover() {
 #[tokio::test]
 async fn run_keeps_its_lock_and_watch_continues_when_their_seed_fails() {
     let Some(cluster) = Cluster::builder().replicas(1).nodes(inspectable()).start().await else { return };
-    let (prefix, old) = (cluster.prefix(), &cluster.nodes()[0]);
-    let (name, later) = (cluster.name_on(old, "job").await, cluster.name_on(old, "later").await);
+    let prefix = cluster.prefix();
+    let old = &cluster.nodes()[0];
+    let name = cluster.name_on(old, "job").await;
+    let later = cluster.name_on(old, "later").await;
     let fail_over = async {
         cluster.wait_until_settled().await;
         old.kill().await;

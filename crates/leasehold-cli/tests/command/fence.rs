@@ -23,7 +23,8 @@ async fn show_prints_the_token_of_a_hold_that_outlasted_its_counter() {
 #[tokio::test]
 async fn raise_keeps_a_new_counter_for_a_day_and_a_plain_one_forever() {
     let server = Server::start().await;
-    let (mut admin, counter) = (server.admin().await, counter(&server));
+    let mut admin = server.admin().await;
+    let counter = counter(&server);
     let raise = async || {
         let raised =
             execute(&mut leasehold(&server, &["fence", "raise", "orders", "--at-least", "500"])).await;

@@ -130,7 +130,8 @@ async fn show_describes_each_kind_of_lock() {
 async fn other_primitives_are_identified_and_never_deleted_whole() {
     let server = Server::start().await;
     let client = client(&server).await;
-    let (pool, table) = (client.semaphore("pool", 99).unwrap(), client.rw_lock("table").unwrap());
+    let pool = client.semaphore("pool", 99).unwrap();
+    let table = client.rw_lock("table").unwrap();
     let gate = client.latch("gate").unwrap();
     let mut guards = vec![table.read().await.unwrap()];
     for _ in 0..20 {

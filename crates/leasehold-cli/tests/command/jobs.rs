@@ -17,7 +17,8 @@ async fn jobs(server: &Server, arguments: &[&str]) -> Output {
 }
 
 async fn succeed(server: &Server, names: &[&str]) {
-    let (client, slot) = (client(server).await, Slot::named("x").unwrap());
+    let client = client(server).await;
+    let slot = Slot::named("x").unwrap();
     for name in names {
         let _ = client.lock(name).unwrap().once(&slot, async |_| Ok::<_, ()>(())).await.unwrap();
     }

@@ -31,7 +31,8 @@ enum Fault {
 
 async fn check(fault: Fault, options: &[&str]) {
     let server = Server::start().await;
-    let (client, relay) = (client(&server).await, Relay::to(&server));
+    let client = client(&server).await;
+    let relay = Relay::to(&server);
     let mut command = leasehold(&server, &["run", "a", "--ttl", LEASE, "-k", "500ms"]);
     if fault == Fault::FrozenAndJumpingClocks {
         command.env("LD_PRELOAD", build_clocks().await);
@@ -52,7 +53,8 @@ async fn check(fault: Fault, options: &[&str]) {
         ["--shared"] => client.rw_lock("a").unwrap().max_wait(TIMEOUT).write().await,
         _ => client.semaphore("a", 1).unwrap().max_wait(TIMEOUT).acquire().await,
     };
-    let (guard, case) = (next.unwrap(), format!("{fault:?} {options:?}"));
+    let guard = next.unwrap();
+    let case = format!("{fault:?} {options:?}");
     assert_eq!(job_processes(&owner), [0; 0], "{case}: the job runs after the lock changed hands");
     // Otherwise the command keeps trying to release the lock.
     relay.resume();

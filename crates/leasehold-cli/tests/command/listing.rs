@@ -143,7 +143,8 @@ async fn shared_primitives_have_holders_a_mode_and_counts() {
     let server = Server::start().await;
     let client =
         Client::builder(&server.url()).prefix(server.prefix()).label("web-3").connect().await.unwrap();
-    let (pool, read) = (client.semaphore("pool", 4).unwrap(), client.rw_lock("read").unwrap());
+    let pool = client.semaphore("pool", 4).unwrap();
+    let read = client.rw_lock("read").unwrap();
     pool.resize(10).await.unwrap();
     let guards = [
         pool.acquire_many(2).await.unwrap(),

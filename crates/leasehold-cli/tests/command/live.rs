@@ -54,7 +54,8 @@ async fn watch_reports_each_holder_of_a_semaphore_and_a_replaced_value() {
     let _first = pool.acquire().await.unwrap();
     let mut watch = Watch::start(&server.url(), server.prefix());
     assert_eq!(watch.next().await, "held pool");
-    let (mut admin, key) = (server.admin().await, format!("{}nx", server.prefix()));
+    let mut admin = server.admin().await;
+    let key = format!("{}nx", server.prefix());
     let _second = pool.acquire().await.unwrap();
     assert_eq!(watch.next().await, "changed pool");
     admin.call(&["SET", &key, "one"]).await;

@@ -18,7 +18,8 @@ fn url_without_password(server: &Server) -> String {
 
 #[tokio::test]
 async fn run_keeps_its_lock_when_the_password_is_replaced() {
-    let (server, dir) = (Server::dedicated().await, temp_dir("replaced-password"));
+    let server = Server::dedicated().await;
+    let dir = temp_dir("replaced-password");
     let file = dir.join("password");
     std::fs::write(&file, server.credentials().1).unwrap();
     let arguments = ["run", "job", "--ttl", "6s", "-k", "100ms", "cat"];
@@ -55,7 +56,8 @@ async fn a_password_from_a_pipe_serves_every_connection() {
 
 #[tokio::test]
 async fn ca_accepts_the_self_signed_certificate_of_the_server() {
-    let (server, dir) = (inspectable().tls().dedicated().start().await, temp_dir("self-signed"));
+    let server = inspectable().tls().dedicated().start().await;
+    let dir = temp_dir("self-signed");
     if server.skip_in_container() {
         return;
     }

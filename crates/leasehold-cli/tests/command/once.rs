@@ -100,7 +100,8 @@ async fn a_job_that_was_stopped_or_lost_its_lock_leaves_the_period_open() {
         ("crashed", &[], None),
     ] {
         let mut run = started(&mut once(&server, name, options, JOB)).await;
-        let (mut input, lock) = (run.stdin.take(), client.lock(name).unwrap());
+        let mut input = run.stdin.take();
+        let lock = client.lock(name).unwrap();
         if name == "evicted" {
             assert_eq!(
                 lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(),
@@ -122,7 +123,8 @@ async fn a_job_that_was_stopped_or_lost_its_lock_leaves_the_period_open() {
 #[tokio::test]
 async fn a_success_that_cannot_be_recorded_exits_with_0_and_a_warning() {
     let server = Server::start().await;
-    let (client, relay) = (client(&server).await, Relay::to(&server));
+    let client = client(&server).await;
+    let relay = Relay::to(&server);
     let mut runs = Vec::new();
     for (name, ttl) in [("expired", "2s"), ("signalled", "10m")] {
         let mut command = once(&server, name, &["--ttl", ttl, "--kill-after", "100ms"], JOB);
@@ -177,7 +179,8 @@ async fn records_are_not_listed_and_a_foreign_one_is_reported() {
     // The keys of a name with a hash tag begin with the prefix, and these contain "lock".
     for name in ["lock{a}", "lock{}"] {
         assert_eq!(execute(&mut once(&server, name, &[], "true")).await.code, Some(0));
-        let (lock, slot) = (client.lock(name).unwrap(), Slot::named("a:\u{1b}[2J").unwrap());
+        let lock = client.lock(name).unwrap();
+        let slot = Slot::named("a:\u{1b}[2J").unwrap();
         let _ = lock.once(&slot, async |_| Ok::<_, ()>(())).await.unwrap();
         let shown = execute(&mut leasehold(&server, &["show", name])).await;
         assert!(shown.out.contains(r"slot        a:\u{1b}[2J"), "{shown:?}");

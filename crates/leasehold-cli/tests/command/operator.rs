@@ -43,13 +43,15 @@ async fn every_command_takes_every_printed_name_of_every_primitive() {
         {
             let name = format!("{kind:?} {source}\t{}", prefix.len());
             let guard = acquire(&client, kind, &name).await;
-            let (token, sequence) = (guard.token().to_string(), guard.token().sequence());
+            let token = guard.token().to_string();
+            let sequence = guard.token().sequence();
             let typed = &match source {
                 "list" => guard.lock().strip_prefix(prefix).unwrap().replace('\t', r"\t"),
                 "resource" => guard.token().resource().to_owned(),
                 _ => token.rsplit_once('@').unwrap().0.to_owned(),
             };
-            let (owner, mark) = (guard.owner_id(), sequence + 3_600_000_000);
+            let owner = guard.owner_id();
+            let mark = sequence + 3_600_000_000;
             let commands: [(&[&str], i32, &str); 10] = [
                 (&["show", typed], 0, &owner),
                 (&["list", typed, "--json"], 0, &owner),
@@ -85,7 +87,8 @@ async fn latch_is_awaited_and_has_no_holder() {
 #[tokio::test]
 async fn guess_never_ends_a_hold_and_the_literal_name_wins() {
     let server = Server::start().await;
-    let (client, prefix) = (client(&server).await, server.prefix());
+    let client = client(&server).await;
+    let prefix = server.prefix();
     let zero = acquire(&client, Kind::NumberedPermits, "g").await;
     let one = acquire(&client, Kind::NumberedPermits, "g").await;
     let full = &format!("{prefix}g");
@@ -166,7 +169,9 @@ async fn refused_check_of_shared_holds_is_a_warning() {
 async fn all_of_many_holders_are_read_in_pages_and_reached() {
     for (kind, rule) in [(Kind::NumberedPermits, "+hscan"), (Kind::RwLock, "-hscan")] {
         let server = Server::builder().dedicated().acl(&format!("{ACL_RULE} {rule}")).start().await;
-        let (client, prefix, mut guards) = (patient_client(&server).await, server.prefix(), Vec::new());
+        let client = patient_client(&server).await;
+        let prefix = server.prefix();
+        let mut guards = Vec::new();
         for _ in 0..22 {
             guards.extend(join_all((0..50).map(|_| acquire(&client, kind, "a"))).await);
         }

@@ -49,7 +49,8 @@ async fn no_subcommand_prints_debug_text() {
 #[tokio::test]
 async fn columns_stay_aligned_with_wide_characters() {
     let server = inspectable().start().await;
-    let (client, mut guards) = (client(&server).await, Vec::new());
+    let client = client(&server).await;
+    let mut guards = Vec::new();
     for name in ["plain", "注文の処理", "e\u{301}e\u{301}", "\u{1f512}\u{2764}\u{fe0f}"] {
         guards.push(client.lock(name).unwrap().label("worker").unwrap().acquire().await.unwrap());
     }

@@ -120,7 +120,8 @@ async fn the_redisson_option_selects_its_counter() {
     let rule =
         format!("{ACL_RULE} ~redisson_lock_token:* ~redisson_lock_queue:* &redisson_lock__channel:* +lindex");
     let server = Server::builder().dedicated().acl(&rule).start().await;
-    let (mut admin, counter) = (server.admin().await, "redisson_lock_token:{t:a}");
+    let mut admin = server.admin().await;
+    let counter = "redisson_lock_token:{t:a}";
     let file = temp_dir("redisson-option").join("leasehold.toml");
     std::fs::write(&file, "redisson = true\n").unwrap();
     let file = file.to_str().unwrap();
@@ -161,7 +162,8 @@ async fn the_redisson_option_selects_its_counter() {
 #[tokio::test]
 async fn a_set_nx_lock_is_busy_and_is_waited_for() {
     let server = Server::start().await;
-    let (mut admin, key) = (server.admin().await, format!("{}job", server.prefix()));
+    let mut admin = server.admin().await;
+    let key = format!("{}job", server.prefix());
     admin.call(&["SET", &key, "4f1c", "NX", "PX", "600000"]).await;
     let busy = execute(&mut leasehold(&server, &["run", "job", "-n", "true"])).await;
     assert!(busy.code == Some(75) && !busy.err.contains("4f1c"), "{busy:?}");

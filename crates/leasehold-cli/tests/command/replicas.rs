@@ -63,7 +63,8 @@ async fn without_wait_a_server_that_cannot_give_a_lock_is_unavailable() {
         .prefix(group.prefix())
         .acknowledge(leasehold::Ack::replicas(1));
     let _guard = holder.connect().await.unwrap().lock("held").unwrap().acquire().await.unwrap();
-    let (replica, too_few) = (group.replicas()[0].url(), format!("{}?replicas=2", group.url()));
+    let replica = group.replicas()[0].url();
+    let too_few = format!("{}?replicas=2", group.url());
     let commands = [
         (&replica, &["run", "free", "true"][..]),
         (&replica, &["run", "held", "true"]),

@@ -66,7 +66,8 @@ async fn an_empty_configuration_file_does_not_select_the_default_server_silently
 async fn a_pem_file_works_or_the_cause_is_named() {
     let server = Server::builder().tls().start().await;
     let dir = temp_dir("saved-pem");
-    let (ca, key) = (server.ca_certificate().unwrap(), KeyPair::generate().unwrap());
+    let ca = server.ca_certificate().unwrap();
+    let key = KeyPair::generate().unwrap();
     let other = CertificateParams::default().self_signed(&key).unwrap();
     std::fs::write(dir.join("cert"), format!("\u{feff}{}", other.pem())).unwrap();
     std::fs::write(dir.join("key"), format!("\u{feff}{}", key.serialize_pem())).unwrap();

@@ -41,7 +41,8 @@ struct Tls {
 
 impl Tls {
     async fn start(name: &str) -> Self {
-        let (server, dir) = (Server::builder().tls().dedicated().start().await, temp_dir(name));
+        let server = Server::builder().tls().dedicated().start().await;
+        let dir = temp_dir(name);
         let key = KeyPair::generate().unwrap();
         let cert = CertificateParams::default().self_signed(&key).unwrap();
         std::fs::write(dir.join("CA"), server.ca_certificate().unwrap()).unwrap();
@@ -158,7 +159,8 @@ async fn a_password_in_place_of_a_path_is_not_printed_but_a_mistyped_path_is() {
 
 #[tokio::test]
 async fn configuration_errors_give_the_line_and_not_its_value() {
-    let (server, dir) = (Server::start().await, temp_dir("configuration-errors"));
+    let server = Server::start().await;
+    let dir = temp_dir("configuration-errors");
     let digits = "8675309123";
     for (line, cause, secret) in [
         (format!("password = {digits}"), "quotes", digits),

@@ -45,9 +45,12 @@ async fn subcommands_find_the_primary_with_the_first_sentinel_down() {
 async fn the_sentinel_password_comes_from_a_file_and_is_never_printed() {
     let Some((group, _)) = start().await else { return };
     let (_, password) = group.sentinel_credentials();
-    let (full_url, dir) = (group.url(), temp_dir("sentinel-password"));
+    let full_url = group.url();
+    let dir = temp_dir("sentinel-password");
     let url = full_url.replace(&format!("&sentinelPassword={password}"), "");
-    let (file, wrong, config) = (dir.join("password"), dir.join("wrong"), dir.join("leasehold.toml"));
+    let file = dir.join("password");
+    let wrong = dir.join("wrong");
+    let config = dir.join("leasehold.toml");
     std::fs::write(&file, format!("{password}\r\n")).unwrap();
     std::fs::write(&wrong, format!("{password}x\n")).unwrap();
     let settings = format!("url = {url:?}\nsentinel-password-file = \"{}\"\n", file.display());
@@ -92,7 +95,8 @@ async fn doctor_reports_the_conditions_and_the_price_of_acknowledgement() {
     assert!(doctor("0").await.finding("failover", None).starts_with("ok: "));
 
     configure(0, "save", "3600 1").await;
-    let (output, replica) = (doctor("1").await, group.nodes()[1].address());
+    let output = doctor("1").await;
+    let replica = group.nodes()[1].address();
     assert_eq!(output.code, Some(0), "{output:?}");
     assert_eq!(output.finding("restart", None), "warn: the primary can restart from an older snapshot");
     assert_eq!(output.finding("its restart", None), format!("warn: {replica} can restart empty"));

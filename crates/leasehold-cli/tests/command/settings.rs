@@ -51,7 +51,8 @@ async fn only_a_default_file_in_an_inaccessible_directory_is_skipped() {
 #[tokio::test]
 async fn flags_override_the_environment_which_overrides_the_file() {
     let server = Server::start().await;
-    let (file, nowhere) = (temp_dir("order").join("leasehold.toml"), "redis://127.0.0.1:1");
+    let file = temp_dir("order").join("leasehold.toml");
+    let nowhere = "redis://127.0.0.1:1";
     let prefix = |place: &str| format!("{}{place}:", server.prefix());
     let text = format!("url = {:?}\nprefix = {:?}\n", server.url(), prefix("file"));
     std::fs::write(&file, text).unwrap();
@@ -81,7 +82,8 @@ async fn password_comes_from_a_file_or_the_environment() {
     let (user, password) = login.split_once(':').unwrap();
     let bare_url = format!("redis://{user}@{address}");
     let dir = temp_dir("password");
-    let (right, wrong) = (dir.join("right"), dir.join("wrong"));
+    let right = dir.join("right");
+    let wrong = dir.join("wrong");
     std::fs::write(&right, format!("{password}\n")).unwrap();
     std::fs::write(&wrong, "wrong").unwrap();
     for (file, variable, code) in

@@ -107,7 +107,8 @@ async fn each_kind_of_lock_waits_for_the_other() {
 async fn permits_limit_the_number_of_jobs() {
     const TWO: &[&str] = &["--permits", "2"];
     let server = Server::start().await;
-    let (first, second) = (running(&server, TWO).await, running(&server, TWO).await);
+    let first = running(&server, TWO).await;
+    let second = running(&server, TWO).await;
     assert_eq!(exit_code(&server, &["--permits", "2", "-n"]).await, Some(75));
     for options in [&[][..], &["--shared"]] {
         assert_eq!(exit_code(&server, options).await, Some(73), "{options:?}");

@@ -116,7 +116,8 @@ impl Watch {
 
 /// Waits until `server` has extended the lease of `key`.
 pub(crate) async fn wait_for_renewal(server: &Server, key: &str) {
-    let (mut admin, mut previous) = (server.admin().await, i64::MAX);
+    let mut admin = server.admin().await;
+    let mut previous = i64::MAX;
     eventually("the lock is renewed", TIMEOUT, async || {
         let remaining = admin.call(&["PTTL", key]).await.int();
         assert!(remaining > 0, "{key} has expired");
@@ -229,7 +230,8 @@ pub(crate) fn wrapper(server: &Server, program: &[&str]) -> Command {
 
 /// Reads `stream` until it has produced `text`, and returns what was read.
 pub(crate) async fn read_until(stream: &mut Option<impl tokio::io::AsyncRead + Unpin>, text: &str) -> String {
-    let (stream, mut read) = (stream.as_mut().unwrap(), Vec::new());
+    let stream = stream.as_mut().unwrap();
+    let mut read = Vec::new();
     let reading = async {
         while !read.ends_with(text.as_bytes()) {
             read.push(tokio::io::AsyncReadExt::read_u8(stream).await.ok()?);

@@ -43,7 +43,8 @@ async fn an_empty_url_never_selects_another_server() {
 
 #[tokio::test]
 async fn other_empty_variables_are_not_set() {
-    let (server, home) = (Server::start().await, temp_dir("empty-variables"));
+    let server = Server::start().await;
+    let home = temp_dir("empty-variables");
     std::fs::create_dir(home.join(".config")).unwrap();
     let text = format!("prefix = {:?}\nttl = 77\nlabel = {:?}\n", server.prefix(), "long".repeat(10));
     std::fs::write(home.join(".config/leasehold.toml"), text).unwrap();
@@ -57,7 +58,8 @@ async fn other_empty_variables_are_not_set() {
 
 #[tokio::test]
 async fn quotes_and_line_ends_from_an_environment_file_are_removed_or_named() {
-    let (server, home) = (Server::start().await, temp_dir("environment-file"));
+    let server = Server::start().await;
+    let home = temp_dir("environment-file");
     let (user, password) = server.credentials();
     std::fs::write(home.join("password"), password).unwrap();
     let values = [

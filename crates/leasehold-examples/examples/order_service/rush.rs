@@ -20,7 +20,9 @@ pub(crate) async fn run(url: &str, stock: &Stock) -> Result<(), Box<dyn Error>> 
     for _ in 0..3 {
         let product = Client::connect(url).await?.lock("orders:42")?;
         for _ in 0..CUSTOMERS_PER_CLIENT {
-            let (product, stock, sender) = (product.clone(), stock.clone(), sender.clone());
+            let product = product.clone();
+            let stock = stock.clone();
+            let sender = sender.clone();
             tokio::spawn(async move {
                 while second() < SECONDS {
                     let answer = shop::order(&product, &stock)
@@ -35,7 +37,8 @@ pub(crate) async fn run(url: &str, stock: &Stock) -> Result<(), Box<dyn Error>> 
     }
     drop(sender);
 
-    let (mut sold, mut busy) = ([0; SECONDS], [0; SECONDS]);
+    let mut sold = [0; SECONDS];
+    let mut busy = [0; SECONDS];
     while let Some(answer) = answers.recv().await {
         let now = second().min(SECONDS - 1);
         match answer? {

@@ -49,7 +49,8 @@ pub(crate) async fn daily_report(client: &Client) -> Result<(), Error> {
 
 /// Keeps the CPU busy for `duration`, and returns the number of primes it found.
 fn count_primes(next_number: &mut u64, duration: Duration) -> u64 {
-    let (start, mut primes) = (Instant::now(), 0);
+    let start = Instant::now();
+    let mut primes = 0;
     while start.elapsed() < duration {
         let number = *next_number;
         primes += u64::from((2..=number.isqrt()).all(|divisor| !number.is_multiple_of(divisor)));

@@ -29,7 +29,8 @@ const MAJORITY: usize = 3;
 
 /// A stale holder that runs overlapping writes does not starve the next claim.
 pub(super) async fn starvation<S: FencedStore>(run: &Harness<'_, S>) -> Result<(), Violation> {
-    let (mut served, mut starved) = (0, 0);
+    let mut served = 0;
+    let mut starved = 0;
     while served < MAJORITY {
         if is_starved(run, &format!("starvation/{}", served + starved)).await? {
             starved += 1;
@@ -55,8 +56,10 @@ async fn is_starved<S: FencedStore>(run: &Harness<'_, S>, resource: &str) -> Res
         read?;
     }
 
-    let (accepted, writing) = (&AtomicUsize::new(0), &AtomicUsize::new(WRITERS));
-    let (old, stop_at) = (&old, &AtomicUsize::new(usize::MAX));
+    let accepted = &AtomicUsize::new(0);
+    let writing = &AtomicUsize::new(WRITERS);
+    let old = &old;
+    let stop_at = &AtomicUsize::new(usize::MAX);
     let writer = |index: usize| async move {
         // Writers that run in step would leave gaps in which no write is open.
         for _ in 0..index {

@@ -165,7 +165,8 @@ impl Issuer {
         let resource = resource.into();
         let key = self.key(&resource)?;
         let ttl = self.ttl_argument();
-        let (keys, arguments) = ([key.as_bytes()], [ttl.as_bytes()]);
+        let keys = [key.as_bytes()];
+        let arguments = [ttl.as_bytes()];
         let reply = ISSUE.call(self.sender(), &keys, &arguments).await;
         let sequence = parse_sequence(&reply.map_err(IssueError::from_server)?)?;
         Ok(Token::new(resource, sequence, holder)?)
@@ -198,7 +199,8 @@ impl Issuer {
     /// ```
     pub async fn raise(&self, resource: &str, at_least: u64) -> Result<u64, IssueError> {
         let key = self.key(resource)?;
-        let (ttl, least) = (self.ttl_argument(), at_least.to_string());
+        let ttl = self.ttl_argument();
+        let least = at_least.to_string();
         let arguments = [ttl.as_bytes(), least.as_bytes()];
         match RAISE.call(self.sender(), &[key.as_bytes()], &arguments).await {
             Ok(reply) => parse_sequence(&reply),

@@ -261,7 +261,9 @@ impl FencedObject {
     /// accepted, or a stale holder could overwrite a newer holder's put.
     fn update_from(&mut self, snapshot: Option<Snapshot>) {
         let Some(Snapshot { version, mut attributes, body, envelope }) = snapshot else {
-            (self.version, self.attributes, self.content) = (None, Attributes::new(), None);
+            self.version = None;
+            self.attributes = Attributes::new();
+            self.content = None;
             return;
         };
         // Once the header line is added, the content encoding no longer describes the body.

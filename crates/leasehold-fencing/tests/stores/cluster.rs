@@ -54,13 +54,15 @@ async fn every_call_goes_straight_to_the_shard_of_its_key() {
     let redis = clustered(&cluster, 5).await;
     let issuer = Issuer::new(redis.clone()).plain().timeout(TIMEOUT);
     for number in 0..60 {
-        let (name, mark) = (format!("stock:{number}"), format!("mark:{{{number}}}"));
+        let name = format!("stock:{number}");
+        let mark = format!("mark:{{{number}}}");
         let old = issuer.issue(&*name, [1; 16]).await.unwrap();
         assert_eq!(issuer.raise(&name, 10).await.unwrap(), 10);
         let new = issuer.issue(&*name, [2; 16]).await.unwrap();
         assert_eq!(issuer.current(&name).await.unwrap(), Some(11));
 
-        let (fence, command) = (fence(&redis), increment(&number.to_string()));
+        let fence = fence(&redis);
+        let command = increment(&number.to_string());
         let stale = fence.claim(&old, &mark).await.unwrap();
         let (claim, count) = fence.claim_and_call(&new, &mark, command.clone()).await.unwrap();
         assert_eq!(count.as_u64(), Some(1));
@@ -85,8 +87,10 @@ async fn every_call_goes_straight_to_the_shard_of_its_key() {
 async fn the_first_call_after_a_slot_move_runs_once() {
     let Some(cluster) = Cluster::start(3, 0).await else { return };
     for max_redirections in REDIRECTIONS {
-        let (redis, tag) = (clustered(&cluster, max_redirections).await, &format!("tag{max_redirections}"));
-        let (claim, issuer) = (claim(&redis, tag).await, Issuer::new(redis.clone()).plain().timeout(TIMEOUT));
+        let redis = clustered(&cluster, max_redirections).await;
+        let tag = &format!("tag{max_redirections}");
+        let claim = claim(&redis, tag).await;
+        let issuer = Issuer::new(redis.clone()).plain().timeout(TIMEOUT);
         move_slot(&cluster, tag).await;
         assert_eq!(claim.call(increment(tag)).await.unwrap().as_u64(), Some(1));
         move_slot(&cluster, tag).await;
@@ -101,9 +105,11 @@ async fn the_first_call_after_a_slot_move_runs_once() {
 #[tokio::test]
 async fn the_recommended_client_survives_a_migration_and_a_failover() {
     let Some(cluster) = Cluster::start(2, 1).await else { return };
-    let (redis, source) = (clustered(&cluster, 0).await, cluster.primary_of("a").await);
+    let redis = clustered(&cluster, 0).await;
+    let source = cluster.primary_of("a").await;
     let target = cluster.primaries().await.into_iter().find(|node| *node != source).unwrap();
-    let (claim, issuer) = (claim(&redis, "a").await, Issuer::new(redis.clone()).timeout(TIMEOUT));
+    let claim = claim(&redis, "a").await;
+    let issuer = Issuer::new(redis.clone()).timeout(TIMEOUT);
 
     // The source lacks the counter, so it replies with `ASK`.
     let migration = cluster.begin_migration("a", target).await;

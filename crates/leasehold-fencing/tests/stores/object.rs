@@ -240,15 +240,20 @@ async fn preserves_attributes() {
 async fn announced_claim_stops_a_busy_holder() {
     for cancel in [false, true] {
         let (store, fence) = store();
-        let (path, old, new) = (Path::from("today"), token("reports", 7, 1), token("reports", 8, 2));
+        let path = Path::from("today");
+        let old = token("reports", 7, 1);
+        let new = token("reports", 8, 2);
         let mut handles = [fence.claim(&old, &path).await.unwrap(), fence.claim(&old, &path).await.unwrap()];
         let mut claim = Box::pin(fence.claim(&new, &path));
-        let (mut last, mut refusals, mut turn) = (0, 0, 0);
+        let mut last = 0;
+        let mut refusals = 0;
+        let mut turn = 0;
         while refusals < handles.len() {
             turn = 1 - turn;
             match handles[turn].put(vec![last + 1]).await {
                 Ok(()) => {
-                    (last, refusals) = (last + 1, 0);
+                    last = last + 1;
+                    refusals = 0;
                     let outcome = (&mut claim).now_or_never();
                     assert!(outcome.is_none(), "the claim gave up: {outcome:?}");
                 }

@@ -42,7 +42,8 @@ impl Stock {
 async fn a_stale_holder_cannot_write_through_redis_rs() {
     let server = Server::dedicated().await;
     let mut stock = Stock::on(&server).await;
-    let (old, new) = (token("stock:é 1", 7, 1), token("stock:é 1", 8, 2));
+    let old = token("stock:é 1", 7, 1);
+    let new = token("stock:é 1", 8, 2);
     assert_eq!(stock.run(CLAIM, &old, &["GET", "stock"]).await, Ok(None));
     stock.set(&old, "9").await.unwrap();
     assert_eq!(stock.run(CLAIM, &new, &["GET", "stock"]).await, Ok(Some("9".to_owned())));
@@ -73,7 +74,9 @@ async fn each_rejection_from_redis_rs_has_its_own_code_and_runs_nothing() {
 async fn redis_rs_and_the_redis_fence_share_their_marks() {
     let server = Server::dedicated().await;
     let (mut stock, fence) = (Stock::on(&server).await, RedisFence::new(client(&server).await, "stock"));
-    let (first, second, third) = (token("stock", 7, 1), token("stock", 8, 2), token("stock", 9, 3));
+    let first = token("stock", 7, 1);
+    let second = token("stock", 8, 2);
+    let third = token("stock", 9, 3);
     let write = || FencedCommand::new("SET").key("stock").arg("1");
     let stale = fence.claim(&first, "mark").await.unwrap();
     stock.set(&first, "1").await.unwrap();

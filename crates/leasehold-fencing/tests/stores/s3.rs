@@ -96,7 +96,8 @@ async fn refuses_a_store_that_ignores_a_condition(endpoint: &'static str) {
 }
 
 async fn refusal_leaves_an_existing_object_readable(endpoint: &'static str) {
-    let (store, path) = (ignoring(endpoint, "If-Match").await, new_path());
+    let store = ignoring(endpoint, "If-Match").await;
+    let path = new_path();
     store.put(&path, "plain".into()).await.unwrap();
     let fence = ObjectFence::new(Arc::clone(&store), "reports");
     assert_refused(fence.claim(&holder(7), &path).await, "If-Match");
@@ -129,7 +130,8 @@ async fn failed_probe_is_repeated(endpoint: &'static str) {
             }
             ignores.then(|| request.headers_mut().remove("If-Match")).and(None)
         });
-        let (fence, path) = (ObjectFence::new(store.await, "reports"), new_path());
+        let fence = ObjectFence::new(store.await, "reports");
+        let path = new_path();
         let first = fence.claim(&holder(7), &path).await;
         assert!(matches!(first, Err(FenceError::Store(Error::Generic { .. }))), "{first:?}");
         let second = fence.claim(&holder(7), &path).await;
@@ -156,7 +158,8 @@ async fn cancelled_probe_is_repeated(endpoint: &'static str) {
 }
 
 async fn concurrent_probes_change_nothing(endpoint: &'static str) {
-    let (store, path) = (direct(endpoint), new_path());
+    let store = direct(endpoint);
+    let path = new_path();
     let claim = async || ObjectFence::new(Arc::clone(&store), "reports").claim(&holder(7), &path).await;
     let mut object = claim().await.unwrap();
     let (written, claims) = tokio::join!(object.put("value"), join_all((0..4).map(|_| claim())));
@@ -198,7 +201,8 @@ async fn repeated_claim_needs_no_write_permission(endpoint: &'static str) {
 }
 
 async fn keeps_attributes_and_sets_tags_and_storage_class(endpoint: &'static str) {
-    let (store, path) = (direct(endpoint), new_path());
+    let store = direct(endpoint);
+    let path = new_path();
     let attributes = Attributes::from_iter([
         (Attribute::ContentType, "text/csv"),
         (Attribute::CacheControl, "no-store"),
@@ -228,9 +232,11 @@ async fn keeps_attributes_and_sets_tags_and_storage_class(endpoint: &'static str
 
 /// Version 0.1.0 writes put IDs with three parts, and accepts any ID without a space.
 async fn fences_and_is_fenced_by_version_0_1_0(endpoint: &'static str) {
-    let (store, path) = (direct(endpoint), new_path());
+    let store = direct(endpoint);
+    let path = new_path();
     let old_put = async |sequence: u8, mode| {
-        let (claim, holder) = ("00000000000000aa", format!("{sequence:02x}").repeat(16));
+        let claim = "00000000000000aa";
+        let holder = format!("{sequence:02x}").repeat(16);
         let body = format!("leasehold-fence/1 reports@{sequence}:{holder} {claim}-{claim}-2 present\nold");
         let result = store.put_opts(&path, body.into(), PutOptions { mode, ..PutOptions::default() }).await;
         result.map(|result| PutMode::Update(result.into()))
@@ -255,7 +261,8 @@ async fn fences_and_is_fenced_by_version_0_1_0(endpoint: &'static str) {
 /// Each task of the stale holder puts without a pause, while a claim needs a get and then a put.
 async fn busy_stale_holder_does_not_starve_a_claim(endpoint: &'static str) {
     for tasks in [1, 4] {
-        let (store, path) = (proxied(endpoint, |_| None).await, new_path());
+        let store = proxied(endpoint, |_| None).await;
+        let path = new_path();
         let fence = || ObjectFence::new(Arc::clone(&store), "reports");
         let mut handles = Vec::new();
         for _ in 0..tasks {

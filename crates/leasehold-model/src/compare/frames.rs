@@ -15,7 +15,8 @@ pub(super) fn agree(model: &[Output], real: &[Output]) -> bool {
 fn replies_agree(model: &Reply, real: &Reply) -> bool {
     match (model, real) {
         (Reply::Error(model), Reply::Error(real)) => {
-            let (model, real) = (leading_text(model), leading_text(real));
+            let model = leading_text(model);
+            let real = leading_text(real);
             // The model omits the advice at the end of some errors. A code alone is not enough to agree.
             real == model || (model.contains(' ') && real.starts_with(&model))
         }

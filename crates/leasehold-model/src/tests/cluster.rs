@@ -92,10 +92,12 @@ async fn redirections_agree() {
     let Some(cluster) = builder.start().await.filter(|cluster| is_modeled(&cluster.nodes()[0])) else {
         return;
     };
-    let (slot, addresses) = (slot_of(KEYS[0]), [0, 1].map(|node| cluster.nodes()[node].address()));
+    let slot = slot_of(KEYS[0]);
+    let addresses = [0, 1].map(|node| cluster.nodes()[node].address());
     let mut nodes = Nodes { pairs: Vec::new(), random, seen: Seen::default() };
     for node in cluster.nodes() {
-        let (myself, ranges) = (node.address().into(), ranges(addresses, slot, Some(0)));
+        let myself = node.address().into();
+        let ranges = ranges(addresses, slot, Some(0));
         let mut pair =
             Pair::new(node, None, Mode::Cluster(ClusterView { myself, ranges, ..Default::default() })).await;
         pair.connect([1, 2]).await;
@@ -104,7 +106,8 @@ async fn redirections_agree() {
     nodes.exercise(300).await;
 
     for round in 0..6 {
-        let (source, target) = (round % 2, 1 - round % 2);
+        let source = round % 2;
+        let target = 1 - round % 2;
         for key in KEYS {
             nodes.pairs[source].call(1, &format!("SET {key} 1")).await;
         }

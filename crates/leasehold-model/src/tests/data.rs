@@ -11,7 +11,8 @@ const KEYS: &[&str] = &["a", "b", "c", "d"];
 async fn data_commands_agree() {
     let mut random = Random::new();
     let Some((server, clock)) = start().await else { return };
-    let (mut pair, mut seen) = (Pair::new(&server, Some(&clock), Mode::Standalone).await, Seen::default());
+    let mut pair = Pair::new(&server, Some(&clock), Mode::Standalone).await;
+    let mut seen = Seen::default();
     pair.connect([1]).await;
     for is_full in [false, true, false, true, false] {
         pair.admin.call(&["CONFIG", "SET", "maxmemory", if is_full { "1" } else { "0" }]).await;

@@ -23,12 +23,15 @@ const OTHER: &[&str] = &["CLIENT ID", "CLIENT SETNAME name", "PING", "CLIENT CAC
 async fn messages_and_invalidations_agree() {
     let mut random = Random::new();
     let Some((server, clock)) = start().await else { return };
-    let (mut pair, mut seen) = (Pair::new(&server, Some(&clock), Mode::Standalone).await, Seen::default());
+    let mut pair = Pair::new(&server, Some(&clock), Mode::Standalone).await;
+    let mut seen = Seen::default();
     for first in (1..60).step_by(4) {
-        let (listeners, writers) = ([first, first + 1], [first + 2, first + 3]);
+        let listeners = [first, first + 1];
+        let writers = [first + 2, first + 3];
         pair.connect(first..first + 4).await;
         for _ in 0..250 {
-            let (listener, writer) = (random.pick(&listeners), random.pick(&writers));
+            let listener = random.pick(&listeners);
+            let writer = random.pick(&writers);
             let anyone = random.pick(&[listener, writer]);
             seen.add(match random.below(300) {
                 0 => pair.call(anyone, "QUIT").await,

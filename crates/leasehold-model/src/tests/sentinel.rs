@@ -31,8 +31,8 @@ async fn sentinel_replies_agree() {
     let name = sentinel.admin().await.call(&["SENTINEL", "MASTERS"]).await.array()[0].texts()[1].clone();
     let primary = group.nodes()[0].address().into();
     let monitored = Monitored { name: name.clone(), primary, epoch: 0, down_after: 60_000 };
-    let (mut pair, mut seen) =
-        (Pair::new(sentinel, None, Mode::Sentinel(Some(monitored))).await, Seen::default());
+    let mut pair = Pair::new(sentinel, None, Mode::Sentinel(Some(monitored))).await;
+    let mut seen = Seen::default();
     pair.connect([1]).await;
     for is_removed in [false, true] {
         if is_removed {

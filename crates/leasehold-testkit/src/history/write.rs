@@ -28,7 +28,8 @@ impl History {
             match &line.event {
                 Event::Write { id } => {
                     indexes.insert(id, writes.len());
-                    let (id, op) = (id.clone(), line.op.clone());
+                    let id = id.clone();
+                    let op = line.op.clone();
                     writes.push(Write { id, op, sent: line.at, accepted: None });
                 }
                 Event::Wrote { id, accepted } => {

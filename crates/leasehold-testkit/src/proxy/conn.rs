@@ -77,7 +77,8 @@ async fn forward_requests(
         if let Some(message) = shared.restrictions.iter().find_map(|restriction| restriction.rejection(&args))
         {
             shared.rejections.fetch_add(1, Ordering::SeqCst);
-            (frame, action) = (PING.to_vec(), ReplyAction::Replace(format!("-{message}\r\n")));
+            frame = PING.to_vec();
+            action = ReplyAction::Replace(format!("-{message}\r\n"));
         } else if shared.restrictions.contains(&Restriction::HiddenSubscribers) {
             hide_channels(&args, &mut frame);
         }

@@ -31,7 +31,8 @@ impl<R: AsyncRead + Unpin> Frames<R> {
 
 /// Returns the length of the first frame, or `None` if it is incomplete. An inline command is one line.
 fn frame_length(bytes: &[u8]) -> Option<usize> {
-    let (mut offset, mut remaining) = (0, 1);
+    let mut offset = 0;
+    let mut remaining = 1;
     while remaining > 0 {
         let (line, next) = line(bytes, offset)?;
         offset = next;

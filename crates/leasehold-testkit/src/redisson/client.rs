@@ -39,7 +39,8 @@ impl JavaClient {
     /// If Redisson cannot connect.
     pub async fn connect(jvm: &'static Jvm, server: &Server) -> Self {
         let is_cluster = server.admin().await.call(&["INFO", "cluster"]).await.text().contains("enabled:1");
-        let (id, topology) = (jvm.next_id(), if is_cluster { "cluster" } else { "single" });
+        let id = jvm.next_id();
+        let topology = if is_cluster { "cluster" } else { "single" };
         let version = jvm.call(id, id, &["connect", topology, &server.admin_url()]).await;
         assert_eq!(version.as_deref(), Ok(jvm.jar.version()));
         Self { jvm, id }
@@ -48,7 +49,8 @@ impl JavaClient {
     /// Returns the lock with this key, for use by a new Java thread.
     #[must_use]
     pub fn lock(&self, kind: JavaKind, key: &str) -> JavaLock {
-        let (kind, key) = (format!("{kind:?}"), key.to_owned());
+        let kind = format!("{kind:?}");
+        let key = key.to_owned();
         JavaLock { jvm: self.jvm, client: self.id, thread: self.jvm.next_id(), kind, key }
     }
 

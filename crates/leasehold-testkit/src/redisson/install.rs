@@ -36,7 +36,8 @@ pub(super) fn class_path(version: &str) -> io::Result<OsString> {
     let lock = File::create(dir.join("lock"))?;
     lock.lock()?;
 
-    let (repository, downloaded) = (dir.join("repository"), dir.join("downloaded"));
+    let repository = dir.join("repository");
+    let downloaded = dir.join("downloaded");
     if !downloaded.exists() {
         fs::write(dir.join("pom.xml"), POM)?;
         let mut maven = Command::new("mvn");

@@ -102,7 +102,8 @@ impl Jvm {
         client: u64,
         fields: &[&str],
     ) -> impl Future<Output = Reply> + use<> {
-        let (id, (sender, receiver)) = (self.next_id(), oneshot::channel());
+        let id = self.next_id();
+        let (sender, receiver) = oneshot::channel();
         if let Some(pending) = &mut *self.pending.lock().unwrap_or_else(PoisonError::into_inner) {
             pending.insert(id, sender);
         }
@@ -124,7 +125,8 @@ impl Jvm {
 fn deliver(pending: &Pending, line: &str) {
     let mut fields = line.splitn(3, '\t');
     let Some(id) = fields.next().and_then(|id| id.parse().ok()) else { return };
-    let (is_ok, text) = (fields.next() == Some("ok"), fields.next().unwrap_or_default().to_owned());
+    let is_ok = fields.next() == Some("ok");
+    let text = fields.next().unwrap_or_default().to_owned();
     let mut pending = pending.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(sender) = pending.as_mut().and_then(|pending| pending.remove(&id)) {
         let _ = sender.send(if is_ok { Ok(text) } else { Err(text) });

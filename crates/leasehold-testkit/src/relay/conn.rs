@@ -186,7 +186,8 @@ async fn pump(
             let ended = in_transit.back().is_some_and(|(_, chunk)| chunk.is_empty());
             tokio::select! {
                 count = from.read(&mut bytes), if !ended => {
-                    let (count, delay) = (count?, conn.link.borrow().delay(direction));
+                    let count = count?;
+                    let delay = conn.link.borrow().delay(direction);
                     in_transit.push_back((Instant::now() + delay, bytes[..count].to_vec()));
                     if direction == Direction::ToServer && !conn.awaits_reply.swap(true, Ordering::Relaxed) {
                         conn.round_trips.fetch_add(1, Ordering::Relaxed);

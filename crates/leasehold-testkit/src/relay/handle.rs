@@ -49,7 +49,8 @@ impl Relay {
         let registry =
             Arc::new(Registry::new(entrances.iter().map(|entrance| entrance.target.clone()).collect()));
         let spawn = |(port, Entrance { listener, address, reserved, .. })| {
-            let (registry, (commands, receiver)) = (Arc::clone(&registry), unbounded_channel());
+            let registry = Arc::clone(&registry);
+            let (commands, receiver) = unbounded_channel();
             let thread = std::thread::Builder::new().name("relay".into());
             let thread = thread.spawn(move || {
                 // Nothing listens on the port while the relay refuses connections.

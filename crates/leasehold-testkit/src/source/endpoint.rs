@@ -23,7 +23,8 @@ impl Endpoint {
     /// Returns the endpoint of a server on the loopback interface, without a Unix socket.
     pub(super) fn loopback(port: u16, tls_port: Option<u16>, prefix: &str, users: Users) -> Self {
         let address = |port| format!("127.0.0.1:{port}");
-        let (tls_address, prefix) = (tls_port.map(address), prefix.to_owned());
+        let tls_address = tls_port.map(address);
+        let prefix = prefix.to_owned();
         Self { address: address(port), tls_address, socket: None, prefix, users }
     }
 }

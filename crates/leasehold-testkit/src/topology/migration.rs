@@ -43,7 +43,8 @@ impl<'a> Migration<'a> {
         if keys.is_empty() {
             return;
         }
-        let (port, admin) = (self.target.port().to_string(), &self.target.users().admin);
+        let port = self.target.port().to_string();
+        let admin = &self.target.users().admin;
         let mut command = vec!["MIGRATE", "127.0.0.1", &port, "", "0", "30000"];
         command.extend(["AUTH2", &admin.name, &admin.password, "KEYS"]);
         command.extend(keys.iter().map(AsRef::as_ref));
@@ -76,7 +77,8 @@ impl Cluster {
     /// # Panics
     /// If `target` already owns the slot, or is not a primary.
     pub async fn begin_migration<'a>(&'a self, key: &str, target: &'a Server) -> Migration<'a> {
-        let (slot, source) = (slot_of(key).to_string(), self.primary_of(key).await);
+        let slot = slot_of(key).to_string();
+        let source = self.primary_of(key).await;
         run(target, &["CLUSTER", "SETSLOT", &slot, "IMPORTING", self.id(source)]).await;
         run(source, &["CLUSTER", "SETSLOT", &slot, "MIGRATING", self.id(target)]).await;
         Migration { cluster: self, slot: slot_of(key), source, target }

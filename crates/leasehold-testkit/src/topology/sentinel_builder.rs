@@ -56,7 +56,8 @@ impl SentinelBuilder {
     /// If a server does not start, or the group does not settle.
     pub async fn start(self) -> Option<Sentinel> {
         let Replicated { nodes } = self.data.start().await?;
-        let (primary, service) = (&nodes[0], Sentinel::SERVICE);
+        let primary = &nodes[0];
+        let service = Sentinel::SERVICE;
         let admin = &primary.users().admin;
         let mut base = Server::builder().source(primary.source()).acl(ACL_RULE);
         let restricted = User::with_random_password("watcher");
@@ -88,7 +89,9 @@ impl SentinelBuilder {
 async fn introduce(sentinels: &[Server], primary: &Server) {
     for sender in sentinels {
         let id = run(sender, &["SENTINEL", "MYID"]).await.text();
-        let (port, service, primary_port) = (sender.port(), Sentinel::SERVICE, primary.port());
+        let port = sender.port();
+        let service = Sentinel::SERVICE;
+        let primary_port = primary.port();
         let hello = format!("127.0.0.1,{port},{id},0,{service},127.0.0.1,{primary_port},0");
         for receiver in sentinels.iter().filter(|receiver| *receiver != sender) {
             run(receiver, &["PUBLISH", "__sentinel__:hello", &hello]).await;

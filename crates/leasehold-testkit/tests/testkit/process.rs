@@ -31,7 +31,8 @@ async fn killed_test_leaves_no_server_or_directory() -> std::io::Result<()> {
     let lines = BufReader::new(child.stdout.take().ok_or(std::io::ErrorKind::BrokenPipe)?).lines();
     let line = lines.map_while(Result::ok).find(|line| line.starts_with("server ")).unwrap_or_default();
     let mut fields = line.split(' ').skip(1).map(str::to_owned);
-    let (address, dir) = (fields.next().unwrap_or_default(), fields.next().unwrap_or_default());
+    let address = fields.next().unwrap_or_default();
+    let dir = fields.next().unwrap_or_default();
     let on_host = fields.next().is_some_and(|source| source != "container");
     assert_eq!(std::fs::exists(&dir)?, on_host, "{line}");
     child.kill()?;
@@ -46,7 +47,8 @@ async fn killed_test_leaves_no_server_or_directory() -> std::io::Result<()> {
 #[tokio::test]
 async fn shared_server_isolates_tests_and_cleans_up() -> std::io::Result<()> {
     if is_child() {
-        let (one, two) = (Server::start().await, Server::start().await);
+        let one = Server::start().await;
+        let two = Server::start().await;
         assert_eq!(one.address(), two.address());
         assert_ne!((one.prefix(), one.url()), (two.prefix(), two.url()));
         let dedicated = Server::dedicated().await;

@@ -13,7 +13,8 @@ async fn times_out(conn: &mut Admin, args: &[&str]) -> bool {
 async fn pauses_one_direction_of_one_connection() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let (mut one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
+    let mut one = server.login(&relay.address()).await?;
+    let mut two = server.login(&relay.address()).await?;
     let key = format!("{}n", server.prefix());
 
     relay.conn(0).pause(Direction::ToClient);
@@ -34,7 +35,8 @@ async fn pauses_one_direction_of_one_connection() -> std::io::Result<()> {
 async fn cut_discards_buffered_bytes() -> std::io::Result<()> {
     let server = Server::start().await;
     let relay = Relay::to(&server);
-    let (mut one, mut two) = (server.login(&relay.address()).await?, server.login(&relay.address()).await?);
+    let mut one = server.login(&relay.address()).await?;
+    let mut two = server.login(&relay.address()).await?;
     let key = format!("{}n", server.prefix());
 
     relay.conn(0).pause(Direction::ToServer);

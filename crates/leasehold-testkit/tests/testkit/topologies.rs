@@ -12,7 +12,8 @@ async fn call(server: &Server, args: &[&str]) -> Reply {
 async fn a_replica_with_cut_replication_misses_writes_until_it_is_restored() {
     let behind = Duration::from_secs(100);
     let Some(group) = Replicated::builder().replicas(2).replicas_behind(behind).start().await else { return };
-    let (primary, replica) = (group.primary(), &group.replicas()[0]);
+    let primary = group.primary();
+    let replica = &group.replicas()[0];
     let seconds = async |server| call(server, &["TIME"]).await.array()[0].int();
     assert!(seconds(replica).await + 99 <= seconds(primary).await);
 

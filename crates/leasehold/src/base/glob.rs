@@ -7,7 +7,8 @@ pub(crate) fn escape(text: &str) -> String {
 
 /// Returns the only name that `pattern` matches, or `None` if it has a wildcard.
 pub(crate) fn exact_name(pattern: &str) -> Option<String> {
-    let (mut name, mut chars) = (String::new(), pattern.chars());
+    let mut name = String::new();
+    let mut chars = pattern.chars();
     while let Some(c) = chars.next() {
         name.push(match c {
             '*' | '?' | '[' => return None,
@@ -33,11 +34,15 @@ fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
     let mut star = None;
     loop {
         if let [b'*', rest @ ..] = pattern {
-            (pattern, star) = (rest, Some((rest, text)));
+            pattern = rest;
+            star = Some((rest, text));
         } else if let Some(rest) = text.first().and_then(|byte| consume(pattern, *byte)) {
-            (pattern, text) = (rest, &text[1..]);
+            pattern = rest;
+            text = &text[1..];
         } else if let Some((rest, [_, shorter @ ..])) = star.filter(|_| !text.is_empty()) {
-            (pattern, text, star) = (rest, shorter, Some((rest, shorter)));
+            pattern = rest;
+            text = shorter;
+            star = Some((rest, shorter));
         } else {
             return pattern.is_empty() && text.is_empty();
         }
@@ -93,7 +98,8 @@ mod tests {
     #[tokio::test]
     async fn random_patterns_match_as_on_a_server() {
         let server = Server::dedicated().await;
-        let (mut admin, mut rng) = (server.admin().await, fastrand::Rng::with_seed(1));
+        let mut admin = server.admin().await;
+        let mut rng = fastrand::Rng::with_seed(1);
         let mut text = |letters: &str, longest| -> String {
             (0..rng.usize(1..=longest))
                 .filter_map(|_| rng.choice(letters.as_bytes()))

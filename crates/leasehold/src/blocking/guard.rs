@@ -84,7 +84,8 @@ macro_rules! guard {
 
         impl From<crate::$guard> for $guard {
             fn from($inner: crate::$guard) -> Self {
-                let (held, await_release) = ($held($inner.held()), AwaitRelease($driver.clone()));
+                let held = $held($inner.held());
+                let await_release = AwaitRelease($driver.clone());
                 Self($inner, held, await_release)
             }
         }

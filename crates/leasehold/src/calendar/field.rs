@@ -68,7 +68,8 @@ impl Field {
     }
 
     fn add(&self, item: &str, dialect: Dialect, field: &mut Translated) -> Result<(), String> {
-        let (day, weekday) = (*self == Self::DAY, *self == Self::WEEKDAY);
+        let day = *self == Self::DAY;
+        let weekday = *self == Self::WEEKDAY;
         if day && let Some(offset) = item.strip_prefix("L-") {
             field.before_last.push(number(offset, 1, 30).ok_or("L- must be followed by 1 to 30")?);
             return Ok(());

@@ -68,7 +68,8 @@ impl Pattern {
         let list = |field: &Field, text| field.translate(text, dialect).map(|field| field.items.join(","));
         let time = [list(&Field::SECOND, second)?, list(&Field::MINUTE, minute)?, list(&Field::HOUR, hour)?];
         let Translated { items: dates, before_last } = Field::DAY.translate(day, dialect)?;
-        let (months, weekdays) = (list(&Field::MONTH, month)?, list(&Field::WEEKDAY, weekday)?);
+        let months = list(&Field::MONTH, month)?;
+        let weekdays = list(&Field::WEEKDAY, weekday)?;
 
         // The day fields are matched separately, because croner combines them as neither dialect does.
         let main = parse(&format!("{} * {months} {weekdays}", time.join(" ")))?;

@@ -61,7 +61,8 @@ impl Span {
     /// Returns the first or the last occurrence in `range`, which is a part of the span.
     fn find(&self, pattern: &Pattern, range: Range<i64>, direction: Direction) -> Option<i64> {
         // The wall clock jumped from `left` to `entered`.
-        let (left, entered) = (self.start + self.offset_before, self.start + self.offset);
+        let left = self.start + self.offset_before;
+        let entered = self.start + self.offset;
         let made_up = (range.contains(&self.start) && pattern.makes_up_skipped_times())
             .then(|| pattern.find(left..entered, direction))
             .flatten()

@@ -188,7 +188,8 @@ impl<C> ClientBuilder<C> {
     /// By default an attempt may take 10 s, and up to two more start in parallel, at least 2 s apart. While attempts
     /// time out, the delay between them grows by up to 10 s, so that an overloaded server can recover.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
-        (self.options.node.connect_timeout, self.options.node.slow_connect_timeout) = (timeout, None);
+        self.options.node.connect_timeout = timeout;
+        self.options.node.slow_connect_timeout = None;
         self
     }
 
@@ -205,7 +206,8 @@ impl<C> ClientBuilder<C> {
     ///
     /// Default: 1 s (300 ms for a quorum) plus twice the measured round trip. A value set here is used unchanged.
     pub fn command_timeout(mut self, timeout: Duration) -> Self {
-        (self.options.node.command_timeout, self.options.node.adaptive) = (timeout, false);
+        self.options.node.command_timeout = timeout;
+        self.options.node.adaptive = false;
         self
     }
 

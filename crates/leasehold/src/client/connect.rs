@@ -48,7 +48,8 @@ impl ClientBuilder {
         #[cfg(feature = "memory")]
         if let Some(store) = self.memory.clone() {
             let (connector, connection) = self.join(store)?;
-            let (started, address) = (connector.now(), MEMORY_ADDRESS);
+            let started = connector.now();
+            let address = MEMORY_ADDRESS;
             let connected = self
                 .retrying(&connector, || std::future::ready(connection.check()))
                 .await
@@ -104,8 +105,8 @@ impl ClientBuilder {
     pub(crate) fn connect_lazy_in(mut self, environment: Environment) -> Result<Client, Error> {
         let endpoint = self.take_endpoint()?;
         let connector = self.connector(environment);
-        let (started, connected) =
-            (connector.now(), Router::connect_lazy(&connector, &endpoint, self.map_address.clone()));
+        let started = connector.now();
+        let connected = Router::connect_lazy(&connector, &endpoint, self.map_address.clone());
         self.start_routed(connector, connected, &endpoint, started)
     }
 
@@ -209,7 +210,8 @@ impl<C> ClientBuilder<C> {
 
     fn connector(&self, environment: Environment) -> Connector {
         let Options { defaults, node, keep_counters, .. } = &self.options;
-        let (label, fence_ttl) = (defaults.label.clone(), keep_counters.unwrap_or_default());
+        let label = defaults.label.clone();
+        let fence_ttl = keep_counters.unwrap_or_default();
         Connector::new(NodeConfig { fence_ttl, label, ..node.clone() }, &defaults.prefix, environment)
     }
 

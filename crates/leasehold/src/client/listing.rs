@@ -84,7 +84,8 @@ async fn job_names(handles: Handles, pattern: Option<String>) -> Vec<Result<(Str
         let is_selected = pattern.as_ref().is_none_or(|pattern| glob::selects(pattern, name));
         (is_selected && !name.is_empty()).then(|| (name.to_owned(), found.server().to_owned()))
     };
-    let (mut errors, mut names) = (Vec::new(), BTreeMap::new());
+    let mut errors = Vec::new();
+    let mut names = BTreeMap::new();
     let mut keys = keys(Scan::new(handles.clone(), Search::Jobs));
     while let Some(key) = keys.next().await {
         match key {
@@ -116,7 +117,8 @@ where
 {
     let unavailable = Arc::new(Mutex::new(HashSet::new()));
     let reads = items.map(move |item| {
-        let (unavailable, item) = (unavailable.clone(), item.map(|(server, item)| (server, read(item))));
+        let unavailable = unavailable.clone();
+        let item = item.map(|(server, item)| (server, read(item)));
         async move {
             let (server, read) = item?;
             if unavailable.lock().contains(&server) {

@@ -112,7 +112,8 @@ impl Scan {
             .map(|(server, position)| engine::scan(context, ScanStep { server, search, position }));
         let pages = join_all(steps.collect::<Vec<_>>()).await;
 
-        let (mut items, next) = (Vec::new(), self.positions.insert(BTreeMap::new()));
+        let mut items = Vec::new();
+        let next = self.positions.insert(BTreeMap::new());
         for (server, page) in positions.keys().zip(pages) {
             match page {
                 Ok((page, denied)) => {

@@ -63,7 +63,8 @@ impl Context {
         background: &Background,
     ) -> Self {
         let clock = background.clock().clone();
-        let (table, releases) = (Arc::new(Mutex::new(Table::new(clock.clone()))), Arc::default());
+        let table = Arc::new(Mutex::new(Table::new(clock.clone())));
+        let releases = Arc::default();
         Self {
             hooks: Arc::new(ShutdownHooks::new(Arc::clone(&table), Arc::clone(&releases), background)),
             backend,

@@ -43,19 +43,23 @@ impl Driver {
         let stop = CancellationToken::new();
         let tasks = vec![
             background.spawn({
-                let (context, stop) = (context.clone(), stop.clone());
+                let context = context.clone();
+                let stop = stop.clone();
                 async move { while panicked("renewal", renewal::run(&context, &stop)).await {} }
             }),
             background.spawn({
-                let (context, stop) = (context.clone(), stop.clone());
+                let context = context.clone();
+                let stop = stop.clone();
                 async move { while panicked("recheck", recheck::run(&context, &stop)).await {} }
             }),
             background.spawn({
-                let (context, stop) = (context.clone(), stop.clone());
+                let context = context.clone();
+                let stop = stop.clone();
                 async move { while panicked("watch", watch::run(&context, &stop)).await {} }
             }),
             background.spawn({
-                let (context, stop) = (context.clone(), stop.clone());
+                let context = context.clone();
+                let stop = stop.clone();
                 let finished = context.hooks.finished.clone().drop_guard();
                 async move {
                     while panicked("cleanup", cleanup::run(&context, &mut jobs, &stop)).await {}

@@ -201,7 +201,8 @@ impl AllGuard {
     #[doc = behaves_like!("Guard::release")]
     #[doc(alias("unlock"))]
     pub async fn release(self) -> Result<Outcome, Error> {
-        let (mut guards, mut outcomes) = (self.guards, Vec::new());
+        let mut guards = self.guards;
+        let mut outcomes = Vec::new();
         while !guards.is_empty() && !outcomes.iter().any(|outcome| matches!(outcome, Ok(Outcome::Unknown))) {
             let rest = guards.split_off(guards.len().min(MAX_IN_FLIGHT));
             let next = std::mem::replace(&mut guards, rest);

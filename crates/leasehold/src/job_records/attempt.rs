@@ -134,7 +134,8 @@ impl FailedAttempt {
 
 impl fmt::Display for FailedAttempt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (number, at) = (self.attempt.number, timestamp(self.failed_at()));
+        let number = self.attempt.number;
+        let at = timestamp(self.failed_at());
         let who = self.attempt.holder.name().escape_debug().to_string();
         match &self.error {
             Some(error) => write!(f, "attempt {number} by {who} failed at {at}: {error:?}"),
@@ -176,7 +177,8 @@ impl Missed {
 
 impl fmt::Display for Missed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (first, last) = (timestamp(self.first()), timestamp(self.last()));
+        let first = timestamp(self.first());
+        let last = timestamp(self.last());
         match self.count {
             1 => write!(f, "1 occurrence at {first}"),
             count @ Self::MAX_COUNT => write!(f, "at least {count} occurrences from {first} to {last}"),

@@ -167,7 +167,8 @@ impl SlotId {
     /// Returns when a job is due after this period.
     pub(crate) fn next_run(&self) -> Option<NextRun> {
         let Range { start, end } = self.period()?;
-        let (length, due) = (end.duration_since(start).ok()?, ServerTime::from(end));
+        let length = end.duration_since(start).ok()?;
+        let due = ServerTime::from(end);
         Some(NextRun {
             fingerprint: format!("period={}", length.as_millis()),
             schedule: format!("every {}", format_period(length)),

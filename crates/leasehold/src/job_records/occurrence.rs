@@ -14,10 +14,12 @@ use crate::types::error::Error;
 pub(crate) fn select(schedule: &Schedule, time: ServerTime, allow_early: bool) -> Result<NextRun, Error> {
     let time = SystemTime::from(time);
     let select = || {
-        let (mut start, mut due) = (schedule.latest_at(time)?, schedule.next_after(time)?);
+        let mut start = schedule.latest_at(time)?;
+        let mut due = schedule.next_after(time)?;
         let tolerance = EARLY_START.min(due.duration_since(start).ok()? / 4);
         if allow_early && due.duration_since(time).ok()? <= tolerance {
-            (start, due) = (due, schedule.next_after(due)?);
+            start = due;
+            due = schedule.next_after(due)?;
         }
         Some(NextRun {
             fingerprint: schedule.fingerprint().to_owned(),

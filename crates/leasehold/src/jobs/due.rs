@@ -120,7 +120,8 @@ impl Planner {
             attempts.into_iter().flatten().any(|attempt| attempt.scheduled_at() == Some(start));
         let first =
             if is_unfinished { latest } else { self.recorded_due(&job).map_or(next, |due| due.min(next)) };
-        let (name, pause) = (self.lock.name(), job.pause().map(|pause| format!(", but the job is {pause}")));
+        let name = self.lock.name();
+        let pause = job.pause().map(|pause| format!(", but the job is {pause}"));
         info!(
             target: SCHEDULE_LOG,
             lock = name,
@@ -152,7 +153,8 @@ impl Planner {
 
     /// Logs that the occurrences from `first` up to and without `next` will not run.
     fn report_too_late(&self, first: SystemTime, next: SystemTime) {
-        let (name, limit) = (self.lock.name(), humantime::format_duration(self.max_lateness));
+        let name = self.lock.name();
+        let limit = humantime::format_duration(self.max_lateness);
         if let Some(missed) = occurrence::between(&self.schedule, first.into(), next.into()) {
             warn!(target: SCHEDULE_LOG, lock = name, "{} missed {missed}; a run may start at most {limit} late", name.escape_debug());
         }

@@ -85,7 +85,8 @@ impl Lock {
 
     /// Acquires the lock if the slot is open, and starts an attempt.
     pub(crate) async fn enter_slot(&self, slot: &Slot) -> Result<Entry, Error> {
-        let (mut slot, mut retry) = (slot.clone(), 0_u32);
+        let mut slot = slot.clone();
+        let mut retry = 0_u32;
         let deadline = Deadline::start(self);
         let open = loop {
             match deadline.reply(Box::pin(self.check_and_pin(&mut slot))).await {

@@ -423,7 +423,8 @@ impl OpenSlot {
 
     fn hold<'a>(&self, held: &'a Held) -> Result<&'a Record, Error> {
         let lock = &self.0.lock;
-        let (keys, share) = (&held.record.keys, held.record.share());
+        let keys = &held.record.keys;
+        let share = held.record.share();
         let is_exclusive =
             keys.kind() == Kind::Lock || (keys.kind() == Kind::RwLock && share == Share::WRITER.count);
         if Arc::ptr_eq(&held.driver, &lock.driver) && keys.name() == lock.spec.keys.name() && is_exclusive {

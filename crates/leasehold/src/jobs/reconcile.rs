@@ -22,16 +22,19 @@ impl Lock {
         let Some((own, known)) = slot.next_run.as_mut().zip(recorded_run(schedule, records)) else {
             return false;
         };
-        let (before, is_new) = (own.start, records.success.is_none() && records.attempts.latest().is_none());
+        let before = own.start;
+        let is_new = records.success.is_none() && records.attempts.latest().is_none();
         if let Some(shared) = zone_rules::shared_run(schedule, own, known, records.read_at)
             && (is_new || shared.start == known.start)
         {
-            (slot.id, *own) = (SlotId::occurrence(shared.start), shared);
+            slot.id = SlotId::occurrence(shared.start);
+            *own = shared;
         }
         if own.start != before
             || [known.start, known.due].iter().any(|time| !zone_rules::occurs(schedule, *time))
         {
-            let (name, zone) = (self.name().escape_debug(), schedule.zone());
+            let name = self.name().escape_debug();
+            let zone = schedule.zone();
             warn!(target: SCHEDULE_LOG, lock = self.name(), "the hosts of {name} have different rules for {zone}; update their time zone files");
         }
         own.start != before

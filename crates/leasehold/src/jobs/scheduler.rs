@@ -215,7 +215,8 @@ impl Scheduler {
             Ok(_) => return,
             Err(error) => format!("was stopped: {error}"),
         };
-        let (name, number) = (self.planner.lock.name(), attempt.number());
+        let name = self.planner.lock.name();
+        let number = attempt.number();
         warn!(target: SCHEDULE_LOG, lock = name, "attempt {number} of {} for {} {problem}", name.escape_debug(), attempt.slot());
     }
 

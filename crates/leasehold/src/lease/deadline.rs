@@ -14,7 +14,8 @@ use crate::base::clock::micros;
 ///
 /// `margin` allows for late timers and tasks, and is capped at a tenth of `remaining`.
 pub(crate) fn deadline(sent: Moment, remaining: Duration, margin: Duration) -> Moment {
-    let (remaining, margin) = (micros(remaining), micros(margin));
+    let remaining = micros(remaining);
+    let margin = micros(margin);
     let certain = remaining.saturating_sub(1_000) / 10 * 9;
     sent + Duration::from_micros(certain.saturating_sub(margin.min(remaining / 10)))
 }

@@ -39,7 +39,9 @@ impl Contact {
 impl Candidacy {
     pub(crate) fn new(lock: &Lock) -> Self {
         let contact = Arc::<Contact>::default();
-        let (shared, name, on_wait) = (contact.clone(), lock.name().to_owned(), lock.on_wait.clone());
+        let shared = contact.clone();
+        let name = lock.name().to_owned();
+        let on_wait = lock.on_wait.clone();
         let lock = lock.clone().on_wait(move |busy| {
             shared.note_reply(&name);
             if let Some(callback) = &on_wait {

@@ -89,7 +89,8 @@ impl Election {
     #[tracing::instrument(level = "debug", skip_all, fields(election = self.name()))]
     pub async fn campaign(&self, value: &str) -> Result<Leadership, Error> {
         self.check_candidate(value)?;
-        let (deadline, mut failures) = (Deadline::start(&self.lock), 0_u32);
+        let deadline = Deadline::start(&self.lock);
+        let mut failures = 0_u32;
         loop {
             let guard = deadline.apply(&self.lock).acquire().await?;
             match deadline.reply(Box::pin(Leadership::begin(guard, value, self.lock.spec.lease))).await {
@@ -190,7 +191,8 @@ impl Election {
     ) -> Result<Done<T>, Error> {
         let mut candidacy = Candidacy::new(&self.lock);
         loop {
-            let (leadership, work) = (Self::next_term(&mut candidacy, value).await?, &mut work);
+            let leadership = Self::next_term(&mut candidacy, value).await?;
+            let work = &mut work;
             if let Some(done) = self.serve_term(leadership, |held| { work }(held)).await {
                 return Ok(done);
             }
@@ -203,7 +205,8 @@ impl Election {
         leadership: Leadership,
         work: impl FnOnce(Held) -> W,
     ) -> Option<Done<W::Output>> {
-        let (held, stop) = (leadership.held(), leadership.record.stop());
+        let held = leadership.held();
+        let stop = leadership.record.stop();
         let ignored_request = async {
             stop.requested().await;
             if stop.is_watched() {
@@ -302,7 +305,8 @@ impl Election {
     /// # Ok(()) }
     /// ```
     pub fn observe(&self) -> Watch<Option<Leader>> {
-        let (name, mut newest) = (self.name().to_owned(), None::<Leader>);
+        let name = self.name().to_owned();
+        let mut newest = None::<Leader>;
         let view = move |observation| {
             let leader = leader_in(observation).map_err(|error| error.with_lock(&name))?.filter(|leader| {
                 newest.as_ref().is_none_or(|newest| leader.term() > newest.term() || leader.is_same(newest))

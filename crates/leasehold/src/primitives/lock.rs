@@ -244,7 +244,8 @@ impl Lock {
         reason: &str,
     ) -> Result<StopOutcome, Error> {
         limits::check_stop_reason(reason).map_err(|message| self.invalid(message))?;
-        let (context, keys) = (&self.driver.context, &self.spec.keys);
+        let context = &self.driver.context;
+        let keys = &self.spec.keys;
         let outcome = engine::request_stop(context, keys, holder, reason).await?;
         if outcome == StopOutcome::Requested
             && let Err(error) = engine::stop_attempt(context, keys, holder.owner()).await

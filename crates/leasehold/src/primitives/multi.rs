@@ -103,7 +103,8 @@ impl AllLocks {
 
     async fn try_all(&self, deadline: Deadline<'_>, reentry: Reentry) -> Result<AllGuard, Error> {
         let driver = &self.locks[0].driver;
-        let (mut guards, mut specs) = (Vec::with_capacity(self.locks.len()), Vec::new());
+        let mut guards = Vec::with_capacity(self.locks.len());
+        let mut specs = Vec::new();
         for lock in &self.locks {
             match reentry.enter(lock, Some(Duration::ZERO)).await? {
                 Some(entered) => guards.push(entered),
@@ -145,7 +146,8 @@ impl AllLocks {
                 }
             }
         }
-        let (all, fresh) = (AllGuard::new(guards), AllHeld(fresh));
+        let all = AllGuard::new(guards);
+        let fresh = AllHeld(fresh);
         if self.is_fixed() {
             deadline.reply(fresh.confirm()).await?;
         }
@@ -231,7 +233,8 @@ impl AllLocks {
     /// Waits for the locks in turn, after the try for all of them has failed.
     async fn wait_for_each(&self, deadline: Deadline<'_>, reentry: Reentry) -> Result<AllGuard, Error> {
         // An early return drops the guards, which releases them.
-        let (mut guards, mut fresh) = (Vec::with_capacity(self.locks.len()), Vec::new());
+        let mut guards = Vec::with_capacity(self.locks.len());
+        let mut fresh = Vec::new();
         for lock in &self.locks {
             if let Some(entered) = reentry.enter(lock, deadline.left()).await? {
                 guards.push(entered);

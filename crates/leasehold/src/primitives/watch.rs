@@ -69,7 +69,8 @@ impl<T: Clone + Send + 'static> Watch<T> {
         mut view: impl FnMut(Observation) -> Result<T, Error> + Send + 'static,
         differs: fn(&T, &T) -> bool,
     ) -> Self {
-        let (context, name) = (lock.driver.context.clone(), lock.name().to_owned());
+        let context = lock.driver.context.clone();
+        let name = lock.name().to_owned();
         let closed = stream::once(async move {
             Err(context
                 .ensure_not_forked()

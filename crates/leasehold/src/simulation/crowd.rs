@@ -53,10 +53,13 @@ pub(super) struct Crowd {
 impl Crowd {
     /// Returns the start and the instance of each hold. Panics at any error except a true `Busy`.
     pub(super) async fn run(self, history: &History, instances: &[Instance]) -> Vec<(Duration, usize)> {
-        let (start, holds) = (Instant::now() + self.limit * 2, Arc::new(Mutex::new(Vec::new())));
+        let start = Instant::now() + self.limit * 2;
+        let holds = Arc::new(Mutex::new(Vec::new()));
         let mut tasks = Vec::new();
         for (caller, (index, instance)) in (0..self.callers).zip(instances.iter().enumerate().cycle()) {
-            let (history, own, holds) = (history.clone(), instance.clone(), holds.clone());
+            let history = history.clone();
+            let own = instance.clone();
+            let holds = holds.clone();
             let calls = async move {
                 sleep(self.limit * caller / self.callers).await;
                 loop {
@@ -91,7 +94,8 @@ impl Crowd {
             result => result.unwrap_or_else(|error| panic!("{self:?}: {error:?}")),
         };
         operation.acquired(&held);
-        let (_ends_before_the_release, held_at) = (operation, Instant::now());
+        let _ends_before_the_release = operation;
+        let held_at = Instant::now();
         sleep(HOLD_TIME).await;
         Some(held_at)
     }

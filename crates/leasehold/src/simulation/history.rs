@@ -98,7 +98,8 @@ impl History {
 
     /// Panics if the history breaks one of the rules. Otherwise returns it.
     pub(super) fn check(&self, rules: &[Rule]) -> leasehold_testkit::History {
-        let (at, mut lines) = (micros(self.world.now()), self.lines.lock().clone());
+        let at = micros(self.world.now());
+        let mut lines = self.lines.lock().clone();
         for (lock, writes) in self.writes.lock().clone() {
             lines.push(Line { at, op: String::new(), event: Event::Stored { lock, writes } });
         }
@@ -233,8 +234,8 @@ impl Operation {
         if self.share.0 < self.share.1 {
             return;
         }
-        let (token, id) =
-            (self.held.as_ref().unwrap().token(), format!("w{}", self.history.lines.lock().len()));
+        let token = self.held.as_ref().unwrap().token();
+        let id = format!("w{}", self.history.lines.lock().len());
         self.record(Event::Write { id: id.clone() });
         let accepted = self.history.gate.admit(&token).is_ok();
         if accepted {

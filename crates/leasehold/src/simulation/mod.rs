@@ -44,7 +44,8 @@ fn is_full_run() -> bool {
 /// are set, the seeds count up from the given one.
 #[test]
 fn replay() {
-    let (started, seed) = (Instant::now(), variable("LEASEHOLD_TEST_SEED"));
+    let started = Instant::now();
+    let seed = variable("LEASEHOLD_TEST_SEED");
     let seeds: Box<dyn Iterator<Item = u64>> = match (seed, variable("LEASEHOLD_TEST_MINUTES")) {
         (seed, None) => Box::new(std::iter::once(seed.unwrap_or(20))),
         (first, Some(minutes)) => {
@@ -52,11 +53,13 @@ fn replay() {
             Box::new((first..).take_while(move |_| started.elapsed().as_secs() / 60 < minutes))
         }
     };
-    let (mut count, mut simulated) = (0, Duration::ZERO);
+    let mut count = 0;
+    let mut simulated = Duration::ZERO;
     for seed in seeds {
         let report = random::run(seed);
         println!("seed {seed}: {report}\ndigest {}", report.digest);
-        (count, simulated) = (count + 1, simulated + report.simulated);
+        count = count + 1;
+        simulated = simulated + report.simulated;
     }
     println!(
         "{count} seeds, {:.2} simulated hours in {:.1?}",

@@ -30,7 +30,8 @@ macro_rules! serialize {
         $(#[$doc])*
         impl Serialize for $type {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let ($this, count) = (self, 1 + [$(stringify!($field)),*].len());
+                let $this = self;
+                let count = 1 + [$(stringify!($field)),*].len();
                 let mut fields = serializer.serialize_struct(stringify!($type), count)?;
                 fields.serialize_field(stringify!($first), &$first_value)?;
                 $(fields.serialize_field(stringify!($field), &$value)?;)*

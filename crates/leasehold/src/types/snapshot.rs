@@ -51,7 +51,8 @@ impl Seen {
         match (self, other) {
             (Self::Free { .. }, Self::Free { .. }) => false,
             (Self::Held(a), Self::Held(b)) | (Self::Resting(a), Self::Resting(b)) => {
-                let (a, b) = (&a.holder, &b.holder);
+                let a = &a.holder;
+                let b = &b.holder;
                 (&a.owner, a.token, &a.holder_info) != (&b.owner, b.token, &b.holder_info)
             }
             (Self::Foreign(a), Self::Foreign(b)) => (&a.kind, &a.fingerprint) != (&b.kind, &b.fingerprint),

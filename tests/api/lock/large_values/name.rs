@@ -16,7 +16,8 @@ use crate::support::{exists, key, side_key};
 async fn inspect_reads_a_bounded_part_of_a_large_value() {
     redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
-    let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
+    let lock = client.lock("a").unwrap();
+    let key = key(&server, "a");
     for value in VALUES {
         value.write(&mut admin, &key).await;
         let monitor = Monitor::start(&server).await;
@@ -32,11 +33,13 @@ async fn inspect_reads_a_bounded_part_of_a_large_value() {
 async fn force_release_unlinks_a_large_value_without_reading_it() {
     redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
-    let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
+    let lock = client.lock("a").unwrap();
+    let key = key(&server, "a");
     for value in VALUES {
         value.write(&mut admin, &key).await;
         let seen = lock.inspect().await.unwrap();
-        let (monitor, before) = (Monitor::start(&server).await, stats(&mut admin).await);
+        let monitor = Monitor::start(&server).await;
+        let before = stats(&mut admin).await;
         assert_eq!(lock.force_release(&seen).await.unwrap(), Evicted::Freed, "{value:?}");
         let calls = stats(&mut admin).await - before;
         assert!(!exists(&mut admin, &key).await, "{value:?}");
@@ -49,7 +52,8 @@ async fn force_release_unlinks_a_large_value_without_reading_it() {
 async fn force_release_keeps_a_large_value_whose_size_or_ends_changed() {
     redis_only!("configures the server");
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
-        let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
+        let lock = client.lock("a").unwrap();
+        let key = key(&server, "a");
         let last = (LARGE - 1).to_string();
         for (value, change) in [
             (Value::String, &["APPEND", &key, "x"][..]),
@@ -73,9 +77,11 @@ async fn force_release_keeps_a_large_value_whose_size_or_ends_changed() {
 async fn force_release_compares_every_byte_of_a_value_within_the_limit() {
     redis_only!("configures the server");
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
-        let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
+        let lock = client.lock("a").unwrap();
+        let key = key(&server, "a");
         let half = "x".repeat(16 * 1024 - 1);
-        let (before, after) = (format!("{half}aa{half}"), format!("{half}ab{half}"));
+        let before = format!("{half}aa{half}");
+        let after = format!("{half}ab{half}");
         for (command, length) in [(&["SET", &key][..], before.len()), (&["HSET", &key, "body"], 20_000)] {
             admin.call(&[command, &[&before[..length]]].concat()).await;
             let seen = lock.inspect().await.unwrap();
@@ -104,11 +110,13 @@ async fn a_holder_does_not_read_a_large_value_that_replaced_its_record() {
     redis_only!("reads or writes raw keys");
     let server = Server::dedicated().await;
     // With push, the holder could learn of its loss before the monitor starts, and would then send nothing.
-    let (mut admin, client) = (server.admin().await, client_without_push(&server).await);
+    let mut admin = server.admin().await;
+    let client = client_without_push(&server).await;
     for (n, value) in VALUES.into_iter().enumerate() {
         for operation in ["renew", "release", "raise", "adopt", "renew a permit", "release a permit"] {
             let name = format!("{n}-{operation}");
-            let (lock, key) = (client.lock(&name).unwrap(), key(&server, &name));
+            let lock = client.lock(&name).unwrap();
+            let key = key(&server, &name);
             let guard = if operation.ends_with("permit") {
                 client.semaphore(&name, 2).unwrap().acquire().await.unwrap()
             } else {
@@ -138,7 +146,8 @@ async fn a_quorum_vote_does_not_read_a_large_value() {
     }
     let mut servers = [Server::dedicated().await, Server::dedicated().await, Server::dedicated().await];
     servers.sort_by(|a, b| a.address().cmp(b.address()));
-    let (server, client) = (&servers[0], quorum_client(&servers).await);
+    let server = &servers[0];
+    let client = quorum_client(&servers).await;
     let mut admin = server.admin().await;
     // `connect` returns once a majority is connected, which may not include this server.
     leasehold_testkit::eventually("the first server votes", crate::lock::support::TIMEOUT, async || {

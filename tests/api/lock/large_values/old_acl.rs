@@ -16,7 +16,8 @@ use crate::support::{exists, key, side_key, until_queued};
 async fn the_old_acl_inspects_and_force_releases_with_at_most_one_read_each() {
     redis_only!("configures the server");
     let (server, mut admin, client) = setup_with_old_acl().await;
-    let (lock, key) = (client.lock("a").unwrap(), key(&server, "a"));
+    let lock = client.lock("a").unwrap();
+    let key = key(&server, "a");
     for value in VALUES {
         let allowed = match value {
             Value::ManyFields => 0,
@@ -46,7 +47,8 @@ async fn the_old_acl_inspects_and_force_releases_with_at_most_one_read_each() {
 async fn the_old_acl_does_not_read_a_large_value_to_acquire() {
     redis_only!("configures the server");
     let (server, mut admin, client) = setup_with_old_acl().await;
-    let (name, waiters) = (key(&server, "a"), side_key(&server, "b", "waiters"));
+    let name = key(&server, "a");
+    let waiters = side_key(&server, "b", "waiters");
     for value in VALUES.into_iter().filter(|value| !matches!(value, Value::RecordField(_))) {
         value.write(&mut admin, &name).await;
         let monitor = Monitor::start(&server).await;

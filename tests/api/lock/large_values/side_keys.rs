@@ -41,7 +41,8 @@ async fn try_counter_users(client: &Client) {
 async fn raise_and_hand_over_do_not_read_a_large_string_at_the_counter() {
     redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
-    let (lock, fence) = (client.lock("a").unwrap(), side_key(&server, "a", "fence"));
+    let lock = client.lock("a").unwrap();
+    let fence = side_key(&server, "a", "fence");
     let guard = acquire_free(&lock).await;
     let waiter = tokio::spawn({
         let lock = lock.clone();
@@ -101,7 +102,8 @@ async fn a_waiters_hash_that_grew_with_its_queue_is_still_swept() {
     redis_only!("configures the server");
     for (server, mut admin, client) in [setup().await, setup_with_old_acl().await] {
         let lock = client.lock("a").unwrap();
-        let (queue, waiters) = (side_key(&server, "a", "queue"), side_key(&server, "a", "waiters"));
+        let queue = side_key(&server, "a", "queue");
+        let waiters = side_key(&server, "a", "waiters");
         let _guard = acquire_free(&lock).await;
         let fill = "for i = 1, 10000 do
             redis.call('ZADD', KEYS[1], i, i .. ':1')
@@ -134,7 +136,8 @@ async fn a_barrier_walks_a_bounded_part_of_a_large_sorted_set_at_the_queue_key()
 async fn a_large_value_at_the_permits_key_is_not_read_and_is_unlinked_by_resize() {
     redis_only!("reads or writes raw keys");
     let (server, mut admin, client) = setup().await;
-    let (semaphore, permits) = (client.semaphore("a", 2).unwrap(), side_key(&server, "a", "permits"));
+    let semaphore = client.semaphore("a", 2).unwrap();
+    let permits = side_key(&server, "a", "permits");
     for value in [Value::String, Value::ManyFields] {
         value.write(&mut admin, &permits).await;
         let monitor = Monitor::start(&server).await;

@@ -144,7 +144,8 @@ pub(crate) async fn setup_with_old_acl() -> (Server, Admin, Client) {
 }
 
 pub(crate) async fn connect(server: Server) -> (Server, Admin, Client) {
-    let (admin, client) = (server.admin().await, client(&server).await);
+    let admin = server.admin().await;
+    let client = client(&server).await;
     (server, admin, client)
 }
 

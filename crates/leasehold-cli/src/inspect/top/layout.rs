@@ -26,11 +26,13 @@ pub(super) fn width(text: &str) -> usize {
 /// holder. One cell separates two columns. The sort column is always drawn.
 pub(super) fn columns(total: usize, name: usize, holder: usize, sort: Column) -> Vec<(Column, usize)> {
     // The extra cell sets a name off from its holder.
-    let (name, holder) = (name.max(TITLE_WIDTH) + 1, holder.max(TITLE_WIDTH));
+    let name = name.max(TITLE_WIDTH) + 1;
+    let holder = holder.max(TITLE_WIDTH);
     let reserved = (name + holder).min(total * 7 / 10);
     let mut optional = OPTIONAL;
     optional.sort_by_key(|(column, _)| *column != sort);
-    let (mut left, mut columns) = (total.saturating_sub(1), Vec::new());
+    let mut left = total.saturating_sub(1);
+    let mut columns = Vec::new();
     for (column, width) in optional {
         if column != sort && left <= reserved + width {
             break;
@@ -54,7 +56,8 @@ pub(super) fn shorten(column: Column, text: String, limit: usize) -> String {
     // An emoji or an accented letter can be several characters, whose widths do not add up.
     let span = Span::raw(text);
     let symbols = span.styled_graphemes(Style::new()).map(|grapheme| grapheme.symbol).collect::<Vec<_>>();
-    let (head, tail) = (fitting(symbols.iter(), room - tail), fitting(symbols.iter().rev(), tail));
+    let head = fitting(symbols.iter(), room - tail);
+    let tail = fitting(symbols.iter().rev(), tail);
     format!("{}\u{2026}{}", symbols[..head].concat(), symbols[symbols.len() - tail..].concat())
 }
 

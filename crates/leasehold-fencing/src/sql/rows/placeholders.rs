@@ -28,7 +28,8 @@ fn values_needed(mut sql: &str, question_marks: bool) -> Option<usize> {
     if sql.contains('\\') || sql.matches("/*").count() > 1 || (question_marks && sql.contains('[')) {
         return None;
     }
-    let (mut highest, mut unnumbered) = (0, 0);
+    let mut highest = 0;
+    let mut unnumbered = 0;
     while let Some(first) = sql.chars().next() {
         let rest = &sql[first.len_utf8()..];
         sql = if let Some((open, close)) = QUOTED.iter().find(|(open, _)| sql.starts_with(open)) {

@@ -15,7 +15,8 @@ use crate::support::tokens::token;
 async fn begin_rejects_stale_and_duplicate_tokens() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
     let fence = SqliteFence::new("orders");
-    let (old, new) = (token("orders/1", 7, 1), token("orders/1", 9, 2));
+    let old = token("orders/1", 7, 1);
+    let new = token("orders/1", 9, 2);
     fence.begin(&pool, &new).await.unwrap().rollback().await.unwrap();
     match SqliteFence::new("orders").begin(&pool, &old).await {
         Err(FenceError::Stale { ours, stored }) => {
@@ -61,9 +62,11 @@ async fn detects_a_lost_claim() {
 async fn reports_a_lost_claim_to_every_task() {
     let Some((pool, _database)) = databases::postgres().await else { return };
     let fence = PgFence::new("orders");
-    let (ours, other) = (token("orders/1", 7, 1), token("orders/2", 7, 1));
+    let ours = token("orders/1", 7, 1);
+    let other = token("orders/2", 7, 1);
     let tx = fence.begin(&pool, &ours).await.unwrap();
-    let (first, second) = (tx.claim().clone(), tx.claim().clone());
+    let first = tx.claim().clone();
+    let second = tx.claim().clone();
     tx.commit().await.unwrap();
     let unrelated = fence.claim(&pool, &other).await.unwrap();
     query("DELETE FROM fence_mark WHERE resource = 'orders/1'").execute(&pool).await.unwrap();
@@ -112,8 +115,8 @@ async fn retries_conflicts_in_serializable_sessions() {
     assert_eq!(level, "serializable");
     for round in 0..10_u64 {
         let claims = (1..=8_u8).map(|holder| {
-            let (serializable_pool, ours) =
-                (serializable_pool.clone(), token("orders/1", round * 8 + u64::from(holder), holder));
+            let serializable_pool = serializable_pool.clone();
+            let ours = token("orders/1", round * 8 + u64::from(holder), holder);
             tokio::spawn(
                 async move { PgFence::new("orders").claim(&serializable_pool, &ours).await.map(drop) },
             )
@@ -135,7 +138,8 @@ async fn waits_for_all_concurrent_transactions_of_a_hold() {
     let first = fence.begin(&pool, &ours).await.unwrap();
     let second = timeout(Duration::from_secs(5), fence.begin(&pool, &ours)).await.unwrap().unwrap();
     let newer = {
-        let (fence, pool) = (fence.clone(), pool.clone());
+        let fence = fence.clone();
+        let pool = pool.clone();
         tokio::spawn(async move { fence.claim(&pool, &token("orders/1", 8, 2)).await })
     };
     first.commit().await.unwrap();

@@ -124,7 +124,8 @@ async fn claim_blocked_by_a_reader_fails_in_sqlite() {
     let options = options.journal_mode(SqliteJournalMode::Delete).busy_timeout(Duration::ZERO);
     let pool = SqlitePoolOptions::new().max_connections(3).connect_with(options).await.unwrap();
     query("INSERT INTO register (name, value) VALUES ('a', 1)").execute(&pool).await.unwrap();
-    let (fence, rows) = (SqliteFence::new("orders"), SqliteRowFence::new("orders", "register", "name"));
+    let fence = SqliteFence::new("orders");
+    let rows = SqliteRowFence::new("orders", "register", "name");
     let ours = token("orders/1", 7, 1);
     let mut other = pool.acquire().await.unwrap();
 

@@ -68,8 +68,10 @@ async fn crash_loses_only_uncommitted_claims_and_is_reported() {
     let Some((pool, _database)) = databases::dedicated_postgres().await else { return };
     query("INSERT INTO register (name, value) VALUES ('orders/1', 1)").execute(&pool).await.unwrap();
     // Separate fences simulate two processes.
-    let (old_fence, fence) = (PgFence::new("orders"), PgFence::new("orders"));
-    let (old, new) = (token("orders/1", 7, 1), token("orders/1", 8, 2));
+    let old_fence = PgFence::new("orders");
+    let fence = PgFence::new("orders");
+    let old = token("orders/1", 7, 1);
+    let new = token("orders/1", 8, 2);
     let mut tx = old_fence.begin(&pool, &old).await.unwrap();
     write(&mut tx, 2).await;
     tx.commit().await.unwrap();

@@ -122,7 +122,8 @@ async fn a_claim_on_a_node_that_lags_sees_the_last_commit(cluster: &Cluster) {
 }
 
 async fn a_hold_can_continue_on_a_node_that_lags(cluster: &Cluster) {
-    let (fence, ours) = (MySqlFence::new("orders"), token("orders/begin", 7, 1));
+    let fence = MySqlFence::new("orders");
+    let ours = token("orders/begin", 7, 1);
     let claim = async { fence.claim(&cluster.near, &ours).await.unwrap() };
     let mut tx = cluster.with_lag(claim, fence.begin(&cluster.far, &ours)).await.unwrap();
     let setting = raw_sql("SELECT @@wsrep_sync_wait").fetch_one(&mut *tx).await.unwrap();
@@ -199,7 +200,8 @@ async fn a_busy_stale_holder_does_not_keep_its_successor_out(cluster: &Cluster) 
 
 async fn a_stale_row_update_fails_on_a_node_that_lags(cluster: &Cluster) {
     let (name, fence) = ("orders/row", MySqlRowFence::new("orders", "register", "name"));
-    let (mut near, mut far) = (cluster.near.acquire().await.unwrap(), cluster.far.acquire().await.unwrap());
+    let mut near = cluster.near.acquire().await.unwrap();
+    let mut far = cluster.far.acquire().await.unwrap();
     insert(&mut far, name).await;
     let stale = fence.claim(&mut far, &token(name, 7, 1), name).await.unwrap();
     sync(&cluster.near).await;

@@ -49,7 +49,8 @@ async fn without_autocommit(pool: &MySqlPool, connections: u32) -> MySqlPool {
 async fn commits_claims_with_autocommit_off(pool: &MySqlPool) {
     let manual = without_autocommit(pool, 1).await;
     for isolation in [Isolation::Inherited, Isolation::ReadCommitted, Isolation::Serializable] {
-        let (name, fence) = (unique_name("orders/"), MySqlFence::new("orders").isolation(isolation));
+        let name = unique_name("orders/");
+        let fence = MySqlFence::new("orders").isolation(isolation);
         // NOWAIT fails if the pooled connection still has the row locked.
         let committed_mark = async || {
             let mark =

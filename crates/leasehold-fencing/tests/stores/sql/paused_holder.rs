@@ -119,9 +119,12 @@ macro_rules! scenario {
                 let insert = insert.replace('%', &resource);
                 query(sqlx::AssertSqlSafe(insert)).execute(pool).await.unwrap();
                 // Separate fences simulate two processes.
-                let (old_fence, fence) = ($new, $new);
-                let (old_fence, fence) = (old_fence.isolation(level), fence.isolation(level));
-                let (old, new) = (token(&resource, 7, 1), token(&resource, 8, 2));
+                let old_fence = $new;
+                let fence = $new;
+                let old_fence = old_fence.isolation(level);
+                let fence = fence.isolation(level);
+                let old = token(&resource, 7, 1);
+                let new = token(&resource, 8, 2);
                 let (paused, has_paused) = oneshot::channel();
                 let (resume, resumed) = oneshot::channel();
                 let old_pool = pool.clone();

@@ -54,12 +54,14 @@ where
     }
 
     // Each side waits for the other's open transaction, and then shuts out its holder.
-    let (fence, pause) = (SqlFence::<DB>::new("orders"), Duration::from_millis(200));
+    let fence = SqlFence::<DB>::new("orders");
+    let pause = Duration::from_millis(200);
     let open = fence.begin(pool, &token(name, 8, 2)).await.unwrap();
     let mut waiting = Box::pin(begin(name, 9, 3));
     assert!(timeout(pause, &mut waiting).await.is_err(), "the plain SQL did not wait");
     open.commit().await.unwrap();
-    let (open, newest) = (waiting.await.unwrap(), token(name, 10, 4));
+    let open = waiting.await.unwrap();
+    let newest = token(name, 10, 4);
     let mut waiting = Box::pin(fence.claim(pool, &newest));
     assert!(timeout(pause, &mut waiting).await.is_err(), "the fence did not wait");
     open.commit().await.unwrap();

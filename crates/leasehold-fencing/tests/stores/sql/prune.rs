@@ -25,8 +25,10 @@ where
 {
     raw_sql("DELETE FROM fence_mark").execute(pool).await.unwrap();
     let fence = || SqlFence::<DB>::new("orders");
-    let (stale, old) = (token("orders/é'", days_ago(50), 1), token("orders/é'", days_ago(40), 2));
-    let (recent, plain) = (token("orders/recent", days_ago(1), 1), token("orders/plain", 8, 1));
+    let stale = token("orders/é'", days_ago(50), 1);
+    let old = token("orders/é'", days_ago(40), 2);
+    let recent = token("orders/recent", days_ago(1), 1);
+    let plain = token("orders/plain", 8, 1);
     let stale_claim = fence().claim(pool, &stale).await.unwrap();
     let old_claim = fence().claim(pool, &old).await.unwrap();
     let kept = [fence().claim(pool, &recent).await.unwrap(), fence().claim(pool, &plain).await.unwrap()];

@@ -13,7 +13,8 @@ macro_rules! row_level {
             let Some((pool, _database)) = $database().await else { return };
             query("INSERT INTO register (name, value) VALUES ('42', 10)").execute(&pool).await.unwrap();
             let stock = <$fence>::new("orders", "register", "name");
-            let (old, new) = (token("orders:42", 7, 1), token("orders:42", 9, 2));
+            let old = token("orders:42", 7, 1);
+            let new = token("orders:42", 9, 2);
             let duplicate = token("orders:42", 9, 3);
 
             // Claim, read and write twice. Writing an unchanged value still counts as a match.
@@ -94,7 +95,8 @@ async fn runs_in_a_spawned_task() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
     query("INSERT INTO register (name, value) VALUES ('42', 10)").execute(&pool).await.unwrap();
     let task = tokio::spawn(async move {
-        let (stock, ours) = (SqliteRowFence::new("orders", "register", "name"), token("orders:42", 7, 1));
+        let stock = SqliteRowFence::new("orders", "register", "name");
+        let ours = token("orders:42", 7, 1);
         let mut connection = pool.acquire().await.unwrap();
         let claim = stock.claim(&mut connection, &ours, "42").await.unwrap();
         claim.set("value = 9").execute(&mut connection).await.unwrap();
@@ -107,7 +109,8 @@ async fn runs_in_a_spawned_task() {
 async fn binds_every_placeholder_style_in_sqlite() {
     let Some((pool, _database)) = databases::sqlite().await else { return };
     query("INSERT INTO register (name, value) VALUES ('1', 0), ('2', 0)").execute(&pool).await.unwrap();
-    let (stock, ours) = (SqliteRowFence::new("orders", "register", "name"), token("orders:1", 7, 1));
+    let stock = SqliteRowFence::new("orders", "register", "name");
+    let ours = token("orders:1", 7, 1);
     let mut connection = pool.acquire().await.unwrap();
     let claim = stock.claim(&mut connection, &ours, "1").await.unwrap();
     let styles = [
@@ -134,7 +137,8 @@ async fn binds_every_placeholder_style_in_sqlite() {
 /// The placeholder would otherwise take the value of the key or the mark.
 #[tokio::test]
 async fn rejects_a_placeholder_without_a_value() {
-    let (ours, insert) = (token("orders:1", 7, 1), "INSERT INTO register (name, value) VALUES ('1', 0)");
+    let ours = token("orders:1", 7, 1);
+    let insert = "INSERT INTO register (name, value) VALUES ('1', 0)";
     let check = |result: Result<(), FenceError<sqlx::Error>>| {
         let error = result.unwrap_err().to_string();
         assert!(error.contains("need 2 values, but 1 were bound"), "{error}");

@@ -40,8 +40,8 @@ async fn roles_with_their_own_schemas_fence_each_other() {
         "CREATE SCHEMA AUTHORIZATION {{role}}; GRANT USAGE ON SCHEMA {quoted} TO {{role}}; \
          GRANT SELECT, INSERT, UPDATE ON {quoted}.fence_mark TO {{role}}"
     );
-    let (first, second) =
-        (connect_as_new_role(&admin, &setup).await, connect_as_new_role(&admin, &setup).await);
+    let first = connect_as_new_role(&admin, &setup).await;
+    let second = connect_as_new_role(&admin, &setup).await;
     let warnings = count_warnings(async {
         check_shared(fence, &first, &second).await;
         check_shared(|| fence().sequential(), &first, &second).await;
@@ -80,7 +80,8 @@ async fn fences_for_different_schemas_are_independent() {
 async fn warns_once_if_the_table_depends_on_the_role() {
     let Some((admin, _database)) = databases::postgres().await else { return };
     let warnings = async |pool: &PgPool| {
-        let (migrating, other) = (PgFence::new("orders"), PgFence::new("orders").sequential());
+        let migrating = PgFence::new("orders");
+        let other = PgFence::new("orders").sequential();
         let use_fences = async {
             migrating.migrate(pool).await.unwrap();
             for fence in [&migrating, &other, &other, &PgFence::new("orders")] {

@@ -57,7 +57,8 @@ async fn first_transaction_keeps_its_claim_or_reports_the_loss() {
     let Some((pool, _database)) = databases::postgres().await else { return };
     for end in [End::RolledBack, End::Dropped, End::Aborted, End::Killed] {
         let (old, new) = two_holders(&pool).await;
-        let (old_fence, fence) = (PgFence::new("orders").sequential(), PgFence::new("orders").sequential());
+        let old_fence = PgFence::new("orders").sequential();
+        let fence = PgFence::new("orders").sequential();
         let mut tx = old_fence.begin(&pool, &old).await.unwrap();
         let old_read = value(&mut tx, &old).await;
         tx.commit().await.unwrap();
@@ -101,7 +102,8 @@ async fn keeps_the_claim_when_a_cancelled_statement_fails() {
     let Some((pool, _database)) = databases::postgres().await else { return };
     for explicit in [true, false] {
         let (old, new) = two_holders(&pool).await;
-        let (stale, fence) = (PgFence::new("orders"), PgFence::new("orders").sequential());
+        let stale = PgFence::new("orders");
+        let fence = PgFence::new("orders").sequential();
         stale.begin(&pool, &old).await.unwrap().commit().await.unwrap();
         let mut tx = fence.begin(&pool, &new).await.unwrap();
         let failing = "SELECT 1 / length(pg_sleep(0.2)::text)";
@@ -195,7 +197,8 @@ async fn sees_writes_committed_while_the_claim_waited() {
         write(&mut before, &old, 1).await;
         let fence = PgFence::new("orders").isolation(level).sequential();
         let waiting = {
-            let (pool, new) = (pool.clone(), new.clone());
+            let pool = pool.clone();
+            let new = new.clone();
             tokio::spawn(async move { fence.begin(&pool, &new).await })
         };
         databases::wait_until_blocked(pool).await;

@@ -25,7 +25,9 @@ pub(super) async fn check<DB: Dialect>(pool: &Pool<DB>, successor: SqlFence<DB>)
     let commits = Arc::new(AtomicU32::new(0));
     let mut tasks = Vec::new();
     for task in 0..4 {
-        let (stale, pool, commits) = (stale.clone(), pool.clone(), Arc::clone(&commits));
+        let stale = stale.clone();
+        let pool = pool.clone();
+        let commits = Arc::clone(&commits);
         tasks.push(tokio::spawn(async move {
             while commits.load(Ordering::SeqCst) < 3 * MAX_STALE_COMMITS {
                 let tx = match stale.begin(&pool).await {
@@ -71,7 +73,8 @@ async fn successor_waits_only_for_open_transactions_in_sqlite() {
             open.commit().await.unwrap();
             stale.begin(&pool).await.map(drop)
         };
-        let (successor, newer) = (SqlFence::new("orders"), token(resource, 8, 2));
+        let successor = SqlFence::new("orders");
+        let newer = token(resource, 8, 2);
         let (claim, next) = tokio::join!(successor.claim(&pool, &newer), next_transaction);
         claim.unwrap();
         assert!(matches!(next, Err(FenceError::Stale { .. })), "{next:?}");
@@ -92,7 +95,8 @@ async fn stale_writers_do_not_starve_a_row_claim_in_postgres() {
     let rows = PgRowFence::new("orders", "register", "name");
     let mut overtaken = Vec::new();
     for round in 0..5 {
-        let (old, new) = (token("orders/1", 2 * round, 1), token("orders/1", 2 * round + 1, 2));
+        let old = token("orders/1", 2 * round, 1);
+        let new = token("orders/1", 2 * round + 1, 2);
         let commits = AtomicU32::new(0);
         let write = async |_| {
             while commits.load(Ordering::SeqCst) < 10 * MAX_STALE_COMMITS {
@@ -122,7 +126,8 @@ async fn stale_writers_do_not_starve_a_row_claim_in_postgres() {
 #[tokio::test]
 async fn nested_stale_transaction_fails_instead_of_deadlocking() {
     let Some((pool, _database)) = databases::postgres().await else { return };
-    let (fence, old) = (PgFence::new("orders"), token("orders/1", 7, 1));
+    let fence = PgFence::new("orders");
+    let old = token("orders/1", 7, 1);
     let mut first = fence.begin(&pool, &old).await.unwrap();
     let successor = {
         let pool = pool.clone();
@@ -148,10 +153,12 @@ async fn nested_stale_transaction_fails_instead_of_deadlocking() {
 #[tokio::test]
 async fn holder_continues_after_a_waiting_claim_gives_up() {
     let Some((pool, _database)) = databases::postgres().await else { return };
-    let (fence, old) = (PgFence::new("orders"), token("orders/1", 7, 1));
+    let fence = PgFence::new("orders");
+    let old = token("orders/1", 7, 1);
     let first = fence.begin(&pool, &old).await.unwrap();
     let impatient = {
-        let (pool, limit) = (pool.clone(), Duration::from_secs(1));
+        let pool = pool.clone();
+        let limit = Duration::from_secs(1);
         tokio::spawn(async move {
             PgFence::new("orders").begin_within(&pool, &token("orders/1", 8, 2), limit).await
         })

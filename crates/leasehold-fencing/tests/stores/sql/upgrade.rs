@@ -46,7 +46,8 @@ where
 {
     let sql =
         |text: &str, sequence: u64| raw_sql(AssertSqlSafe(text.replace("{seq}", &sequence.to_string())));
-    let (fence, pause) = (SqlFence::<DB>::new("orders"), Duration::from_millis(200));
+    let fence = SqlFence::<DB>::new("orders");
+    let pause = Duration::from_millis(200);
 
     // An old claim waits for a new transaction, and then shuts out its holder.
     let first = token("orders/old", 7, 1);

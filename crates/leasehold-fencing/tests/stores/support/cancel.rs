@@ -6,7 +6,8 @@ use std::task::Poll;
 
 /// Polls `future` at most `polls` times. Drops it and returns `None` if it is still pending.
 pub(crate) async fn cancel_after<T>(future: impl Future<Output = T>, polls: u64) -> Option<T> {
-    let (mut future, mut remaining) = (pin!(future), polls);
+    let mut future = pin!(future);
+    let mut remaining = polls;
     poll_fn(|context| {
         remaining -= 1;
         match future.as_mut().poll(context) {

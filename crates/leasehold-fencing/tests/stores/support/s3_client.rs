@@ -89,7 +89,8 @@ pub(crate) async fn proxied(
     endpoint: &'static str,
     filter: impl Fn(&mut Request) -> Option<StatusCode> + Send + Sync + 'static,
 ) -> Arc<dyn ObjectStore> {
-    let (filter, transport) = (Arc::new(filter), Transport::new());
+    let filter = Arc::new(filter);
+    let transport = Transport::new();
     let puts = Arc::new(Mutex::new(()));
     let forward = move |mut request: Request| async move {
         let rejection = filter(&mut request);

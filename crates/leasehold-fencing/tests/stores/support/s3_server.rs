@@ -58,9 +58,12 @@ async fn start(program: PathBuf) -> Server {
     // These ports are below the ephemeral range, so other tests cannot take them while the server starts.
     let first = 10_000 + u16::try_from(std::process::id() % 1000).unwrap() * 8;
     let mut ports = (first..32_768).filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
-    let (mut port_options, mut sockets, mut endpoint) = (Vec::new(), Vec::new(), String::new());
+    let mut port_options = Vec::new();
+    let mut sockets = Vec::new();
+    let mut endpoint = String::new();
     for service in ["master", "volume", "filer", "s3"] {
-        let (http, grpc) = (ports.next().unwrap(), ports.next().unwrap());
+        let http = ports.next().unwrap();
+        let grpc = ports.next().unwrap();
         port_options.extend([format!("-{service}.port={http}"), format!("-{service}.port.grpc={grpc}")]);
         sockets.push(format!("/tmp/seaweedfs-{service}-grpc-{grpc}.sock"));
         endpoint = format!("http://127.0.0.1:{http}");

@@ -134,7 +134,8 @@ impl Entry {
     /// Removes the record, and returns its holds.
     pub(super) fn take_record(&mut self, now: Moment) -> Vec<Hold> {
         self.holds.iter().for_each(|hold| self.numbers.free(hold.number, now));
-        (self.resting, self.latch) = (None, None);
+        self.resting = None;
+        self.latch = None;
         std::mem::take(&mut self.holds)
     }
 
@@ -215,10 +216,14 @@ impl Entry {
     /// Removes the waiters that can proceed, in queue order. The first share that does not fit blocks those behind
     /// it, which the second result reports. Waiters of disconnected clients are skipped and keep their tickets.
     pub(super) fn admit(&mut self) -> (Vec<Waiter>, bool) {
-        let (mut used, mut admitted, mut blocked) = (self.used(), Vec::new(), false);
-        let (mut complete, mut parties) = (0, 0);
+        let mut used = self.used();
+        let mut admitted = Vec::new();
+        let mut blocked = false;
+        let mut complete = 0;
+        let mut parties = 0;
         for (position, (ticket, waiter)) in self.queue.iter().enumerate() {
-            let (count, capacity) = (waiter.share.count, self.capacity(waiter.share));
+            let count = waiter.share.count;
+            let capacity = self.capacity(waiter.share);
             // A share that needs a resize does not block the others.
             if !waiter.link.is_connected() || count > capacity {
                 continue;

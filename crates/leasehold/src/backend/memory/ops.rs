@@ -44,7 +44,8 @@ pub(super) fn acquire(
         None => entry.use_as(keys.kind())?,
     }
     if let Some(hold) = entry.hold(owner) {
-        let (lease, unclaimed) = ((hold.token, hold.end.since(shared.now)), hold.unclaimed);
+        let lease = (hold.token, hold.end.since(shared.now));
+        let unclaimed = hold.unclaimed;
         return held(entry, lease, unclaimed);
     }
     let since = entry.position(owner).map_or(shared.now, |position| entry.queue[position].1.since);
@@ -121,7 +122,8 @@ pub(super) fn claim(entry: &mut Entry, now: Moment, request: &Claim<'_>) -> Owne
     let Some(hold) = entry.hold(request.owner) else {
         return Ownership::NotHeld(entry.found(request.keys.kind()));
     };
-    (hold.unclaimed, hold.holder_info) = (false, request.holder_info.to_owned());
+    hold.unclaimed = false;
+    hold.holder_info = request.holder_info.to_owned();
     let start = if request.fixed { hold.since } else { now };
     hold.extend(start + request.lease, now)
 }
@@ -151,7 +153,8 @@ fn push_stop_request(hold: &Hold, shared: &mut Shared, keys: &Keys) {
 }
 
 pub(super) fn release(entry: &mut Entry, shared: &mut Shared, request: &Release<'_>) -> Result<ReleaseReply> {
-    let (keys, found) = (request.keys, entry.found(request.keys.kind()));
+    let keys = request.keys;
+    let found = entry.found(request.keys.kind());
     let mut queued = false;
     let position = match request.target {
         Target::Own(owner) => {
@@ -229,8 +232,12 @@ pub(super) fn adopt(entry: &mut Entry, shared: &mut Shared, link: &Link, request
     let token = shared.new_token(entry, link.plain_tokens, 0);
     shared.finish(request.previous_owner, Finished::Tombstone, request.tombstone);
     let hold = &mut entry.holds[0];
-    (hold.owner, hold.token, hold.lease, hold.unclaimed) = (request.owner, token, request.lease, false);
-    (hold.holder_info, hold.value) = (request.holder_info.to_owned(), None);
+    hold.owner = request.owner;
+    hold.token = token;
+    hold.lease = request.lease;
+    hold.unclaimed = false;
+    hold.holder_info = request.holder_info.to_owned();
+    hold.value = None;
     hold.extend(shared.now + request.lease, shared.now)
 }
 
@@ -238,7 +245,8 @@ pub(super) fn change(entry: &mut Entry, shared: &mut Shared, request: &Change<'_
     entry.use_as(request.keys.kind())?;
     match request.op {
         ChangeOp::Share(share, number) => {
-            let (used, capacity) = (entry.used(), entry.capacity(share));
+            let used = entry.used();
+            let capacity = entry.capacity(share);
             let Some(hold) = entry.hold(request.owner) else { return Ok(ChangeReply::NotHeld) };
             // A share can always shrink, even if a resize has left the total over the capacity.
             let fits = share.count <= hold.share || used - hold.share + share.count <= capacity;

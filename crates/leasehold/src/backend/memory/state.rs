@@ -72,7 +72,8 @@ impl State {
 
     /// Drops what has expired under names that are no longer used. The next sweep follows when the store has doubled.
     pub(super) fn sweep(&mut self) {
-        let (now, floor) = (self.shared.now, self.shared.token_floor());
+        let now = self.shared.now;
+        let floor = self.shared.token_floor();
         self.entries.retain(|_, entry| {
             entry.expire(now);
             !entry.is_disposable(floor)
@@ -248,7 +249,8 @@ impl Shared {
     pub(super) fn hand_over(&mut self, entry: &mut Entry, keys: &Keys, caller: Option<OwnerId>) -> HandOver {
         let mut to_caller = None;
         let mut grant = |entry: &mut Entry, waiter: Waiter| {
-            let ((token, remaining), owner) = (self.start_hold(entry, &waiter, None), waiter.owner);
+            let (token, remaining) = self.start_hold(entry, &waiter, None);
+            let owner = waiter.owner;
             if Some(owner) == caller {
                 to_caller = Some((token, remaining));
             } else {

@@ -10,12 +10,14 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// Acquires 5,000 new names. Returns the most names and tombstones that the store had at any time.
 async fn peak_size(release: bool, tombstone: Option<Duration>, pause: Duration) -> usize {
-    let (store, client) = (Memory::default(), Uuid::new_v4());
+    let store = Memory::default();
+    let client = Uuid::new_v4();
     let clock = Clock::of_runtime(&tokio::runtime::Handle::current());
     let connection = Connection::new(store.clone(), client, PushHandler::default(), &clock, false);
     let mut peak = 0;
     for count in 0..5_000 {
-        let (keys, owner) = (&Keys::new("", &count.to_string()).unwrap(), OwnerId { client, count });
+        let keys = &Keys::new("", &count.to_string()).unwrap();
+        let owner = OwnerId { client, count };
         let request = AcquireAll { locks: vec![(keys, owner)], lease: SECOND, holder_info: "" };
         connection.acquire_all(request, SECOND).await.unwrap();
         if release {

@@ -33,7 +33,8 @@ pub(super) async fn try_acquire(
     }
     let servers = quorum.available();
     let leader = servers.first().copied().unwrap_or(0);
-    let (mut votes, vote) = (Votes::default(), quorum.vote_request(keys, owner, lease, request.holder_info));
+    let mut votes = Votes::default();
+    let vote = quorum.vote_request(keys, owner, lease, request.holder_info);
     let late = voting::collect(quorum, &mut votes, &vote, &servers, Some(leader), timeout).await;
     quorum.owners.update(owner, |state| state.leader = leader);
 
@@ -124,8 +125,8 @@ pub(super) async fn enqueue(
             }
             AcquireReply::Held { token, remaining, unclaimed: false, .. } => {
                 member.note_clock(reply.at, sent);
-                let (mut votes, vote) =
-                    (Votes::default(), quorum.vote_request(keys, owner, lease, request.holder_info));
+                let mut votes = Votes::default();
+                let vote = quorum.vote_request(keys, owner, lease, request.holder_info);
                 reply.body = match voting::complete(quorum, &mut votes, &vote, leader, timeout).await {
                     Ok((token, remaining)) => {
                         AcquireReply::Held { token, remaining, unclaimed: false, number: None }
@@ -170,7 +171,8 @@ pub(super) async fn claim(
     request: Claim<'_>,
     limit: Timeout,
 ) -> Result<Reply<Ownership>> {
-    let (owner, timeout) = (request.owner, limit.overdue_after);
+    let owner = request.owner;
+    let timeout = limit.overdue_after;
     if quorum.cannot_win(owner) {
         return Ok(Reply::new(ServerTime::default(), Ownership::NotHeld(Found::Absent)));
     }
@@ -180,8 +182,8 @@ pub(super) async fn claim(
     let Some(backend) = member.backend() else {
         return Ok(Reply::new(ServerTime::default(), Ownership::NotHeld(Found::Absent)));
     };
-    let (mut votes, vote) =
-        (Votes::default(), quorum.vote_request(request.keys, owner, request.lease, request.holder_info));
+    let mut votes = Votes::default();
+    let vote = quorum.vote_request(request.keys, owner, request.lease, request.holder_info);
     let voters = quorum.voters(owner);
     // Both are sent at once, because the other servers are almost always free by now.
     let (claimed, late) = join(
@@ -237,7 +239,8 @@ async fn require_reachable_majority(quorum: &Arc<QuorumState>, timeout: Duration
     if !quorum.blocks_majority(unconfirmed) {
         return Ok(());
     }
-    let (key, mut failures) = (quorum.probe_key()?, Votes::default());
+    let key = quorum.probe_key()?;
+    let mut failures = Votes::default();
     let mut replies = fan_out(quorum, silent, |_, backend| {
         let key = key.clone();
         async move { backend.inspect(&key, timeout).await }

@@ -63,7 +63,8 @@ impl Quorum {
         drop(report);
         // After this time, servers that hang are waited for only if the majority needs them.
         let mut deadline = std::pin::pin!(tokio::time::sleep(state.connector.config.connect_timeout));
-        let (mut connected, mut failures) = (0, Votes::default());
+        let mut connected = 0;
+        let mut failures = Votes::default();
         loop {
             tokio::select! {
                 biased;
@@ -93,9 +94,11 @@ async fn connect_member(
     endpoint: Endpoint,
     report: mpsc::UnboundedSender<(usize, Result<()>)>,
 ) {
-    let (member, connector) = (&quorum.members[server], &quorum.connector);
+    let member = &quorum.members[server];
+    let connector = &quorum.connector;
     let attempts = async {
-        let (mut report, mut redial) = (Some(report), connector.redial());
+        let mut report = Some(report);
+        let mut redial = connector.redial();
         loop {
             let started = tokio::time::Instant::now();
             let result = connector.connect(&endpoint).await.map(|node| member.note_connected(node));
@@ -183,7 +186,8 @@ impl Backend for Quorum {
     /// A quorum is ready when a majority is.
     fn ready<'a>(&'a self, keys: &'a Keys, timeout: Duration) -> Option<Call<'a, ()>> {
         let QuorumState { members, majority, .. } = &*self.state;
-        let (mut ready, mut reconnecting) = (0, FuturesUnordered::new());
+        let mut ready = 0;
+        let mut reconnecting = FuturesUnordered::new();
         for (server, member) in members.iter().enumerate() {
             match member.backend().map(|backend| backend.ready(keys, timeout)) {
                 Some(None) => ready += 1,

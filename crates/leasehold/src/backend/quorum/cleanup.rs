@@ -68,7 +68,8 @@ impl MemberCleanup {
 
     /// Sends the release until the server replies. It writes a tombstone, so the owner can never win there again.
     pub(super) fn run_in_background(mut self, server: usize) {
-        let (quorum, owner) = (self.quorum.clone(), self.owner);
+        let quorum = self.quorum.clone();
+        let owner = self.owner;
         let Some(backend) = quorum.members[server].backend().cloned() else { return };
         let is_first = quorum.members[server].retrying.lock().insert(owner.count);
         if self.owner_continues {

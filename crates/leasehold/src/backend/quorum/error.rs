@@ -76,7 +76,8 @@ fn diagnose(server: usize, member: &Member, votes: &Votes) -> Option<(Problem, O
             (if unreachable { Problem::Unreachable } else { Problem::Refused }, Some(error.clone()))
         }
         Some(Dissent::Settling(wait)) => {
-            let (address, seconds) = (&member.address, wait.as_millis().div_ceil(1_000));
+            let address = &member.address;
+            let seconds = wait.as_millis().div_ceil(1_000);
             let cause = format!("{address} was started or emptied recently, so try again in {seconds} s");
             (Problem::Settling, Some(BackendError::not_applied(BackendErrorKind::Refusing, cause)))
         }

@@ -32,7 +32,8 @@ pub(super) fn fan_out<T: Send + 'static, F: Future<Output = Result<T>> + Send + 
         let Some(backend) = member.backend() else {
             return Box::pin(std::future::ready((server, Err(member.unavailable()))));
         };
-        let (call, quorum) = (request(server, backend.clone()), quorum.clone());
+        let call = request(server, backend.clone());
+        let quorum = quorum.clone();
         Box::pin(async move {
             let result = call.await;
             quorum.members[server].note_result(result.as_ref().err());

@@ -18,7 +18,8 @@ pub(super) async fn probe(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Durat
         let keys = keys.clone();
         async move { backend.probe(&keys, timeout).await }
     });
-    let (mut accepted, mut failures) = (0, Votes::default());
+    let mut accepted = 0;
+    let mut failures = Votes::default();
     while accepted < quorum.majority {
         match replies.next().await {
             Some((_, Ok(()))) => accepted += 1,
@@ -103,7 +104,8 @@ pub(super) async fn describe(
 
 /// Waits for all replies, and returns them in the order of their servers, and the errors. Fails without a majority.
 async fn collect<T: Send>(quorum: &QuorumState, mut replies: Replies<T>) -> Result<(Vec<T>, Votes)> {
-    let (mut views, mut failures) = (BTreeMap::new(), Votes::default());
+    let mut views = BTreeMap::new();
+    let mut failures = Votes::default();
     while let Some((server, result)) = replies.next().await {
         match result {
             Ok(seen) => drop(views.insert(server, seen)),
@@ -118,7 +120,8 @@ async fn collect<T: Send>(quorum: &QuorumState, mut replies: Replies<T>) -> Resu
 
 /// Fails if the servers that did not answer could complete a holder's majority.
 fn combine(quorum: &QuorumState, views: &[Seen], failures: &Votes) -> Result<Seen> {
-    let (mut waiters, mut by_owner) = (0, HashMap::new());
+    let mut waiters = 0;
+    let mut by_owner = HashMap::new();
     for seen in views {
         let (owner, remaining, queued) = match seen {
             Seen::Free { waiters } => (None, Remaining::Undecided, *waiters),

@@ -74,9 +74,11 @@ impl Member {
         }
         let mut health = self.health.lock();
         if let Some(error) = error {
-            (health.skip_until, health.last_error) = (now + SKIP_FOR, Some(error.clone()));
+            health.skip_until = now + SKIP_FOR;
+            health.last_error = Some(error.clone());
         } else {
-            (health.skip_until, health.last_reply) = (Moment::default(), now);
+            health.skip_until = Moment::default();
+            health.last_reply = now;
         }
     }
 

@@ -30,14 +30,17 @@ pub(super) async fn release(
         }
         None => (quorum.available().first().copied().unwrap_or(0), quorum.all().collect()),
     };
-    let (asked, needed) = (servers.len(), quorum.majority.min(servers.len()));
+    let asked = servers.len();
+    let needed = quorum.majority.min(servers.len());
     let mut replies = fan_out(quorum, servers, |server, backend| {
         let needs_tombstone = state.as_ref().is_some_and(|state| state.needs_tombstone(server));
         let tombstone = if needs_tombstone { Some(TOMBSTONE_TTL) } else { request.tombstone };
         MemberCleanup { has_queue: server == leader, tombstone, ..cleanup.clone() }
             .run(server, backend, timeout)
     });
-    let (mut released, mut not_held, mut votes) = (Vec::new(), Vec::new(), Votes::default());
+    let mut released = Vec::new();
+    let mut not_held = Vec::new();
+    let mut votes = Votes::default();
     let mut leader_replied = false;
     while !(leader_replied && released.len() >= needed)
         && let Some((server, result)) = replies.next().await
@@ -89,7 +92,8 @@ pub(super) async fn force_release(
     timeout: Duration,
 ) -> Result<Reply<ReleaseReply>> {
     let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
-        let (keys, target) = (keys.clone(), owner.to_owned());
+        let keys = keys.clone();
+        let target = owner.to_owned();
         async move {
             match backend.inspect(&keys, timeout).await? {
                 Seen::Held(hold) | Seen::Resting(hold) if hold.holder.owner == target => {
@@ -101,8 +105,11 @@ pub(super) async fn force_release(
             }
         }
     });
-    let (mut released, mut absent, mut changed) = (0, 0, 0);
-    let (mut votes, mut grants) = (Votes::default(), Vec::new());
+    let mut released = 0;
+    let mut absent = 0;
+    let mut changed = 0;
+    let mut votes = Votes::default();
+    let mut grants = Vec::new();
     while let Some((server, result)) = replies.next().await {
         match result {
             Ok(None) => absent += 1,
@@ -133,10 +140,14 @@ pub(super) async fn request_stop(
     timeout: Duration,
 ) -> Result<bool> {
     let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
-        let (keys, owner, reason) = (request.keys.clone(), request.owner, request.reason.to_owned());
+        let keys = request.keys.clone();
+        let owner = request.owner;
+        let reason = request.reason.to_owned();
         async move { backend.request_stop(RequestStop { keys: &keys, owner, reason: &reason }, timeout).await }
     });
-    let (mut stored, mut absent, mut votes) = (0, 0, Votes::default());
+    let mut stored = 0;
+    let mut absent = 0;
+    let mut votes = Votes::default();
     while stored < quorum.majority && !quorum.blocks_majority(absent) {
         match replies.next().await {
             Some((_, Ok(true))) => stored += 1,

@@ -65,7 +65,8 @@ pub(super) async fn renew(
     }
     let shared: Arc<[Renew]> = batch.into();
     let mut replies = fan_out(quorum, quorum.all(), |server, backend| {
-        let (quorum, batch) = (quorum.clone(), shared.clone());
+        let quorum = quorum.clone();
+        let batch = shared.clone();
         async move {
             let results = backend.renew(&batch, timeout).await?;
             // Recorded here, because the caller may not wait for this reply.

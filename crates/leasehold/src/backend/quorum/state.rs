@@ -83,7 +83,8 @@ impl QuorumState {
         lease: Duration,
         holder_info: &str,
     ) -> Arc<Vote> {
-        let (keys, start_key) = (keys.clone(), self.start_key.clone());
+        let keys = keys.clone();
+        let start_key = self.start_key.clone();
         Arc::new(Vote {
             keys,
             start_key,

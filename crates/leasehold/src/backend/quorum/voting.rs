@@ -32,11 +32,13 @@ pub(super) async fn collect(
         for server in servers {
             state.note_vote_sent(*server);
         }
-        (state.holder_info, state.lease) = (Some(request.holder_info.clone()), request.lease);
+        state.holder_info = Some(request.holder_info.clone());
+        state.lease = request.lease;
     });
     let sent = quorum.connector.now();
     let mut replies = fan_out(quorum, servers.iter().copied(), |server, backend| {
-        let (quorum, request) = (quorum.clone(), request.clone());
+        let quorum = quorum.clone();
+        let request = request.clone();
         async move {
             let reply = backend.vote(&request, timeout).await?;
             quorum.owners.update_live(request.owner, |state| state.note_vote_answered(server));

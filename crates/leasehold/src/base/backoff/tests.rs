@@ -15,7 +15,8 @@ fn delays_double_up_to_the_cap() {
 
 #[test]
 fn connect_delays_differ_at_the_cap() {
-    let (rng, cap) = (Rng::new(1), Backoff::DEFAULT.cap);
+    let rng = Rng::new(1);
+    let cap = Backoff::DEFAULT.cap;
     let delays: Vec<_> = (0..100).map(|_| Backoff::DEFAULT.connect_delay(20, &rng)).collect();
     assert!(delays.iter().all(|delay| (cap / 2..=cap).contains(delay)));
     assert!(

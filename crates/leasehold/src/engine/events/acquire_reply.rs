@@ -38,9 +38,11 @@ impl AcquireCall {
         let mut table = context.table();
         let pending = table.pending(owner.count).filter(|pending| pending.is_idle())?;
         let now = context.now();
-        let (first_sent, last_contact) = (pending.begin_request(purpose, now), pending.last_contact(now));
+        let first_sent = pending.begin_request(purpose, now);
+        let last_contact = pending.last_contact(now);
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
-        let (spec, was_queued) = (pending.spec.clone(), pending.queued);
+        let spec = pending.spec.clone();
+        let was_queued = pending.queued;
         let liveness_interval = RecheckPolicy::of(context, &table, &spec.keys).liveness_interval();
         let ShardStatus { run_id, round_trip, .. } = context.backend.status(&spec.keys);
         Some(Self {
@@ -77,7 +79,8 @@ impl AcquireCall {
 
     /// Applies the result of the request and wakes the owner's task.
     pub(crate) fn finish(&self, context: &Context, result: Result<Reply<AcquireReply>, BackendError>) {
-        let (keys, owner) = (&self.spec.keys, self.owner.count);
+        let keys = &self.spec.keys;
+        let owner = self.owner.count;
         let mut table = context.table();
         let is_pending = table.pending(owner).is_some();
         let queue_lost =
@@ -127,7 +130,9 @@ impl AcquireCall {
     }
 
     fn apply_reply(&self, context: &Context, table: &mut Table, reply: &Reply<AcquireReply>, is_stale: bool) {
-        let (keys, owner, sent) = (&self.spec.keys, self.owner.count, self.first_sent);
+        let keys = &self.spec.keys;
+        let owner = self.owner.count;
+        let sent = self.first_sent;
         let passed = table.waiters.get(keys).and_then(|lock| lock.passed);
         let has_passed = |ticket| !self.spec.share.is_hold() && Some(ticket) <= passed;
         let Some(pending) = table.pending(owner) else { return };

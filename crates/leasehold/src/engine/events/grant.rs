@@ -44,7 +44,8 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
             return;
         }
         debug!(lock = grant.lock, owner = %grant.owner, token = grant.token, "granted");
-        (pending.granted_token, pending.queued) = (Some(grant.token), false);
+        pending.granted_token = Some(grant.token);
+        pending.queued = false;
         // If the grant is never claimed, the lock's other waiters must notice when it expires.
         timers::recheck_within(context, &mut table, &keys, grant.remaining);
         withdrawal::wake(table, owner, Stage::Won(Win::Granted(lease)));

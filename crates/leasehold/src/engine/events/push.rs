@@ -168,7 +168,8 @@ fn tracked_owners(context: &Context, filter: impl Fn(&Keys) -> bool) -> Vec<u64>
 /// Renews these holds, one batch after another. `make_due` schedules each renewal.
 fn renew_in_batches(context: &Context, owners: &[u64], make_due: fn(&mut Schedule, Moment)) {
     debug!(holds = owners.len(), "verifying ownership");
-    let (now, mut table) = (context.now(), context.table());
+    let now = context.now();
+    let mut table = context.table();
     for (index, batch) in (0..).zip(owners.chunks(MAX_BATCH)) {
         for &owner in batch {
             table.update_hold(owner, |hold| make_due(&mut hold.schedule, now + BATCH_SPACING * index));

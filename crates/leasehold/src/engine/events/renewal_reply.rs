@@ -17,7 +17,8 @@ pub(crate) fn handle(
     sent: Moment,
 ) {
     let now = context.now();
-    let (mut changed, mut lost) = (Vec::new(), Vec::new());
+    let mut changed = Vec::new();
+    let mut lost = Vec::new();
     let mut table = context.table();
     for (&owner, result) in owners.iter().zip(results) {
         table.update_hold(owner, |hold| match apply(context, hold, result, sent, now) {
@@ -47,7 +48,8 @@ fn apply(
         // Even a successful reply does not revive an expired hold.
         return Err(record.expiry_reason());
     }
-    let (lock, owner) = (record.keys.name(), record.owner);
+    let lock = record.keys.name();
+    let owner = record.owner;
     match result.map(|ownership| record.verify(ownership)) {
         Ok(Ownership::Held { token, remaining, .. }) => {
             metrics::renewal("renewed");

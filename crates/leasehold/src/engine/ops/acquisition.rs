@@ -219,7 +219,9 @@ impl<'a> Acquisition<'a> {
         remaining: Duration,
         number: Option<u16>,
     ) -> Result<Accepted, Error> {
-        let (context, spec, now) = (self.context, self.spec, self.context.now());
+        let context = self.context;
+        let spec = self.spec;
+        let now = self.context.now();
         let margin = context.margin(now);
         let deadline = lease::deadline(sent, remaining, margin);
         if deadline.since(now) < spec.lease / 2 {
@@ -242,7 +244,9 @@ impl<'a> Acquisition<'a> {
         deadline: Moment,
         unclaimed: bool,
     ) -> Result<Arc<Record>, Error> {
-        let (context, spec, now) = (self.context, self.spec, self.context.now());
+        let context = self.context;
+        let spec = self.spec;
+        let now = self.context.now();
         let mut record = Record::new(spec, self.owner, token, now, deadline)
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
         record.set_number(number);
@@ -264,7 +268,8 @@ impl<'a> Acquisition<'a> {
             holder: HolderKey::current(&spec.keys),
         });
         drop(table);
-        (self.registered, self.changed_server) = (false, true);
+        self.registered = false;
+        self.changed_server = true;
         if wake_renewal {
             context.wake_renewal.notify_one();
         }

@@ -40,7 +40,8 @@ fn early_start(
         return None;
     }
     let now = context.now();
-    let (claim_time, margin) = (lease::claim_time(spec.lease), context.margin(now));
+    let claim_time = lease::claim_time(spec.lease);
+    let margin = context.margin(now);
     let start =
         context.table().waiters.get_mut(&spec.keys)?.anchors.early_start(grant, claim_time, now, margin)?;
     // The claim's reply must have time to arrive, or the work would start only to be stopped.
@@ -52,7 +53,8 @@ fn early_start(
 async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Accepted, Error> {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     acquisition.phase = Phase::Claim;
-    let (sent, mut retry) = (context.now(), 0);
+    let sent = context.now();
+    let mut retry = 0;
     loop {
         let result = context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await;
         let error = match result.map(|reply| reply.body) {

@@ -69,7 +69,8 @@ async fn while_held<T, F: Future<Output = HoldResult<T>>>(
 }
 
 async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) -> HoldResult<Duration> {
-    let (owner, sent) = (record.owner, context.now());
+    let owner = record.owner;
+    let sent = context.now();
     let request = context.table().hold(owner.count).map(|hold| {
         let lease = extend_to.unwrap_or_else(|| hold.schedule.lease_to_request(sent));
         [Renew { keys: record.keys.clone(), owner, lease, track: hold.tracked }]

@@ -54,7 +54,9 @@ pub(crate) async fn adopt(
     let backend = context.backend.require_extended()?;
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.phase = Phase::Claim;
-    let (end, mut retry, mut stale_replies) = (context.now() + spec.lease, 0, 0);
+    let end = context.now() + spec.lease;
+    let mut retry = 0;
+    let mut stale_replies = 0;
     loop {
         let sent = acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?;
         let request = Adopt {

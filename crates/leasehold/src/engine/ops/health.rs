@@ -23,7 +23,8 @@ pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
         }
         Err(error) => (false, false, Some(error)),
     };
-    let (records, now) = (context.table().held_records(), context.now());
+    let records = context.table().held_records();
+    let now = context.now();
     Health {
         reachable,
         push,
@@ -39,7 +40,8 @@ async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool
     if context.table().closing {
         return Err(BackendError::closed().into());
     }
-    let (backend, limit) = (&*context.backend, context.settings.command_timeout);
+    let backend = &*context.backend;
+    let limit = context.settings.command_timeout;
     let name = |number: usize| Keys::new(prefix, &format!("leasehold:health:{number}"));
     let first = name(0).map_err(|error| Error::invalid(error.to_string()))?;
     let probes = async {

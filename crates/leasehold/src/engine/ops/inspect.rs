@@ -18,7 +18,8 @@ pub(crate) async fn inspect(context: &Context, keys: &Keys) -> Result<Seen, Erro
 }
 
 pub(crate) async fn inspect_shared(context: &Context, keys: &Keys) -> Result<SeenShares, Error> {
-    let (backend, timeout) = (context.backend.require_extended()?, context.settings.command_timeout);
+    let backend = context.backend.require_extended()?;
+    let timeout = context.settings.command_timeout;
     send_with_retries(context, keys, Phase::Inspect, || backend.inspect_shared(keys, timeout)).await
 }
 

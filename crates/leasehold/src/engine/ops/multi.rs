@@ -42,7 +42,8 @@ pub(crate) async fn try_acquire_all(
             }
             Err(error) => return Err(all[0].error(error)),
         }
-        let (mut locks, mut sent) = (Vec::new(), Vec::new());
+        let mut locks = Vec::new();
+        let mut sent = Vec::new();
         for acquisition in &all {
             locks.push((&acquisition.spec.keys, acquisition.owner));
             sent.push(

@@ -198,7 +198,8 @@ async fn back_off_or_fail(
     error: BackendError,
     retry: &mut u32,
 ) -> Result<(), Error> {
-    let (lock, owner) = (acquisition.spec.keys.name(), acquisition.owner);
+    let lock = acquisition.spec.keys.name();
+    let owner = acquisition.owner;
     if !error.is_temporary() {
         return Err(acquisition.error(error));
     } else if *retry == 0 {

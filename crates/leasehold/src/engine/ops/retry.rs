@@ -22,7 +22,8 @@ pub(super) async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
     keys: &Keys,
     request: impl Fn(u32) -> F,
 ) -> Result<T, BackendError> {
-    let (mut attempt, mut may_have_run) = (0, false);
+    let mut attempt = 0;
+    let mut may_have_run = false;
     loop {
         let error = match request(attempt).await {
             Ok(reply) => return Ok(reply),

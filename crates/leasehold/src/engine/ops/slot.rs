@@ -17,8 +17,8 @@ pub(crate) async fn slot_request(
     op: SlotOp<'_>,
 ) -> Result<Box<SlotRecords>, Error> {
     let failed = |error: BackendError| Error::from(error).with_lock(keys.full_name());
-    let (backend, timeout) =
-        (context.backend.require_extended().map_err(failed)?, context.settings.command_timeout);
+    let backend = context.backend.require_extended().map_err(failed)?;
+    let timeout = context.settings.command_timeout;
     let request = || backend.slot(SlotRequest { keys, op }, timeout);
     match send_with_retries(context, keys, phase(op), request).await? {
         SlotReply::Records(records) => Ok(records),
@@ -44,8 +44,11 @@ pub(crate) async fn slot_request_while_held(
     record: &Record,
     op: SlotOp<'_>,
 ) -> Result<Box<SlotRecords>, Error> {
-    let (backend, timeout) = (context.backend.require_extended()?, context.settings.command_timeout);
-    let (started, mut attempt, mut may_have_run) = (context.now(), 0_u32, false);
+    let backend = context.backend.require_extended()?;
+    let timeout = context.settings.command_timeout;
+    let started = context.now();
+    let mut attempt = 0_u32;
+    let mut may_have_run = false;
     let error = loop {
         if let Err(error) = loss::ensure_held(context, record) {
             break error;

@@ -29,7 +29,8 @@ pub(crate) struct ReleaseJob {
 impl ReleaseJob {
     /// Releases an owner that did no work under the lock, so `min_hold` does not apply.
     pub(crate) fn for_owner(keys: &Keys, owner: OwnerId, tombstone: bool) -> Self {
-        let (keys, min_hold) = (keys.clone(), Duration::ZERO);
+        let keys = keys.clone();
+        let min_hold = Duration::ZERO;
         Self {
             keys,
             owner,

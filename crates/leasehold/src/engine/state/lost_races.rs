@@ -35,9 +35,12 @@ impl LostRaces {
     /// Records that another library has changed the lock.
     pub(crate) fn record_change(&mut self, now: Moment) {
         if self.last_change.replace(now).is_none_or(|last| now.since(last) > MAX_PAUSE) {
-            (self.since, self.requests_left, self.bursts) = (now, 0, 0);
+            self.since = now;
+            self.requests_left = 0;
+            self.bursts = 0;
         } else if now.since(self.since) >= PATIENCE {
-            (self.since, self.requests_left) = (now + BURST, BURST_REQUESTS);
+            self.since = now + BURST;
+            self.requests_left = BURST_REQUESTS;
             self.bursts = self.bursts.wrapping_add(1);
         }
     }
@@ -81,7 +84,8 @@ mod tests {
 
     #[test]
     fn a_burst_has_a_limited_number_of_requests() {
-        let (mut races, later) = (LostRaces::default(), Moment::default() + PATIENCE);
+        let mut races = LostRaces::default();
+        let later = Moment::default() + PATIENCE;
         races.record_change(Moment::default());
         races.record_change(later);
         assert_eq!((0..1000).filter(|_| races.continue_burst(later, true)).count(), 500);

@@ -184,7 +184,8 @@ impl Record {
     /// shares is certain, and replies to earlier changes are ignored.
     pub(crate) fn request_share(&self, share: u64, change: u64) {
         let mut status = self.status.lock();
-        (status.share, status.share_change) = (status.share.min(share), status.share_change.max(change));
+        status.share = status.share.min(share);
+        status.share_change = status.share_change.max(change);
     }
 
     /// Records that a share change succeeded. The server applies changes in order, but their replies may be read
@@ -192,7 +193,8 @@ impl Record {
     pub(crate) fn confirm_share(&self, share: u64, change: u64) {
         let mut status = self.status.lock();
         if change >= status.share_change {
-            (status.share, status.share_change) = (share, change);
+            status.share = share;
+            status.share_change = change;
         }
     }
 

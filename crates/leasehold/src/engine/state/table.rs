@@ -253,7 +253,8 @@ impl Table {
         for state in self.owners.values_mut() {
             let OwnerState::Pending(pending) = state else { continue };
             if pending.in_flight == Some(Purpose::Recheck) {
-                (pending.in_flight, pending.residue) = (None, ServerResidue::Unknown);
+                pending.in_flight = None;
+                pending.residue = ServerResidue::Unknown;
                 if let Some(lock) = self.waiters.get_mut(&pending.spec.keys) {
                     lock.queue_uncertain = true;
                 }
@@ -267,7 +268,8 @@ impl Table {
 
     /// Makes an owner a holder. Returns `true` if its first renewal is due before the renewal task wakes.
     pub(crate) fn insert_hold(&mut self, hold: Hold) -> bool {
-        let (owner, due) = (hold.record.owner.count, hold.wake_at());
+        let owner = hold.record.owner.count;
+        let due = hold.wake_at();
         self.remove(owner);
         self.holders.insert(hold.holder);
         metrics::hold_started(&hold.record.class);
@@ -341,7 +343,8 @@ impl Table {
     /// Collects the work that is due, including renewals due by `horizon`, and marks its requests as in flight.
     /// Holds that are not due are not visited.
     pub(crate) fn take_due(&mut self, now: Moment, horizon: Moment) -> Due {
-        let (horizon, mut due) = (bucket_end(horizon), Due::default());
+        let horizon = bucket_end(horizon);
+        let mut due = Due::default();
         for owner in self.renewals.take_due(horizon) {
             match self.owners.get_mut(&owner) {
                 Some(OwnerState::Held(hold)) => {
@@ -386,7 +389,9 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
         Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
         Step::Renew | Step::Wait(_) => {
-            let (keys, owner, lease) = (&record.keys, record.owner, schedule.begin_request(now));
+            let keys = &record.keys;
+            let owner = record.owner;
+            let lease = schedule.begin_request(now);
             if !hold.tracked {
                 hold.tracked = tracked.insert(keys, owner.count);
             }

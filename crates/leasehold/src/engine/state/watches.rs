@@ -178,13 +178,15 @@ impl Watches {
 
     /// Begins a read of each lock that is due.
     pub(crate) fn begin_reads(&mut self, now: Moment) -> Vec<Read> {
-        let (mut reads, number) = (Vec::new(), self.next_read);
+        let mut reads = Vec::new();
+        let number = self.next_read;
         self.next_read += 1;
         while self.next_wakeup() <= now
             && let Some((_, key)) = self.schedule.pop_first()
         {
             let Some(lock) = self.locks.get_mut(&key) else { continue };
-            (lock.due, lock.reading) = (Moment::NEVER, Some(number));
+            lock.due = Moment::NEVER;
+            lock.reading = Some(number);
             reads.push(Read { keys: lock.keys.clone(), number, failures: lock.failures });
         }
         reads
@@ -218,6 +220,7 @@ impl Watches {
 fn expected_renewal(observation: &Observation, now: Moment) -> Option<Range<Moment>> {
     let hold = observation.seen.held()?;
     let (lease, Remaining::For(remaining)) = (hold.holder().lease()?, hold.remaining()) else { return None };
-    let (until_renewal, slack) = (remaining.checked_sub(lease / 3 * 2)?, lease / 30);
+    let until_renewal = remaining.checked_sub(lease / 3 * 2)?;
+    let slack = lease / 30;
     Some(now + until_renewal.saturating_sub(slack)..now + until_renewal + slack)
 }

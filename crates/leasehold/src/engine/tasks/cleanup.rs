@@ -35,7 +35,8 @@ pub(crate) async fn run(
     jobs: &mut mpsc::UnboundedReceiver<ReleaseJob>,
     stop: &CancellationToken,
 ) {
-    let (mut backlog, mut failing) = (VecDeque::<ActiveJob<'_>>::new(), VecDeque::new());
+    let mut backlog = VecDeque::<ActiveJob<'_>>::new();
+    let mut failing = VecDeque::new();
     let mut in_flight = FuturesUnordered::new();
     let mut stopping = false;
     loop {
@@ -85,7 +86,9 @@ enum Next<'a> {
 
 /// Sends one release. After a temporary failure, also waits for the backoff delay.
 async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Next<'a> {
-    let (context, job, attempt) = (active.context, &mut active.job, active.failures);
+    let context = active.context;
+    let job = &mut active.job;
+    let attempt = active.failures;
     if let Some(time) = job.not_before.filter(|time| context.now() < *time)
         && stop.run_until_cancelled(context.clock.sleep_until(time)).await.is_none()
     {

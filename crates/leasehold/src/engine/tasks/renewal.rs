@@ -71,7 +71,8 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 /// missing permission for one key fails the whole batch.
 async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
     let owners: Vec<u64> = batch.iter().map(|request| request.owner.count).collect();
-    let (sent, within) = (context.now(), reply_timeout(&batch[0], context.settings.command_timeout));
+    let sent = context.now();
+    let within = reply_timeout(&batch[0], context.settings.command_timeout);
     let call = |timeout| context.backend.renew(&batch, timeout);
     let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {
         None => return Vec::new(),
@@ -90,7 +91,8 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
 
 /// Claims the grant of a hold that started early.
 async fn claim(context: &Context, record: Arc<Record>, spec: Arc<Spec>) {
-    let (owners, sent) = ([record.owner.count], context.now());
+    let owners = [record.owner.count];
+    let sent = context.now();
     // A tenth of the claim time would be too short for an ordinary round trip.
     let within = (record.deadline().since(sent) / 2).clamp(MIN_TIMEOUT, MAX_CLAIM_TIMEOUT);
     let within = within.min(context.settings.command_timeout);

@@ -38,7 +38,8 @@ pub(super) async fn run(context: &Context) -> Infallible {
 /// Returns an error that a retry would not fix.
 async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
     let result = context.backend.extended()?.check_shares(batch, context.settings.command_timeout).await;
-    let (now, mut table) = (context.now(), context.table());
+    let now = context.now();
+    let mut table = context.table();
     match result {
         // Only a renewal decides whether a hold is lost. It also delivers a request to stop.
         Ok(states) => {

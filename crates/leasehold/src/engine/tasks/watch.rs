@@ -71,7 +71,8 @@ async fn untrack(context: &Context, keys: Keys) {
 
 /// Groups the reads that one script can serve.
 fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
-    let (mut open, mut full) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    let mut open = BTreeMap::<_, Vec<_>>::new();
+    let mut full = Vec::new();
     for read in reads {
         let can_mix = context.backend.status(&read.keys).can_mix_hash_tags;
         let batch = open.entry((!can_mix).then(|| read.keys.hashed_part().to_owned())).or_default();
@@ -85,7 +86,8 @@ fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
 }
 
 async fn read_batch(context: &Context, batch: Vec<Read>) {
-    let (started, timeout) = (context.now(), context.settings.command_timeout);
+    let started = context.now();
+    let timeout = context.settings.command_timeout;
     let observe = |locks| context.backend.observe(Observe { locks, track: true }, timeout);
     let locks: Vec<Keys> = batch.iter().map(|read| read.keys.clone()).collect();
     let results: Vec<_> = match observe(&locks).await {

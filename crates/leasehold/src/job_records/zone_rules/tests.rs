@@ -26,7 +26,8 @@ type Host = (&'static str, Range<u64>);
 /// Returns the number of runs and of lost runs. The seed orders simultaneous starts. If `polls`, the timers fire every
 /// 20 minutes after their first occurrence.
 async fn count_runs(expression: &str, hosts: &[Host], polls: bool, seed: u64) -> (usize, u64) {
-    let (mut starts, mut random) = (Vec::new(), fastrand::Rng::with_seed(seed));
+    let mut starts = Vec::new();
+    let mut random = fastrand::Rng::with_seed(seed);
     for (rules, up) in hosts {
         let schedule = Schedule::in_vancouver(expression, rules);
         let times = successors(schedule.next_after(hour(up.start)), |&time| {
@@ -36,7 +37,8 @@ async fn count_runs(expression: &str, hosts: &[Host], polls: bool, seed: u64) ->
         starts.extend(times.map(|time| (time, random.u8(..), Slot::cron(schedule.clone()))));
     }
     starts.sort_by_key(|(time, order, _)| (*time, *order));
-    let (origin, lock) = (Instant::now(), Store::new().client().lock("job").unwrap());
+    let origin = Instant::now();
+    let lock = Store::new().client().lock("job").unwrap();
     let mut runs = 0;
     for (time, _, slot) in starts {
         sleep_until(origin + time.duration_since(hour(0)).unwrap()).await;

@@ -162,7 +162,8 @@ proptest! {
         // The lock is handed over at these times, to tokens 2, 3 and 4. The push is for token 3.
         let hand_overs: Vec<u64> = hold_times.iter().scan(0, |sum, time| { *sum += time; Some(*sum) }).collect();
         let holder = |at: u64| 1 + hand_overs.iter().filter(|time| **time <= at).count() as u64;
-        let (written, arrived) = (hand_overs[1], hand_overs[1] + transit);
+        let written = hand_overs[1];
+        let arrived = hand_overs[1] + transit;
         let mut anchors = Anchors::default();
         for (at, outbound, inbound) in replies {
             if at + inbound <= arrived {

@@ -33,7 +33,8 @@ fn close_keeps_its_time_limit_if_the_server_is_silent() {
 #[test]
 fn close_waits_for_a_release_in_flight() {
     Rig::run(async |rig| {
-        let (guard, started) = (rig.hold("a", LEASE).await, Instant::now());
+        let guard = rig.hold("a", LEASE).await;
+        let started = Instant::now();
         rig.plan("release", [DelayRequest(SECOND)]);
         let (outcome, ()) = join!(guard.release(), async {
             rig.client.close_within(LEASE).await;

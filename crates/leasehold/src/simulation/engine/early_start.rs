@@ -10,8 +10,8 @@ const CLAIM_TIME: Duration = SECOND;
 
 async fn start_early(rig: &Rig) -> Guard {
     let holder = rig.holder(LEASE).await;
-    let (previous, waiter) =
-        (holder.token(), rig.queue(&rig.lock.clone().renewed(SHORT_LEASE).unwrap()).await);
+    let previous = holder.token();
+    let waiter = rig.queue(&rig.lock.clone().renewed(SHORT_LEASE).unwrap()).await;
     release(holder).await;
     let guard = ends_within(ms(1), waiter).await.unwrap();
     assert!(guard.token().sequence() > previous.sequence());
@@ -82,7 +82,8 @@ fn failed_claim_is_retried_until_the_deadline() {
 #[test]
 fn reconnect_discards_the_anchors() {
     Rig::run(async |rig| {
-        let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+        let holder = rig.holder(LEASE).await;
+        let waiter = rig.queue(&rig.lock).await;
         // A reply that names no holder is not an anchor.
         rig.plan("wait", repeat(Fault::Reply("queued|1|30000|||||5|0|0|1".to_owned())));
         rig.reset_push_connection();
@@ -97,7 +98,8 @@ fn needs_a_renewed_exclusive_lock_on_a_known_server_without_confirm_first() {
     let check = |configure, change: fn(Lock) -> Lock, expected| {
         Rig::run_with(Layout::Standalone, configure, async |rig| {
             let lock = change(rig.lock.clone());
-            let (holder, waiter) = (hold(&lock).await, rig.queue(&lock).await);
+            let holder = hold(&lock).await;
+            let waiter = rig.queue(&lock).await;
             assert_eq!(starts_early(&rig, holder, waiter).await, expected, "{lock:?}");
         });
     };

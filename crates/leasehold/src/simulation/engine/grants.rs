@@ -63,7 +63,8 @@ fn claim_is_retried_while_the_grant_lasts() {
 #[test]
 fn timeout_during_the_claim_fails_and_releases_the_grant() {
     Rig::run(async |rig| {
-        let (holder, lock) = (rig.holder(LEASE).await, rig.lock.clone().confirm_first());
+        let holder = rig.holder(LEASE).await;
+        let lock = rig.lock.clone().confirm_first();
         rig.plan("claim", [Ignore]);
         let limited = lock.max_wait(SECOND);
         let (result, _) = join!(limited.acquire(), async {

@@ -61,7 +61,8 @@ fn recheck_is_repeated_after_a_panic() {
 #[test]
 fn push_panic_does_not_affect_later_pushes() {
     Rig::run(async |rig| {
-        let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+        let holder = rig.holder(LEASE).await;
+        let waiter = rig.queue(&rig.lock).await;
         Trace::current().panic_at("fencing counter is invalid");
         rig.push("c", "a", 1, LEASE);
         release(holder).await;

@@ -13,7 +13,8 @@ const ONE_RECHECK: Duration = ms(4_000);
 fn polling_uses_the_shortest_claim_time() {
     // Returns the number of rechecks in a second, and the longest recheck interval that the client announces.
     let observe = async |rig: Rig| {
-        let (_holder, mut waiters) = (rig.holder(LEASE).await, Vec::new());
+        let _holder = rig.holder(LEASE).await;
+        let mut waiters = Vec::new();
         for factor in [2, 1, 3] {
             // A lease this short is its own claim time.
             waiters.push(rig.queue(&rig.lock.clone().renewed(SHORT * factor).unwrap()).await);
@@ -77,7 +78,8 @@ fn grant_does_not_postpone_the_next_waiters_recheck() {
 #[test]
 fn waiter_keeps_its_place_while_the_server_is_full() {
     Rig::run(async |rig| {
-        let (_holder, waiter) = (rig.holder(HOLDER_LEASE).await, rig.queue(&rig.lock).await);
+        let _holder = rig.holder(HOLDER_LEASE).await;
+        let waiter = rig.queue(&rig.lock).await;
         rig.plan("wait", [Fail("OOM"), Fail("OOM")]);
         assert_eq!(rig.sent_within(ONE_RECHECK).await, ["wait 1"; 3]);
         assert!(waiter.is_empty());

@@ -7,8 +7,8 @@ use crate::Error;
 fn fail_each_operation(faults: &[Fault; 3], attempts: usize, check: fn(&Error) -> bool) {
     for request in ["try", "acquire_all", "change", "adopt", "raise", "renew"] {
         Rig::run(async |rig| {
-            let (guard, hand_off) =
-                (rig.hold("c", LEASE).await, rig.hold("a", LEASE).await.hand_off().unwrap());
+            let guard = rig.hold("c", LEASE).await;
+            let hand_off = rig.hold("a", LEASE).await.hand_off().unwrap();
             rig.plan(request, faults.clone());
             let error = match request {
                 "try" => rig.lock.no_wait().acquire().await.unwrap_err(),

@@ -37,10 +37,10 @@ impl Rig {
         test: impl AsyncFn(Self),
     ) {
         World::run(0, async |world| {
-            let (deployment, mut process) =
-                (Deployment::start(&world, layout), Process::start(&world, "client", 1.0));
-            let (tap, builder) =
-                (process.tap.insert(Arc::default()).clone(), deployment.builder().lease(LEASE));
+            let deployment = Deployment::start(&world, layout);
+            let mut process = Process::start(&world, "client", 1.0);
+            let tap = process.tap.insert(Arc::default()).clone();
+            let builder = deployment.builder().lease(LEASE);
             let builder = builder.command_timeout(COMMAND_TIMEOUT).retry(ms(10), ms(50), Duration::ZERO);
             let client = configure(builder).connect_in(process.environment(false)).await.unwrap();
             let rig = Self { lock: client.lock("a").unwrap(), world, deployment, process, client, tap };
@@ -85,7 +85,8 @@ impl Rig {
 
     /// Starts to wait for a lock.
     pub(in crate::simulation) fn spawn(&self, lock: &Lock) -> Waiter {
-        let ((mut sender, waiter), lock) = (oneshot::channel(), lock.clone());
+        let (mut sender, waiter) = oneshot::channel();
+        let lock = lock.clone();
         self.process.spawn(async move {
             tokio::select! {
                 biased;

@@ -44,7 +44,8 @@ fn recheck_acquires_although_the_subscription_fails() {
 fn requests_the_lock_again_after_subscribing() {
     Rig::run(async |rig| {
         rig.plan("subscribe", [DelayRequest(ms(100))]);
-        let (holder, waiter) = (rig.holder(LEASE).await, rig.spawn(&rig.lock));
+        let holder = rig.holder(LEASE).await;
+        let waiter = rig.spawn(&rig.lock);
         rig.until("subscribe").await;
         release(holder).await;
         assert!(ends_within(SHORT, waiter).await.unwrap().is_held());
@@ -57,7 +58,8 @@ fn requests_the_lock_again_after_subscribing() {
 fn permanent_failure_of_the_subscription_ends_the_wait() {
     Rig::run(async |rig| {
         rig.plan("subscribe", [Ignore]);
-        let (_holder, waiter) = (rig.holder(LEASE).await, rig.spawn(&rig.lock));
+        let _holder = rig.holder(LEASE).await;
+        let waiter = rig.spawn(&rig.lock);
         rig.until("subscribe").await;
         rig.client.close_within(LEASE).await;
         let error = ends_within(ms(1), waiter).await.unwrap_err();
@@ -69,7 +71,8 @@ fn permanent_failure_of_the_subscription_ends_the_wait() {
 #[test]
 fn denied_recheck_ends_the_wait() {
     Rig::run(async |rig| {
-        let (_holder, waiter) = (rig.holder(SECOND).await, rig.queue(&rig.lock).await);
+        let _holder = rig.holder(SECOND).await;
+        let waiter = rig.queue(&rig.lock).await;
         rig.plan("wait", [DENIED]);
         let error = ends_within(SECOND, waiter).await.unwrap_err();
         assert_eq!((error.kind(), error.phase()), (ErrorKind::Denied, Some(Phase::Wait)));
@@ -79,7 +82,8 @@ fn denied_recheck_ends_the_wait() {
 #[test]
 fn cancelled_waiter_leaves_the_queue() {
     Rig::run(async |rig| {
-        let (_holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+        let _holder = rig.holder(LEASE).await;
+        let waiter = rig.queue(&rig.lock).await;
         let queue = rig.queue_key();
         assert!(rig.exists(&queue));
         drop(waiter);

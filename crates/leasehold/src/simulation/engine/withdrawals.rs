@@ -11,7 +11,8 @@ const GRACE: Duration = ms(500 + 5 * 2);
 /// Queues owner 1 for the rig's lock and further owners for `locks`, and then drops the first call. Its withdrawal is
 /// delayed, so the holder's release can still grant it the lock.
 async fn drop_first<const N: usize>(rig: &Rig, locks: [&Lock; N]) -> (Guard, [Waiter; N]) {
-    let (holder, dropped) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+    let holder = rig.holder(LEASE).await;
+    let dropped = rig.queue(&rig.lock).await;
     let mut waiters = Vec::new();
     for lock in locks {
         waiters.push(rig.queue(lock).await);
@@ -48,8 +49,8 @@ fn withdrawal_reports_a_grant_whose_message_was_lost() {
 #[test]
 fn recheck_that_follows_the_withdrawal_does_not_stay_queued() {
     Rig::run(async |rig| {
-        let (_holder, waiter) =
-            (rig.holder(SECOND).await, rig.queue(&rig.lock.max_wait(SECOND + SHORT)).await);
+        let _holder = rig.holder(SECOND).await;
+        let waiter = rig.queue(&rig.lock.max_wait(SECOND + SHORT)).await;
         rig.plan("wait", [DelayRequest(SHORT + ms(100))]);
         rig.plan("withdraw", [DelayReply(SHORT)]);
         assert_eq!(ends_within(SECOND * 2, waiter).await.unwrap_err().kind(), ErrorKind::Busy);
@@ -65,7 +66,8 @@ fn silent_server_extends_a_call_only_by_the_grace_period() {
         [("wait", vec![Ignore]), ("wait", vec![Fault::Pass, Ignore]), ("withdraw", vec![Ignore])]
     {
         Rig::run(async |rig| {
-            let (_holder, started) = (rig.holder(LEASE).await, Instant::now());
+            let _holder = rig.holder(LEASE).await;
+            let started = Instant::now();
             rig.plan(request, faults.clone());
             let error = rig.lock.max_wait(SHORT).acquire().await.unwrap_err();
             assert_eq!((error.kind(), started.elapsed()), (ErrorKind::TimedOut, SHORT + GRACE), "{request}");
@@ -141,7 +143,8 @@ fn closing_does_not_leave_a_dropped_call_queued() {
 #[test]
 fn failed_withdrawal_is_followed_by_a_release() {
     Rig::run(async |rig| {
-        let (_holder, first) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+        let _holder = rig.holder(LEASE).await;
+        let first = rig.queue(&rig.lock).await;
         let _second = rig.queue(&rig.lock).await;
         rig.plan("withdraw", [RESET]);
         drop(first);

@@ -51,7 +51,8 @@ pub(super) async fn inject(
     duration: Duration,
 ) {
     let new = || Injector { world, history, plan: fleet.plan, rng: world.rng(), end: world.now() + duration };
-    let (clients, servers) = (new(), new());
+    let clients = new();
+    let servers = new();
     tokio::join!(biased; clients.against_clients(fleet), servers.against_servers(deployment));
 }
 
@@ -77,7 +78,8 @@ impl Injector<'_> {
             if self.rng.u8(..4) == 0 {
                 fleet.close_and_replace().await;
             }
-            let (world, index) = (self.world, self.rng.usize(..fleet.members.len()));
+            let world = self.world;
+            let index = self.rng.usize(..fleet.members.len());
             let process = fleet.members[index].process.clone();
             let note = |fault: &str| {
                 self.history
@@ -139,7 +141,8 @@ impl Injector<'_> {
     }
 
     async fn spoil_messages(&mut self, process: &Process, duration: Duration) {
-        let (mut requests, mut pushes) = (self.rng.fork(), self.rng.fork());
+        let mut requests = self.rng.fork();
+        let mut pushes = self.rng.fork();
         let delay = |rng: &mut fastrand::Rng| Duration::from_millis(rng.u64(..3_000));
         self.world.network().on_request(process.host, move |name| match requests.u8(..25) {
             0 => Some(RequestFault::Lost),
@@ -197,11 +200,13 @@ impl Injector<'_> {
             && let Some(duration) = self.next().await
         {
             let fault = self.rng.choice(self.server_faults()).unwrap();
-            let (machine, name) = (self.rng.usize(deployment.machines()), self.rng.choice(NAMES).unwrap());
+            let machine = self.rng.usize(deployment.machines());
+            let name = self.rng.choice(NAMES).unwrap();
             self.history.note(Event::Note {
                 text: format!("{fault:?} for machine {machine}, {name} and {duration:.3?}"),
             });
-            let (world, millis) = (self.world, i64::try_from(duration.as_millis()).unwrap());
+            let world = self.world;
+            let millis = i64::try_from(duration.as_millis()).unwrap();
             if fault.loses_data(self.plan) {
                 self.history.note_data_loss();
             }

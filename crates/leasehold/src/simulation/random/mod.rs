@@ -172,7 +172,8 @@ fn leftovers(world: &World, deployment: &Deployment) -> Vec<String> {
 }
 
 fn check_idle(world: &World, deployment: &Deployment, Member { process, .. }: &Member) {
-    let (primaries, sentinels) = (deployment.primaries().len(), deployment.sentinels().len());
+    let primaries = deployment.primaries().len();
+    let sentinels = deployment.sentinels().len();
     // Each primary has two command connections and one for acknowledgements, and each Sentinel has two.
     let most_connections = primaries * 3 + sentinels * 2 + usize::from(deployment.layout == Layout::Cluster);
     let connections = world.network().connections_of(process.host).len();

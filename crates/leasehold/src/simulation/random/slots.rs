@@ -34,7 +34,8 @@ impl SlotLog {
     /// Checks that no attempt starts twice, and none after a recorded success.
     pub(super) fn note_attempt(&self, held: &Held) {
         let attempt = held.slot_attempt().unwrap();
-        let (slot, number) = (attempt.slot(), attempt.number());
+        let slot = attempt.slot();
+        let number = attempt.number();
         let is_allowed = self.with_slot(&slot, |runs| runs.attempts.insert(number) && !runs.is_closed);
         assert!(is_allowed || !self.plan.keeps_data(), "attempt {number} ran again in {slot}");
     }

@@ -175,7 +175,8 @@ impl Worker {
     }
 
     async fn take_lock(&mut self) -> Option<()> {
-        let (lock, limit) = (self.any_lock(), self.wait_limit());
+        let lock = self.any_lock();
+        let limit = self.wait_limit();
         let check = self.busy_check(lock.name(), Share::LOCK, limit);
         let lock = match self.rng.u8(..8) {
             0 => lock.confirm_first(),
@@ -237,7 +238,8 @@ impl Worker {
 
     /// Starts a small crowd whose waits end at about the time of their turn, by a limit or by being dropped.
     async fn rush(&mut self) -> Option<()> {
-        let (this, lock) = (&*self, &self.any.lock(crowd::NAME).unwrap());
+        let this = &*self;
+        let lock = &self.any.lock(crowd::NAME).unwrap();
         let take = |_| async move {
             let mut rng = this.shared.world.rng();
             let [limit, dropped_after] = [(); 2].map(|()| ms(rng.u64(1..30 * this.shared.plan.max_latency)));
@@ -255,7 +257,9 @@ impl Worker {
     }
 
     async fn read_or_write(&mut self, client: &Client) -> Option<()> {
-        let (lock, limit, writes) = (client.rw_lock("rw").unwrap(), self.wait_limit(), self.rng.u8(..3) == 0);
+        let lock = client.rw_lock("rw").unwrap();
+        let limit = self.wait_limit();
+        let writes = self.rng.u8(..3) == 0;
         let share = if writes { Share::WRITER } else { Share::READER };
         let mut operation = self.begin("rw", share);
         let check = self.busy_check("rw", share, limit);
@@ -275,7 +279,8 @@ impl Worker {
     }
 
     async fn take_permits(&mut self, client: &Client) -> Option<()> {
-        let (count, limit) = (self.rng.u32(1..=PERMITS), self.wait_limit());
+        let count = self.rng.u32(1..=PERMITS);
+        let limit = self.wait_limit();
         let share = Share(count.into(), PERMITS.into());
         let mut operation = self.begin("permits", share);
         let semaphore = client.semaphore("permits", PERMITS).unwrap().max_wait(limit);
@@ -287,7 +292,8 @@ impl Worker {
 
     /// The callers disagree about the size, as during a deployment.
     async fn take_number(&mut self, client: &Client) -> Option<()> {
-        let (size, limit) = (self.rng.u32(1..=PERMITS), self.wait_limit());
+        let size = self.rng.u32(1..=PERMITS);
+        let limit = self.wait_limit();
         let mut operation = self.begin(NUMBERS, Share(1, PERMITS.into()));
         let permits = client.numbered_permits(NUMBERS, size).unwrap().max_wait(limit);
         let check = self.busy_check(NUMBERS, Share(1, size.into()), limit);
@@ -380,12 +386,12 @@ impl Worker {
     async fn run_slot(&mut self, client: &Client) -> Option<()> {
         // Some callers are late for an earlier slot.
         let lag = self.rng.u64(..8).saturating_sub(5);
-        let (name, fails) = (
-            format!("slot{}", (self.shared.world.now().as_secs() / 4).saturating_sub(lag)),
-            self.rng.u8(..3) == 0,
-        );
-        let (shared, slot) = (&self.shared, Slot::named(&name).unwrap().attempts(3).unwrap());
-        let (lock, mut operation) = (client.lock(JOBS[0]).unwrap(), self.begin(JOBS[0], Share::LOCK));
+        let name = format!("slot{}", (self.shared.world.now().as_secs() / 4).saturating_sub(lag));
+        let fails = self.rng.u8(..3) == 0;
+        let shared = &self.shared;
+        let slot = Slot::named(&name).unwrap().attempts(3).unwrap();
+        let lock = client.lock(JOBS[0]).unwrap();
+        let mut operation = self.begin(JOBS[0], Share::LOCK);
         let work = |held: Held| async move {
             shared.slots.note_attempt(&held);
             operation.acquired(&held);
@@ -410,7 +416,8 @@ impl Worker {
     async fn count_down(&mut self, client: &Client) -> Option<()> {
         const LIFE: Duration = Duration::from_secs(60);
         let latch = client.latch(&format!("latch{}", self.rng.u64(..))).unwrap().opens_after(LIFE).unwrap();
-        let (shared, counted) = (&self.shared, &AtomicU64::new(0));
+        let shared = &self.shared;
+        let counted = &AtomicU64::new(0);
         let expires = shared.world.now() + LIFE;
         tolerate(latch.try_close(2).await)?.ok()?;
         let wait = async {

@@ -21,7 +21,8 @@ fn a_waiter_misses_no_release_while_it_starts_to_wait() {
                 scene.peer("holder", scene.deployment.builder()).await.handle("a", Kind::Lock, LEASE);
             for offset in 0..40 {
                 let waiter = scene.peer("waiter", scene.deployment.builder()).await;
-                let (hold, started) = (holder.acquire().await.unwrap(), Instant::now());
+                let hold = holder.acquire().await.unwrap();
+                let started = Instant::now();
                 let release = async {
                     sleep(ms(offset)).await;
                     hold.release().await.unwrap();

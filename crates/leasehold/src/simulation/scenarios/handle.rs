@@ -50,10 +50,8 @@ impl Handle {
             Kind::AllPermits => Share(PERMITS.into(), PERMITS.into()),
         };
         let mut operation = peer.history.begin(&peer.process, name, share);
-        let (rw_lock, semaphore) = (
-            || peer.client().rw_lock(name)?.renewed(*lease),
-            || peer.client().semaphore(name, PERMITS)?.renewed(*lease),
-        );
+        let rw_lock = || peer.client().rw_lock(name)?.renewed(*lease);
+        let semaphore = || peer.client().semaphore(name, PERMITS)?.renewed(*lease);
         let attempt = match kind {
             Kind::Lock => peer.any.lock(name)?.renewed(*lease)?.max_wait(limit).acquire().await,
             Kind::Reader => rw_lock()?.max_wait(limit).read().await,

@@ -16,7 +16,8 @@ const OUTAGE: Duration = ms(20_000);
 #[test]
 fn connect_waits_for_the_server_if_asked_to() {
     Scene::run(Layout::Standalone, async |mut scene| {
-        let (process, builder) = (Process::start(&scene.world, "a", 1.0), scene.deployment.builder());
+        let process = Process::start(&scene.world, "a", 1.0);
+        let builder = scene.deployment.builder();
         let connect =
             |limit| Box::pin(builder.clone().wait_for_server(limit).connect_in(process.environment(true)));
         let ((), impatient, patient) = join!(biased; scene.deployment.restart(0, OUTAGE, false), connect(OUTAGE / 2), connect(OUTAGE * 2));

@@ -129,7 +129,8 @@ async fn hold_repeatedly(
     progress: Arc<AtomicUsize>,
 ) {
     let hold_once = async || {
-        let (hold, started) = (handle.acquire().await?, Instant::now());
+        let hold = handle.acquire().await?;
+        let started = Instant::now();
         hold.operation.write();
         while hold.operation.is_held() {
             progress.fetch_add(1, Relaxed);
@@ -168,7 +169,8 @@ async fn campaign(peer: Peer, shared: Arc<Shared>, progress: Arc<AtomicUsize>) {
 }
 
 async fn observe(peer: Peer, shared: Arc<Shared>, progress: Arc<AtomicUsize>) {
-    let (mut leaders, mut last_term) = (peer.client().election("election").unwrap().observe(), 0);
+    let mut leaders = peer.client().election("election").unwrap().observe();
+    let mut last_term = 0;
     while let Some(item) = shared.stop.run_until_cancelled(leaders.next()).await {
         if let Ok(Some(leader)) = item.expect("the observer has ended") {
             assert!(leader.term() >= last_term, "{leader:?} follows the term {last_term}");

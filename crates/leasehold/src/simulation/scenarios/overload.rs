@@ -133,8 +133,8 @@ fn any_limit_at_a_latch_or_barrier_is_no_error_on_a_healthy_server() {
     Scene::run(Layout::Standalone, async |scene| {
         scene.world.network().latency = 10..=10;
         let peer = scene.peer("caller", scene.deployment.builder()).await;
-        let (latch, barrier) =
-            (peer.client().latch("latch").unwrap(), peer.client().barrier("barrier", 2).unwrap());
+        let latch = peer.client().latch("latch").unwrap();
+        let barrier = peer.client().barrier("barrier", 2).unwrap();
         assert!(latch.wait_timeout(ms(1)).await.unwrap().is_ok());
         latch.try_close(1).await.unwrap().unwrap();
         for limit in [1, 30, 300, 1] {

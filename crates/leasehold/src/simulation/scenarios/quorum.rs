@@ -71,7 +71,8 @@ async fn survive(scene: Scene, count: usize, outage: Outage) {
     load.wait_for_progress().await;
 
     // The minority includes the first server, which has the queue. No hold is lost and no call fails.
-    let (minority, majority) = (0..count / 2, count / 2..count);
+    let minority = 0..count / 2;
+    let majority = count / 2..count;
     outage.switch(&scene, minority.clone(), true);
     sleep(LEASE * 5 / 4).await;
     load.wait_for_progress().await;
@@ -150,7 +151,8 @@ fn servers_are_slow() {
 #[test]
 fn a_restarted_majority_admits_no_one_while_an_isolated_holder_relies_on_its_lease() {
     Scene::run(Layout::Quorum(3), async |scene| {
-        let (holder, contender) = (connect(&scene, "holder").await, connect(&scene, "contender").await);
+        let holder = connect(&scene, "holder").await;
+        let contender = connect(&scene, "contender").await;
         let hold = holder.handle("a", Kind::Lock, LEASE).acquire().await.unwrap();
         scene.world.network().partitions.push((holder.process.host, None));
         Outage::Restarted.switch(&scene, 0..2, true);

@@ -29,7 +29,8 @@ pub(super) struct Scene {
 impl Scene {
     pub(super) fn run(layout: Layout, test: impl AsyncFn(Self)) {
         World::run(0, async |world| {
-            let (deployment, history) = (Deployment::start(&world, layout), History::new(&world));
+            let deployment = Deployment::start(&world, layout);
+            let history = History::new(&world);
             let test = Box::pin(test(Self { world, deployment, history }));
             timeout(TIME_LIMIT, test).await.expect("the scenario hangs");
         });

@@ -102,9 +102,11 @@ fn the_default_timeout_adapts_to_a_link_that_becomes_slow_and_an_explicit_one_do
     Scene::run(Layout::Standalone, async |scene| {
         let adaptive = scene.peer("adaptive", scene.deployment.builder()).await;
         let fixed = scene.peer("fixed", scene.deployment.builder().command_timeout(ms(1_000))).await;
-        let (adaptive, fixed) = (adaptive.any.lock("a").unwrap(), fixed.any.lock("b").unwrap());
+        let adaptive = adaptive.any.lock("a").unwrap();
+        let fixed = fixed.any.lock("b").unwrap();
         set_round_trip(&scene, SLOW);
-        let (adaptive, fixed) = (adaptive.max_wait(LEASE), fixed.no_wait());
+        let adaptive = adaptive.max_wait(LEASE);
+        let fixed = fixed.no_wait();
         let (attempt, refused) = join!(biased; adaptive.acquire(), fixed.acquire());
         assert_eq!(attempt.unwrap().release().await.unwrap(), Outcome::Released);
         assert_eq!(refused.unwrap_err().kind(), ErrorKind::TimedOut);

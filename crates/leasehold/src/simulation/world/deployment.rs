@@ -107,7 +107,8 @@ impl Deployment {
             let entries =
                 self.world.network().with_server(primary, |server| server.entries().clone()).unwrap();
             for name in names.iter().map(AsRef::as_ref) {
-                let (queue, waiters) = (format!("{{{name}}}:queue"), format!("{{{name}}}:waiters"));
+                let queue = format!("{{{name}}}:queue");
+                let waiters = format!("{{{name}}}:waiters");
                 let has_waiters = entries
                     .get(waiters.as_bytes())
                     .is_some_and(|waiters| waiters.fields().any(|field| field.starts_with(b"w:")));
@@ -153,7 +154,8 @@ impl Deployment {
     /// Returns what a server that is up to date knows about the deployment.
     fn mode_of(&self, machine: usize) -> Mode {
         if self.sentinels.contains(&machine) {
-            let (primary, down_after) = (self.address(self.shards[0].primary), DETECTION.as_secs() * 1_000);
+            let primary = self.address(self.shards[0].primary);
+            let down_after = DETECTION.as_secs() * 1_000;
             return Mode::Sentinel(Some(Monitored {
                 name: "main".to_owned(),
                 primary,
@@ -294,8 +296,10 @@ impl Deployment {
     /// Moves the slot of `key` to the next shard, key by key, as `redis-cli --cluster reshard` does.
     pub(in crate::simulation) async fn reshard(&mut self, key: &str, max_pause: u64) {
         let slot = slot_of(key);
-        let (from, to) = (self.owner(slot), (self.owner(slot) + 1) % self.shards.len());
-        let (source, target) = (self.shards[from].primary, self.shards[to].primary);
+        let from = self.owner(slot);
+        let to = (self.owner(slot) + 1) % self.shards.len();
+        let source = self.shards[from].primary;
+        let target = self.shards[to].primary;
         let address = self.address(target);
         self.change_view(target, |view| view.importing.push(slot));
         self.change_view(source, |view| drop(view.migrating.insert(slot, address)));

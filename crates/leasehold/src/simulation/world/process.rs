@@ -40,7 +40,8 @@ pub(in crate::simulation) struct Process {
 impl Process {
     /// Starts a process whose clock advances by `rate` seconds per second. tokio's timers do not drift.
     pub(in crate::simulation) fn start(world: &World, name: &str, rate: f64) -> Self {
-        let (scheduler, runtime) = (world.scheduler.clone(), Handle::current());
+        let scheduler = world.scheduler.clone();
+        let runtime = Handle::current();
         let tasks = Arc::new(Tasks { id: scheduler.add_process(name), scheduler, runtime });
         let clock = Arc::new(DriftingClock { started: Instant::now(), rate });
         let host = world.network().add_client(name);

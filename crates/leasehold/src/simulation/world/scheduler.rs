@@ -221,7 +221,8 @@ impl Task {
     fn begin_turn(&self, context: &Context<'_>) -> Option<Status> {
         let mut state = self.scheduler.state.lock();
         let (process, waker) = state.tasks.get_mut(&self.id)?;
-        let (process, is_new) = (*process, waker.replace(context.waker().clone()).is_none());
+        let process = *process;
+        let is_new = waker.replace(context.waker().clone()).is_none();
         let status = (state.turn == Some(self.id)).then_some(state.processes[process.0].1);
         drop(state);
         // The test shares its tokio task with the dispatcher, so waking the dispatcher at every poll would never end.

@@ -57,7 +57,8 @@ impl Tap {
         let request = match (*name, arguments.first().and_then(|script| find_script(script))) {
             (_, Some((script, source))) => {
                 // With its source, the script is not sent again after `NOSCRIPT`.
-                (*name, arguments[0]) = ("EVAL", source.into());
+                *name = "EVAL";
+                arguments[0] = source.into();
                 self.describe(script, arguments)
             }
             ("SUBSCRIBE", _) => {

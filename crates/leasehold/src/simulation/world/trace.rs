@@ -109,7 +109,8 @@ impl Subscriber for Trace {
 
     fn event(&self, event: &Event<'_>) {
         let Some(scheduler) = self.scheduler.get().and_then(Weak::upgrade) else { return };
-        let (level, process) = (*event.metadata().level(), scheduler.current_process().unwrap_or_default());
+        let level = *event.metadata().level();
+        let process = scheduler.current_process().unwrap_or_default();
         let mut line = format!("{:9.3} {process:8} {level:5}", scheduler.elapsed().as_secs_f64());
         event.record(&mut |field: &Field, value: &dyn Debug| match field.name() {
             "message" => write!(line, " {value:?}").unwrap(),

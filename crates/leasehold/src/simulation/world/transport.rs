@@ -158,7 +158,8 @@ impl SimulatedTransport {
     fn take_push(&self, frame: &Reply) -> bool {
         let Reply::Array(parts) = frame else { return false };
         let [Reply::Bulk(kind), Reply::Bulk(channel), payload] = &parts[..] else { return false };
-        let (server, value) = (self.server.clone(), to_value(payload.clone()).unwrap_or(Value::Null));
+        let server = self.server.clone();
+        let value = to_value(payload.clone()).unwrap_or(Value::Null);
         match &kind[..] {
             b"message" if channel == b"__redis__:invalidate" => {
                 let keys =

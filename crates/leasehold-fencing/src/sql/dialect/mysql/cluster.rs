@@ -43,8 +43,8 @@ impl Cluster {
         if let Some((_, cluster)) = probed().iter().find(|(known, _)| known.ptr_eq(&options)) {
             return Ok(*cluster);
         }
-        let (mut cluster, mut is_multi_primary) =
-            (Self { is_galera: false, has_snapshot_isolation: false }, false);
+        let mut cluster = Self { is_galera: false, has_snapshot_isolation: false };
+        let mut is_multi_primary = false;
         for row in raw_sql(PROBE).fetch_all(connection).await? {
             // Unchecked, because the columns' collation depends on the server.
             match (row.try_get_unchecked::<&str, _>(0)?, row.try_get_unchecked::<&str, _>(1)?) {

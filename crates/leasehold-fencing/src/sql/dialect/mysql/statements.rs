@@ -123,7 +123,8 @@ impl Statements for MySql {
         max_wait: Duration,
     ) -> Result<bool, Error> {
         let Request { pool, table, token, .. } = request;
-        let (resource, holder) = (literal(token.resource().as_bytes()), literal(&token.holder()));
+        let resource = literal(token.resource().as_bytes());
+        let holder = literal(&token.holder());
         let sequence = token.sequence();
         let is_cluster = Cluster::of(pool, connection).await?.is_some();
         // Another claim can insert the row between the read and the INSERT. The next round then finds a

@@ -6,7 +6,8 @@ use super::*;
 
 #[test]
 fn a_server_that_does_not_reply_delays_only_its_own_retries() {
-    let (down, up) = (Member::new("down", Clock::System), Member::new("up", Clock::System));
+    let down = Member::new("down", Clock::System);
+    let up = Member::new("up", Clock::System);
     let mut hung: Vec<_> =
         (0..MAX_RETRIES_IN_FLIGHT).map(|_| down.throttle(pending::<()>()).boxed()).collect();
     for request in &mut hung {

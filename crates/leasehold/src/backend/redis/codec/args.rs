@@ -22,7 +22,8 @@ pub(crate) struct Args {
 impl Args {
     /// Starts a call whose first `keys` arguments are keys.
     pub(super) fn new(keys: usize) -> Self {
-        let (buffer, ends) = (String::with_capacity(384 + 32 * keys), Vec::with_capacity(12 + keys));
+        let buffer = String::with_capacity(384 + 32 * keys);
+        let ends = Vec::with_capacity(12 + keys);
         Self { buffer, ends, raw_key: None }.arg(keys as u64)
     }
 
@@ -82,7 +83,8 @@ impl Args {
 
     /// Returns the arguments of `EVAL` or `EVALSHA`, given the script's source or digest.
     pub(crate) fn finish(self, script: Bytes) -> Vec<Bytes> {
-        let (buffer, mut start) = (Bytes::from(self.buffer), 0);
+        let buffer = Bytes::from(self.buffer);
+        let mut start = 0;
         let args = self.ends.into_iter().map(|end| buffer.slice(std::mem::replace(&mut start, end)..end));
         let mut all: Vec<_> = std::iter::once(script).chain(args).collect();
         if let Some(key) = self.raw_key {

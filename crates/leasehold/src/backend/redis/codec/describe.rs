@@ -27,9 +27,14 @@ pub(crate) enum Record {
 
 pub(crate) fn reply(value: Value) -> Result<(Inspection, Option<Record>)> {
     let mut fields = Fields::new(value)?;
-    let (at, remaining, queue_len) = (ServerTime(fields.number()?), fields.remaining()?, fields.number()?);
-    let (waiters, redisson_waiters) = (waiters(fields.list()?, at)?, fields.number()?);
-    let (mut fields, mut leader_value, mut record) = (fields.list()?, None, None);
+    let at = ServerTime(fields.number()?);
+    let remaining = fields.remaining()?;
+    let queue_len = fields.number()?;
+    let waiters = waiters(fields.list()?, at)?;
+    let redisson_waiters = fields.number()?;
+    let mut fields = fields.list()?;
+    let mut leader_value = None;
+    let mut record = None;
     let tag = if fields.len() > 0 { fields.string()? } else { "".into() };
     let contents = match &*tag {
         "" => Contents::Lock(Seen::Free { waiters: queue_len }),
@@ -47,9 +52,12 @@ pub(crate) fn reply(value: Value) -> Result<(Inspection, Option<Record>)> {
         }
         "foreign" => {
             let mut text = || fields.string().map(|text| text.to_string());
-            let (kind, preview, fingerprint) = (text()?, text()?, text()?);
+            let kind = text()?;
+            let preview = text()?;
+            let fingerprint = text()?;
             let value = SeenForeign { kind, preview, fingerprint, remaining, waiters: queue_len };
-            let (mode, hash) = (fields.string()?, pairs(fields.list()?)?);
+            let mode = fields.string()?;
+            let hash = pairs(fields.list()?)?;
             if !mode.is_empty() && hash.is_empty() {
                 record = Some(Record::Redisson(value.clone()));
             }
@@ -75,9 +83,11 @@ fn waiters(mut list: Fields, at: ServerTime) -> Result<Vec<SeenWaiter>> {
     while list.len() > 0 {
         let mut fields = list.list()?;
         // A ticket is the time at which the waiter joined the queue.
-        let (owner, waited) = (fields.string()?.to_string(), at.since(ServerTime(fields.number()?)));
-        let (kind, share, holder_info) =
-            (Kind::of_letter(&fields.string()?), fields.number()?, fields.string()?.to_string());
+        let owner = fields.string()?.to_string();
+        let waited = at.since(ServerTime(fields.number()?));
+        let kind = Kind::of_letter(&fields.string()?);
+        let share = fields.number()?;
+        let holder_info = fields.string()?.to_string();
         waiters.extend(kind.map(|kind| SeenWaiter { owner, kind, share, waited, holder_info }));
     }
     Ok(waiters)

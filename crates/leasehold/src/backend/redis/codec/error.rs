@@ -153,7 +153,8 @@ impl ErrorDecoder {
 
     /// Converts the error of a login. Hosted services and proxies refuse `AUTH` with a plain `ERR`.
     pub(crate) fn login(&self, error: &Error) -> BackendError {
-        let (decoded, reply) = (self.connect(error), trim_reply(error.details()));
+        let decoded = self.connect(error);
+        let reply = trim_reply(error.details());
         if decoded.kind != Protocol || !reply.starts_with("ERR ") {
             return decoded;
         }
@@ -184,7 +185,9 @@ impl ErrorDecoder {
             })?;
         // A command was denied inside a script, which ran up to that point. Redis 6 and 7.0 have their own wording.
         if reply.contains("The user executing the script can't") || reply.contains("ACL failure") {
-            (kind, may_have_run, template) = (Denied, true, MISSING_PERMISSION);
+            kind = Denied;
+            may_have_run = true;
+            template = MISSING_PERMISSION;
         }
         let message = template.replace("{server}", &self.address);
         let mut message = message.replace("{reply}", reply).replace("{detail}", detail);
@@ -197,7 +200,8 @@ impl ErrorDecoder {
 
     /// Converts the errors whose message is the same for a command and a connection attempt.
     fn specific(&self, error: &Error) -> Option<BackendError> {
-        let (address, details) = (&self.address, error.details());
+        let address = &self.address;
+        let details = error.details();
         self.reply(details).or_else(|| match error.kind() {
             ErrorKind::Auth => Some(BackendError::not_applied(
                 Denied,

@@ -73,7 +73,8 @@ impl Fields {
 
     /// Reads a record's type and the three fields that describe it, as of the server time `at`.
     pub(super) fn holder(&mut self, at: ServerTime) -> Result<Option<Holder>> {
-        let (kind, owner) = (self.string()?, self.string()?);
+        let kind = self.string()?;
+        let owner = self.string()?;
         let client = self.client_holder(&owner, at)?;
         Ok(match &*kind {
             "" => None,

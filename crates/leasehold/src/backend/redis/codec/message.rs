@@ -59,7 +59,8 @@ pub(crate) fn decode(message: &str, client: Uuid, sender: Option<RunId>) -> Opti
 pub(super) fn grants(list: &str, lock: &str, kind: Kind) -> Vec<Grant> {
     let mut fields = list.split_ascii_whitespace();
     let next = || {
-        let (owner, token) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+        let owner = fields.next()?.parse().ok()?;
+        let token = fields.next()?.parse().ok()?;
         let remaining = Duration::from_millis(fields.next()?.parse().ok()?);
         Some(Grant { lock: lock.to_owned(), kind, owner, token, remaining, stamp: None })
     };

@@ -208,7 +208,9 @@ pub(crate) fn release(value: Value, keys: &Keys) -> Result<Reply<ReleaseReply>> 
         _ => return Err(unknown(&tag)),
     };
     if keys.kind() == Kind::Lock {
-        let (owner, metadata, ttl) = (fields.string()?, fields.string()?, fields.number::<i64>()?);
+        let owner = fields.string()?;
+        let metadata = fields.string()?;
+        let ttl = fields.number::<i64>()?;
         // An owner in an unknown format, perhaps of a later version, does not belong to this client.
         if let (Ok(owner), Ok(ttl)) = (owner.parse(), u64::try_from(ttl)) {
             grants.push(grant(keys, owner, token(&metadata), Duration::from_millis(ttl)));
@@ -270,7 +272,8 @@ pub(crate) fn observe(value: Value, count: usize, tracked: bool) -> Result<Vec<O
     let decode = |lock| {
         let mut fields = Fields::new(lock)?;
         let seen = seen(&mut fields)?;
-        let (kind, value) = (fields.string()?, fields.string()?);
+        let kind = fields.string()?;
+        let value = fields.string()?;
         let wrong_kind = (!kind.is_empty()).then(|| wrong_kind(&kind, Kind::Lock));
         Ok(Observation { seen, value: value.strip_prefix('v').map(str::to_owned), wrong_kind, tracked })
     };
@@ -282,8 +285,11 @@ pub(crate) fn observe(value: Value, count: usize, tracked: bool) -> Result<Vec<O
 
 /// Reads the seven fields that describe an exclusive lock.
 fn seen(fields: &mut Fields) -> Result<Seen> {
-    let (at, remaining, waiters) = (ServerTime(fields.number()?), fields.remaining()?, fields.number()?);
-    let (kind, first) = (fields.string()?.to_string(), fields.string()?.to_string());
+    let at = ServerTime(fields.number()?);
+    let remaining = fields.remaining()?;
+    let waiters = fields.number()?;
+    let kind = fields.string()?.to_string();
+    let first = fields.string()?.to_string();
     Ok(match &*kind {
         "ours" => Seen::Held(fields.seen_hold(&first, at, remaining, waiters)?),
         "resting" => Seen::Resting(fields.seen_hold(&first, at, remaining, waiters)?),

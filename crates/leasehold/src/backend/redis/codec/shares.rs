@@ -43,8 +43,10 @@ impl SharedRecord {
     /// Reads the results of `describe_shares`.
     pub(super) fn new(reply: &mut Fields, kind: Kind, at: ServerTime) -> Result<Self> {
         let used = metadata_item(&reply.string()?, 'u').unwrap_or(0);
-        let (size, waiters) = (reply.string()?.parse().ok(), reply.number()?);
-        let (requested_size, list) = (metadata_item(&reply.string()?, 'n'), reply.list()?);
+        let size = reply.string()?.parse().ok();
+        let waiters = reply.number()?;
+        let requested_size = metadata_item(&reply.string()?, 'n');
+        let list = reply.list()?;
         let totals = SeenShares { used, size, requested_size, waiters, holds: Vec::new() };
         let is_paged = used > 0 && list.len() == 0;
         Ok(Self { kind, is_paged, at, totals, fields: pairs(list)? })

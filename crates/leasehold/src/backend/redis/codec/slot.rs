@@ -128,7 +128,8 @@ fn format_next_run(
 
 /// Formats an attempt without its time, which the script adds.
 fn format_attempt(SlotAttempt { slot, number, id, holder, retry, by_loop, .. }: &SlotAttempt) -> String {
-    let (since, lease) = (holder.since.unwrap_or_default().0, holder.lease.unwrap_or_default().as_millis());
+    let since = holder.since.unwrap_or_default().0;
+    let lease = holder.lease.unwrap_or_default().as_millis();
     let retry = match retry {
         Retry::Unknown => String::new(),
         Retry::After(delay) => format!(" r{}", delay.as_millis()),
@@ -167,7 +168,8 @@ fn records(fields: &mut Fields, read_at: ServerTime) -> Result<SlotRecords> {
 /// Reads the record of a job. That of a slot's attempts has the same form.
 fn job_record(fields: &mut Fields, holder: &str, read_at: ServerTime) -> Result<Option<JobStatus>> {
     let exists = !fields.string()?.is_empty();
-    let (running, failed) = (optional(fields, parse_attempt)?, optional(fields, parse_attempt)?);
+    let running = optional(fields, parse_attempt)?;
+    let failed = optional(fields, parse_attempt)?;
     let error = optional(fields, |text| Some(text.to_owned()))?;
     let exit_code = optional(fields, |text| text.parse().ok())?;
     let failure = failed.map(|attempt| FailedAttempt { attempt, error, exit_code });
@@ -189,7 +191,8 @@ fn job_record(fields: &mut Fields, holder: &str, read_at: ServerTime) -> Result<
 
 /// Reads `next_run` and `offsets`. Release 0.3.0 replaces only the first, so the offsets may belong to other times.
 fn next_run(fields: &mut Fields) -> Result<Option<NextRun>> {
-    let (next_run, offsets) = (optional(fields, parse_next_run)?, fields.string()?);
+    let next_run = optional(fields, parse_next_run)?;
+    let offsets = fields.string()?;
     let parse = |next: &NextRun| {
         let [start, due] = words(offsets.strip_prefix(&format!("{} {} ", next.start.0, next.due.0))?)?;
         Some([start.parse().ok()?, due.parse().ok()?])

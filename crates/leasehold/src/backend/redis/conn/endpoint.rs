@@ -46,7 +46,8 @@ impl Endpoint {
     /// Copies the server, credentials and TLS settings of `client`. Its connection is not shared, because its
     /// traffic could delay renewals.
     pub(crate) fn from_client(client: &Client) -> Self {
-        let (mut config, mut route) = (client.client_config(), Route::default());
+        let mut config = client.client_config();
+        let mut route = Route::default();
         // fred ignores a user name without a password.
         config.username = config.username.filter(|_| config.password.is_some());
         let hosts = config.server.hosts();
@@ -54,7 +55,8 @@ impl Endpoint {
             route.seeds = hosts.iter().map(|server| Address::new(&server.host, server.port)).collect();
         }
         if let ServerConfig::Sentinel { service_name, .. } = &config.server {
-            (route.topology, route.service) = (Topology::Sentinel, Some(service_name.clone()));
+            route.topology = Topology::Sentinel;
+            route.service = Some(service_name.clone());
             // fred sends the primary's login to the Sentinels too.
             route.sentinel_user.clone_from(&config.username);
             route.sentinel_password.clone_from(&config.password);
@@ -167,7 +169,8 @@ impl Endpoint {
 
     /// Overrides the credentials with those that `provider` returns.
     pub(crate) fn with_provider(mut self, provider: Arc<Provider>) -> Self {
-        (self.config.username, self.config.password) = (None, None);
+        self.config.username = None;
+        self.config.password = None;
         self.provider = Some(provider);
         self
     }

@@ -128,7 +128,8 @@ impl Transport for FredTransport {
         limit: Duration,
     ) -> Request<'_, Vec<Result<Value, Error>>> {
         Box::pin(async move {
-            let (pipeline, count) = (self.0.pipeline().with_options(&options(Some(limit))), commands.len());
+            let pipeline = self.0.pipeline().with_options(&options(Some(limit)));
+            let count = commands.len();
             for (command, arguments) in commands {
                 let _queued: Value = pipeline.custom(custom(command), arguments).await?;
             }

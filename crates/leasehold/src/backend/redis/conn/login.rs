@@ -52,7 +52,8 @@ impl Connection {
                 }
                 result => result?,
             };
-            let (client, provider) = (connection.client.clone(), Arc::clone(provider));
+            let client = connection.client.clone();
+            let provider = Arc::clone(provider);
             let relogin = Relogin {
                 client,
                 dialer: Arc::clone(dialer),
@@ -109,7 +110,8 @@ impl Relogin {
     }
 
     async fn retry(&self, expires_at: Moment) -> Arc<Issued> {
-        let (server, mut failed_before) = (&self.errors.address, false);
+        let server = &self.errors.address;
+        let mut failed_before = false;
         loop {
             let error = match self.attempt().await {
                 Ok(issued) => return issued,

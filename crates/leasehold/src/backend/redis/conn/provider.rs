@@ -66,7 +66,8 @@ pub(super) struct Issued {
 impl Issued {
     /// The lifetime is counted from the start of the call, because the credentials may be that old.
     fn new(credentials: Credentials, started: Moment) -> Self {
-        let (now, lifetime) = (clock::now(), credentials.lifetime);
+        let now = clock::now();
+        let lifetime = credentials.lifetime;
         let stale_at = (started + lifetime.unwrap_or_default() / 2).max(now + MIN_REUSE);
         let expires_at = lifetime.map_or(Moment::NEVER, |lifetime| started + lifetime);
         Self { credentials, received_at: now, stale_at, expires_at }
@@ -74,7 +75,8 @@ impl Issued {
 
     /// Returns `config` with these credentials.
     pub(super) fn apply(&self, config: Config) -> Config {
-        let (user, password) = (self.credentials.user(), self.credentials.password());
+        let user = self.credentials.user();
+        let password = self.credentials.password();
         let username = (!user.is_empty()).then(|| user.to_owned());
         Config { username, password: Some(password.to_owned()), ..config }
     }
@@ -147,7 +149,8 @@ impl Provider {
     }
 
     fn spawn_call(self: &Arc<Self>, start: Moment) {
-        let (provider, subscriber) = (Arc::clone(self), dispatcher::get_default(Clone::clone));
+        let provider = Arc::clone(self);
+        let subscriber = dispatcher::get_default(Clone::clone);
         let spawned = Background::start().and_then(|background| {
             std::thread::Builder::new().name("leasehold-login".to_owned()).spawn(move || {
                 let _subscriber = dispatcher::set_default(&subscriber);
@@ -170,7 +173,8 @@ impl Provider {
     }
 
     fn finish_call(&self, outcome: Result<Arc<Issued>>) {
-        let (error, mut failed_before) = (outcome.as_ref().err().cloned(), false);
+        let error = outcome.as_ref().err().cloned();
+        let mut failed_before = false;
         self.state.send_modify(|state| {
             state.in_progress -= 1;
             if let Ok(issued) = &outcome {

@@ -47,7 +47,9 @@ pub(super) async fn submit(
 /// Sends one batch after another, until the node is closed.
 pub(super) async fn run(state: Arc<NodeState>, ack: Ack, mut queue: mpsc::UnboundedReceiver<Job>) {
     let work = async {
-        let (mut open, mut jobs, mut failures) = (None, Vec::new(), 0);
+        let mut open = None;
+        let mut jobs = Vec::new();
+        let mut failures = 0;
         while queue.recv_many(&mut jobs, MAX_JOBS).await > 0 {
             if let Err(error) = send_batch(&state, ack, &mut open, &mut jobs).await {
                 for job in jobs.drain(..) {
@@ -132,7 +134,8 @@ pub(super) async fn verify_support(state: &NodeState, ack: Ack) -> Result<()> {
 
 fn wait_command(ack: Ack, replicas: u32, limit: Duration) -> Command {
     // A timeout of zero would wait indefinitely.
-    let (replicas, millis) = (replicas.to_string(), limit.as_millis().max(1).to_string());
+    let replicas = replicas.to_string();
+    let millis = limit.as_millis().max(1).to_string();
     if ack.fsync {
         ("WAITAOF", to_bytes(&["1", &replicas, &millis]))
     } else {

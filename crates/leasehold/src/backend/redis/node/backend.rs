@@ -163,7 +163,8 @@ impl RedisNode {
             channels.request(keys.hash_tag());
         }
         loop {
-            let (settled, changed) = (channels.settled.notified(), push.status.changed());
+            let settled = channels.settled.notified();
+            let changed = push.status.changed();
             match channels.is_subscribed(keys.hash_tag()) {
                 _ if self.polls(keys) => return Ok(()),
                 Some(true) => return Ok(()),
@@ -198,7 +199,8 @@ impl Drop for RedisNode {
 #[async_trait]
 impl Backend for RedisNode {
     async fn acquire(&self, mut request: Acquire<'_>, timeout: Duration) -> Result<Reply<AcquireReply>> {
-        let (state, Acquire { keys, owner, lease, mode, .. }) = (&*self.state, request);
+        let state = &*self.state;
+        let Acquire { keys, owner, lease, mode, .. } = request;
 
         if mode != Mode::Try && !request.is_unsubscribed {
             state.push.note_needed(Duration::ZERO);
@@ -249,7 +251,8 @@ impl Backend for RedisNode {
     }
 
     async fn release(&self, request: Release<'_>, timeout: Duration) -> Result<Reply<ReleaseReply>> {
-        let (state, keys) = (&*self.state, request.keys);
+        let state = &*self.state;
+        let keys = request.keys;
 
         let link = state.links.nearest();
         let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
@@ -429,7 +432,8 @@ impl ExtendedOps for RedisNode {
     }
 
     async fn slot(&self, request: SlotRequest<'_>, timeout: Duration) -> Result<SlotReply> {
-        let (script, args) = (slot::script(request.op), || slot::args(&request));
+        let script = slot::script(request.op);
+        let args = || slot::args(&request);
         match request.op {
             SlotOp::Start { .. } | SlotOp::Succeed { .. } => {
                 extend::slot(&self.state, request, timeout).await

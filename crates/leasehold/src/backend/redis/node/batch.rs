@@ -49,7 +49,8 @@ pub(super) fn accepts(state: &NodeState, link: Link, keys: &Keys) -> bool {
 
 /// Queues an operation for the next batch, and waits for its result.
 pub(super) async fn submit(state: &NodeState, link: Link, op: BatchOp, timeout: Duration) -> BatchResult {
-    let (queue, keys) = (state.batch_queue(link), op.keys.clone());
+    let queue = state.batch_queue(link);
+    let keys = op.keys.clone();
     let (result, receiver) = oneshot::channel();
     let mut pending = PendingResult { queue, receiver };
     {

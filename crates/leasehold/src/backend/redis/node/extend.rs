@@ -116,7 +116,8 @@ pub(super) async fn slot(
     request: SlotRequest<'_>,
     timeout: Duration,
 ) -> Result<SlotReply> {
-    let (script, args) = (slot::script(request.op), || slot::args(&request));
+    let script = slot::script(request.op);
+    let args = || slot::args(&request);
     let (value, acknowledged) =
         call(state, state.links.nearest(), script, timeout.into(), Lookup::Normal, args).await?;
     let reply = slot::reply(value)?;

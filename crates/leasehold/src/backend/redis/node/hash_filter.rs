@@ -81,7 +81,8 @@ impl HashFilter<'_> {
         let small =
             self.within(short, &["MEMORY", "USAGE"], &["SAMPLES", "0"], MAX_LOCK_BYTES, &mut large).await?;
 
-        let (mut fields, mut unsampled) = (Vec::new(), Vec::new());
+        let mut fields = Vec::new();
+        let mut unsampled = Vec::new();
         for (key, reply) in self.call(small, &["HRANDFIELD"], &[]).await? {
             match reply {
                 Reply::Value(field) => fields.push((key, field)),
@@ -95,7 +96,8 @@ impl HashFilter<'_> {
             contents.into_iter().filter_map(|(key, all)| Some((key, all.into_array().into_iter().next()?))),
         );
 
-        let (mut locks, mut unsure) = (Vec::new(), Vec::new());
+        let mut locks = Vec::new();
+        let mut unsure = Vec::new();
         for (key, field) in fields {
             match field.as_str().map_or(Field::Unknown, |name| Field::of(&name)) {
                 Field::Owner => locks.push(key),

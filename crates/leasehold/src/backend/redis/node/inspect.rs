@@ -23,7 +23,8 @@ pub(super) async fn describe(
     request: Describe<'_>,
     timeout: Duration,
 ) -> Result<Inspection> {
-    let (link, count) = (state.links.nearest(), request.max_waiters.min(WAITERS_PER_CALL));
+    let link = state.links.nearest();
+    let count = request.max_waiters.min(WAITERS_PER_CALL);
     let args = || describe::args(request.key, count, "");
     let (mut seen, record) = describe::reply(state.call(link, &SCRIPTS.describe, timeout, args).await?)?;
     let key = match request.key {
@@ -72,7 +73,8 @@ async fn complete(
 }
 
 async fn read_hash(state: &NodeState, key: &[u8], timeout: Duration) -> Result<Hash> {
-    let (mut hash, mut next) = (Hash::new(), Some(Str::from("0")));
+    let mut hash = Hash::new();
+    let mut next = Some(Str::from("0"));
     while let Some(cursor) = next {
         let page;
         (next, page) =

@@ -18,7 +18,8 @@ pub(super) async fn observe(
     Observe { locks, track }: Observe<'_>,
     timeout: Duration,
 ) -> Result<Vec<Observation>> {
-    let (mut tracked, mut refused) = (false, None);
+    let mut tracked = false;
+    let mut refused = None;
     if track && let Some(target) = tracking_target(state, timeout).await? {
         let names: Vec<_> = locks.iter().map(Keys::name).collect();
         match tracking::read(state, &target, to_bytes(&names)).await {

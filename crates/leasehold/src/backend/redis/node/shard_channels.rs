@@ -55,7 +55,8 @@ impl ShardChannels {
         self.update(tag, |channel| match (subscribers, channel.subscribed_at) {
             (Some(0), Some(subscribed_at)) => {
                 channel.uncounted += u32::from(subscribed_at <= sent);
-                (channel.subscribed_at, channel.needs_recheck) = (None, true);
+                channel.subscribed_at = None;
+                channel.needs_recheck = true;
             }
             (_, Some(_)) => channel.uncounted = 0,
             (_, None) => channel.needs_recheck = true,

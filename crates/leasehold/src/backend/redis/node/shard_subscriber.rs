@@ -81,7 +81,8 @@ async fn unsubscribe_idle(state: &NodeState, client: &Client) -> Result<(), Erro
 pub(super) async fn verify<T>(state: &NodeState, handler: &PushHandler) -> T {
     loop {
         sleep(VERIFY_INTERVAL).await;
-        let (checked, mut lost) = (Instant::now(), HashSet::new());
+        let checked = Instant::now();
+        let mut lost = HashSet::new();
         for tags in state.channels.subscribed().chunks(VERIFY_BATCH) {
             let channels = tags.iter().map(|tag| state.encoder.shard_channel(tag).into());
             let arguments = std::iter::once("SHARDNUMSUB".into()).chain(channels).collect();

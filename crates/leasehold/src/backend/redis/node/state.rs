@@ -271,7 +271,8 @@ impl NodeState {
         arguments: Vec<Bytes>,
         limit: Timeout,
     ) -> Result<Value, Error> {
-        let (sent, overdue_after) = (self.clock.now(), self.adapt(limit.overdue_after));
+        let sent = self.clock.now();
+        let overdue_after = self.adapt(limit.overdue_after);
         let mut reply = std::pin::pin!(async {
             tokio::select! {
                 biased;

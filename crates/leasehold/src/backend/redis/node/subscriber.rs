@@ -71,12 +71,15 @@ struct Subscriber<'a> {
 
 impl Subscriber<'_> {
     async fn maintain(&self) {
-        let (state, server) = (self.state, self.state.address());
+        let state = self.state;
+        let server = self.state.address();
         if !state.config.push {
             return self.reporting_reconnects(pending()).await;
         }
         let mut subscription = self.open_on_demand().await;
-        let (mut reopened, mut uncounted, mut short_lives) = (false, 0, 0_u32);
+        let mut reopened = false;
+        let mut uncounted = 0;
+        let mut short_lives = 0_u32;
         loop {
             let previous = state.push.status.replace(PushStatus::Open);
             if previous == PushStatus::Refused {
@@ -137,7 +140,8 @@ impl Subscriber<'_> {
 
     /// Maintains the shard subscriptions, until one of them shows that the connection is unusable.
     async fn serve_shards(&self, client: &Client) -> End {
-        let (state, handler) = (self.state, &self.handler);
+        let state = self.state;
+        let handler = &self.handler;
         if !state.encoder.is_cluster() {
             // A server that hides `INFO` is recognised as a cluster node later.
             state.channels.requested.notified().await;
@@ -232,7 +236,8 @@ impl Subscriber<'_> {
     async fn open(&self) -> Result<Subscription, OpenError> {
         let state = self.state;
         let (mut connection, handshake) = state.open(Purpose::Push).await.map_err(OpenError::Failed)?;
-        let (messages, invalidations) = (connection.client.messages(), connection.client.invalidations());
+        let messages = connection.client.messages();
+        let invalidations = connection.client.invalidations();
         let run_id = handshake.identity.as_ref().and_then(Identity::run_id);
         state.encoder.set_push_run_id(run_id);
         // As part of the handshake, which would be wasted if a busy server were given less time for this step.
@@ -254,7 +259,8 @@ impl Subscriber<'_> {
 
     /// Records a failed attempt, and returns the delay before the next one.
     fn note_failure(&self, error: OpenError, earlier_failures: u32) -> Duration {
-        let (state, server) = (self.state, self.state.address());
+        let state = self.state;
+        let server = self.state.address();
         match error {
             OpenError::Refused(error) | OpenError::Failed(error)
                 if state.push.status() == PushStatus::Refused =>

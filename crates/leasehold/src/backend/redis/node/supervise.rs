@@ -84,7 +84,9 @@ impl Supervisor<'_> {
         let mut next = self.connect().await;
         let mut was_superseded = false;
         let mut replace_after = Instant::now();
-        let (mut short_lives, mut demotions, mut checked) = (0_u32, 0_u32, None);
+        let mut short_lives = 0_u32;
+        let mut demotions = 0_u32;
+        let mut checked = None;
         loop {
             let session = Arc::clone(&next.session);
             if !state.links.was_connected() {
@@ -103,7 +105,8 @@ impl Supervisor<'_> {
                 replace_after = Instant::now() + delay + state.rng.below(delay / 4);
             }
             let Established { connection, info, .. } = current.insert(next);
-            let (opened, run_id) = (Instant::now(), session.run_id());
+            let opened = Instant::now();
+            let run_id = session.run_id();
             let check_hazards = async {
                 // Not repeated after a failure, in case a proxy closes the connection on these commands.
                 if self.link == Link::Background && checked.replace(run_id) != Some(run_id) {
@@ -165,7 +168,8 @@ impl Supervisor<'_> {
         let mut patient_until = Instant::now();
         loop {
             let _ = timeout(config.keep_alive, session.probe.notified()).await;
-            let (sent, expected) = (self.state.clock.now(), links.round_trip());
+            let sent = self.state.clock.now();
+            let expected = links.round_trip();
             let head_start = HEAD_START + expected * 2;
             let replacement = async {
                 while session.stalled_since().is_none() {

@@ -176,7 +176,8 @@ async fn read_all(state: &NodeState, target: &Identity, batches: &[Vec<Bytes>]) 
     let mut next = || replies.next().unwrap_or_else(|| Err(BackendError::unexpected_reply("EXISTS")));
     next()?;
     let counts = batches.iter().map(|_| {
-        let (tracked, count) = (next(), next());
+        let tracked = next();
+        let count = next();
         tracked.and(count)?.as_u64().ok_or_else(|| BackendError::unexpected_reply("EXISTS"))
     });
     Ok(counts.collect())

@@ -54,7 +54,8 @@ pub(super) fn is_cluster(routes: &Routes) -> bool {
 
 /// Reloads the map at intervals and after any sign of a change. For other servers, only waits for such a sign.
 pub(super) async fn maintain(routes: &Routes) {
-    let (mut redial, search) = (routes.connector.redial(), Mutex::<Search>::default());
+    let mut redial = routes.connector.redial();
+    let search = Mutex::<Search>::default();
     loop {
         let trouble = routes.connector.trouble.notified();
         let is_failing = routes.shards.lock().values().any(|shard| shard.is_failing());
@@ -124,7 +125,8 @@ async fn read(
     is_routine: bool,
 ) -> Result<(Address, Vec<SlotRange>)> {
     let mut candidates = candidates(&mut search.lock(), routes, is_routine).into_iter();
-    let (mut requests, mut failure) = (FuturesUnordered::new(), None::<BackendError>);
+    let mut requests = FuturesUnordered::new();
+    let mut failure = None::<BackendError>;
     loop {
         requests
             .extend(candidates.next().map(|(address, is_seed)| read_from(search, routes, address, is_seed)));
@@ -163,7 +165,8 @@ pub(super) fn announced(from: &Address, (host, port): &(String, u16)) -> Address
 /// prefers those that need no new connection.
 fn candidates(search: &mut Search, routes: &Routes, is_routine: bool) -> Vec<(Address, bool)> {
     let (mut members, may_connect) = {
-        let (mut cluster, now) = (routes.cluster.lock(), routes.connector.now());
+        let mut cluster = routes.cluster.lock();
+        let now = routes.connector.now();
         let may_connect = !is_routine && now >= cluster.next_turn;
         if may_connect {
             search.turns = MAX_TURNS.min(search.turns + 1);
@@ -231,7 +234,8 @@ fn install(routes: &Routes, from: &Address, ranges: &[SlotRange]) {
     let address = |node| announced(from, node);
     let owners: Vec<Arc<Shard>> =
         ranges.iter().map(|range| routes.shard(&address(&range.nodes[0]))).collect();
-    let (mut moved, mut previous) = (Vec::new(), Vec::new());
+    let mut moved = Vec::new();
+    let mut previous = Vec::new();
     routes.map.update(|map| {
         previous = map.primaries();
         let mut slots = match std::mem::replace(map, Map::Unknown(None)) {

@@ -67,8 +67,10 @@ impl Router {
         endpoint: &Endpoint,
         map_address: Option<MapAddress>,
     ) -> Result<(Self, sentinel::Reports)> {
-        let (mut connector, route) = (connector.clone(), &endpoint.route);
-        (connector.config.topology, connector.config.is_routed) = (route.topology(), true);
+        let mut connector = connector.clone();
+        let route = &endpoint.route;
+        connector.config.topology = route.topology();
+        connector.config.is_routed = true;
         let routes = Arc::new(Routes::new(connector, endpoint.clone(), map_address));
         // Dropping it, also on an error or a cancellation, stops the tasks.
         let router = Self { routes: routes.clone(), address: endpoint.describe(), has_watched: false.into() };

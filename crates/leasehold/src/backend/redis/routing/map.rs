@@ -196,7 +196,8 @@ impl Routes {
         if !is_unreachable || was_reached() {
             return error;
         }
-        let (route, announced) = (&self.endpoint.route, &shard.address);
+        let route = &self.endpoint.route;
+        let announced = &shard.address;
         let (announcer, settings) = match shard.sentinel.get() {
             Some(sentinel) => {
                 (format!("the Sentinel {sentinel}"), "SENTINEL MONITOR and replica-announce-ip")
@@ -237,11 +238,14 @@ impl Routes {
 
     /// Returns the handler for one node, which limits a report of missed messages to that node's locks.
     fn pushes_of(self: &Arc<Self>, shard: &Arc<Shard>) -> PushHandler {
-        let (routes, shard, handler) = (Arc::downgrade(self), Arc::downgrade(shard), PushHandler::default());
+        let routes = Arc::downgrade(self);
+        let shard = Arc::downgrade(shard);
+        let handler = PushHandler::default();
         let engine = self.connector.pushes.clone();
         handler.set(move |push| match push {
             Push::Missed => {
-                let (routes, shard) = (routes.clone(), shard.clone());
+                let routes = routes.clone();
+                let shard = shard.clone();
                 engine.notify(Push::MissedFor(Locks::new(move |keys| stores(&routes, &shard, keys))));
             }
             push => engine.notify(push),

@@ -41,8 +41,10 @@ pub(super) async fn route<T, F: Future<Output = Result<T>>>(
     migration: Migration,
     call: impl Fn(Arc<RedisNode>, Lookup) -> F,
 ) -> Result<T> {
-    let (mut lookup, mut target) = (Lookup::Normal, None);
-    let (mut first_redirect, mut delay) = (None, FIRST_DELAY);
+    let mut lookup = Lookup::Normal;
+    let mut target = None;
+    let mut first_redirect = None;
+    let mut delay = FIRST_DELAY;
     let mut attempt = 0;
     loop {
         let shard = match target.take() {

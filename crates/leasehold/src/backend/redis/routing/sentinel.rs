@@ -69,7 +69,8 @@ struct Watcher<'a> {
 }
 
 pub(super) async fn maintain(routes: &Routes, reports: &Reports) {
-    let (rng, seeds) = (routes.connector.rng.fork(), &routes.endpoint.route.seeds);
+    let rng = routes.connector.rng.fork();
+    let seeds = &routes.endpoint.route.seeds;
     let view = Mutex::new(View::new(seeds.len()));
     let group =
         Group { routes, reports, view, is_blind: false.into(), ask_again: watch::Sender::new(()), rng };
@@ -110,7 +111,8 @@ impl Group<'_> {
 
     /// The connection for events is opened second, so a Sentinel that is down gets one attempt at a time.
     async fn connect_and_ask(&self, sentinel: &mut Watcher<'_>) -> Result<Infallible> {
-        let (address, event) = (sentinel.address, Notify::new());
+        let address = sentinel.address;
+        let event = Notify::new();
         let (mut connection, errors) = self.open(address).await?;
         tokio::select! {
             biased;
@@ -123,11 +125,14 @@ impl Group<'_> {
     /// Notifies `event` when the Sentinel announces a change, or may have done so. Reconnects as needed.
     async fn listen(&self, sentinel: &Address, event: &Notify) -> Infallible {
         let config = &self.routes.connector.config;
-        let (limit, backoff) = (config.connect_timeout, Backoff { cap: IDLE_INTERVAL * 2, ..config.backoff });
-        let (mut failures, mut has_warned) = (0, false);
+        let limit = config.connect_timeout;
+        let backoff = Backoff { cap: IDLE_INTERVAL * 2, ..config.backoff };
+        let mut failures = 0;
+        let mut has_warned = false;
         loop {
             if let Ok((mut connection, errors)) = self.open(sentinel).await {
-                let (client, mut messages) = (&connection.client, connection.client.messages());
+                let client = &connection.client;
+                let mut messages = connection.client.messages();
                 let mut pings = pin!(async {
                     let ping = async || client.send("PING", Vec::new(), Some(limit)).await;
                     let _ = timeout(limit, client.subscribe(EVENTS.map(String::from).into())).await;
@@ -280,7 +285,8 @@ impl Group<'_> {
 
     /// Tests a server with a write that changes nothing. Unlike `ROLE`, this needs no further permission.
     async fn accepts_writes(&self, server: &Address) -> bool {
-        let (routes, connector) = (self.routes, &self.routes.connector);
+        let routes = self.routes;
+        let connector = &self.routes.connector;
         let limit = connector.config.connect_timeout;
         let arguments = to_bytes(&[&format!("{}{}", connector.prefix, connector.client), ""]);
         let node = routes.shards.lock().get(server).and_then(|shard| shard.opened().cloned());
@@ -301,7 +307,8 @@ impl Group<'_> {
     fn follow(&self, sentinel: &Address, report: &Report) {
         let routes = self.routes;
         self.view.lock().follow(report);
-        let (old, new) = (routes.map.borrow().primaries().pop(), routes.shard(&report.primary));
+        let old = routes.map.borrow().primaries().pop();
+        let new = routes.shard(&report.primary);
         new.sentinel.get_or_init(|| sentinel.clone());
         routes.map.replace(Map::Single(new));
         if let Some(old) = old {

@@ -55,7 +55,8 @@ async fn repeated_acquire_does_not_extend_the_lease() {
 async fn busy_reply_describes_the_holder() {
     let server = TestServer::start().await;
     let keys = keys(&server, "busy");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let (first, token) = a.hold(&keys).await;
     let other = b.new_owner();
     let reply = b.acquire(&keys, other, Mode::Try).await.unwrap();
@@ -87,7 +88,8 @@ async fn waiters_keep_their_queue_position() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "line");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let _ = a.hold(&keys).await;
     b.ensure_subscribed().await;
     let (one, first) = b.enqueue(&keys).await;
@@ -142,7 +144,8 @@ async fn try_acquire_overtakes_unreachable_waiters() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "dead");
-    let (mut a, mut unsubscribed) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut unsubscribed = Client::new(&server).await;
     let _ = a.hold(&keys).await;
     let (waiting, _) = unsubscribed.enqueue(&keys).await;
     admin_call(&mut admin, &["DEL", keys.name()]).await;
@@ -275,8 +278,9 @@ async fn unreachable_waiters_do_not_count_towards_max_waiters() {
     let mut admin = server.admin().await;
     for (kind, share) in [(Kind::Lock, Share::LOCK), (Kind::RwLock, Share::WRITER)] {
         let keys = keys(&server, kind.letter()).of_kind(kind);
-        let (mut a, mut unsubscribed, mut dead) =
-            (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+        let mut a = Client::new(&server).await;
+        let mut unsubscribed = Client::new(&server).await;
+        let mut dead = Client::new(&server).await;
         let request = |owner, max_waiters| Acquire {
             share,
             max_waiters,
@@ -294,7 +298,8 @@ async fn unreachable_waiters_do_not_count_towards_max_waiters() {
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", dead.id), "1 c nowhere"])
             .await;
         a.ensure_subscribed().await;
-        let (one, two) = (a.new_owner(), a.new_owner());
+        let one = a.new_owner();
+        let two = a.new_owner();
         let reply = a.server.acquire(request(one, 2), TIMEOUT).await.unwrap();
         assert!(matches!(reply.body, AcquireReply::Queued { position: 1, .. }), "{:?}", reply.body);
         assert_eq!(

@@ -23,9 +23,13 @@ async fn all_free(admin: &mut Admin, all: &[&Keys]) -> bool {
 async fn acquires_all_or_none_and_is_idempotent() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
-    let (a, b, c) = (keys(&server, "a"), keys(&server, "b"), keys(&server, "c"));
+    let a = keys(&server, "a");
+    let b = keys(&server, "b");
+    let c = keys(&server, "c");
     let mut client = Client::new(&server).await;
-    let (one, two, three) = (client.new_owner(), client.new_owner(), client.new_owner());
+    let one = client.new_owner();
+    let two = client.new_owner();
+    let three = client.new_owner();
     let AcquireAllReply::Held(first) = acquire_all(&client, &[(&a, one), (&b, two)]).await.unwrap() else {
         panic!()
     };

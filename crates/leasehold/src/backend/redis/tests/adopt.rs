@@ -9,7 +9,8 @@ async fn replaces_owner_token_and_lease_but_keeps_the_start_time() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "given");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let (giver, given) = a.hold(&keys).await;
     admin_call(&mut admin, &["PEXPIRE", keys.name(), "5000"]).await;
     let owner = b.new_owner();
@@ -51,7 +52,8 @@ async fn adopts_only_the_given_hold_and_only_once() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "once");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let (giver, given) = a.hold(&keys).await;
     let owner = b.new_owner();
     let other = b.new_owner();
@@ -82,9 +84,11 @@ async fn adopts_only_the_given_hold_and_only_once() {
 async fn tombstones_reject_delayed_acquire_and_adoption() {
     let server = TestServer::start().await;
     let keys = keys(&server, "late");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let (giver, given) = a.hold(&keys).await;
-    let (cancelled, owner) = (b.new_owner(), b.new_owner());
+    let cancelled = b.new_owner();
+    let owner = b.new_owner();
     // The adopter cancels before its request arrives.
     b.release_target(&keys, Target::Own(cancelled), Some(LEASE)).await.unwrap();
     assert_eq!(b.adopt(&keys, giver, given, cancelled).await.unwrap(), Ownership::NotHeld(Found::Other));
@@ -99,7 +103,8 @@ async fn can_be_retried_after_a_broken_side_key_is_fixed() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "broken");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let (giver, given) = a.hold(&keys).await;
     let owner = b.new_owner();
     for (side, kind) in [
@@ -139,7 +144,8 @@ async fn repeated_adoption_does_not_accumulate_tombstones() {
         let Ownership::Held { token, .. } = client.server.adopt(adopt, TIMEOUT).await.unwrap().body else {
             panic!()
         };
-        (giver, given) = (owner, token);
+        giver = owner;
+        given = token;
         // As if ten seconds had passed since the last sweep.
         admin_call(&mut admin, &["HDEL", &keys.waiters().concat(), "z"]).await;
     }
@@ -152,7 +158,8 @@ async fn repeated_adoption_does_not_accumulate_tombstones() {
 async fn accepts_the_token_from_before_a_raise() {
     let server = TestServer::start().await;
     let keys = keys(&server, "raised");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let (giver, given) = a.hold(&keys).await;
     let Ok(Ownership::Held { token: raised, .. }) = a.raise(&keys, giver, given + 10).await else { panic!() };
     let owner = b.new_owner();

@@ -129,7 +129,8 @@ async fn fault_f11_batched_release_does_not_let_an_acquire_bypass_maxmemory() {
     let fillers = fillers(&server, &mut client).await;
     let held = keys(&server, "held");
     let held = (held.clone(), client.hold(&held).await.0);
-    let (free, owner) = (keys(&server, "free"), client.new_owner());
+    let free = keys(&server, "free");
+    let owner = client.new_owner();
 
     exhaust_memory(&mut admin).await;
     let client = &client;
@@ -164,8 +165,11 @@ async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
         for flush in [false, true] {
             let fillers = fillers(&server, &mut client).await;
             let name = |role: &str| keys(&server, &format!("{role}-{turns}-{flush}"));
-            let (cancelled, kept, spare) = (name("left"), name("stays"), name("spare"));
-            let (ended_owner, kept_owner) = (client.new_owner(), client.new_owner());
+            let cancelled = name("left");
+            let kept = name("stays");
+            let spare = name("spare");
+            let ended_owner = client.new_owner();
+            let kept_owner = client.new_owner();
             if flush {
                 // Leave the release script in the cache, but not the batch script.
                 let (owner, _) = client.hold(&spare).await;
@@ -185,7 +189,8 @@ async fn fault_f19_release_never_overtakes_a_cancelled_batched_acquire() {
             drop(cancelled_acquire);
             // With a `min_hold`, the release is sent at once instead of being batched. It writes no tombstone, which
             // would hide a reordering by rejecting the late acquire.
-            let (target, min_hold) = (Target::Own(ended_owner), Duration::from_millis(1));
+            let target = Target::Own(ended_owner);
+            let min_hold = Duration::from_millis(1);
             let request = Release { keys: &cancelled, target, tombstone: None, min_hold };
             client.server.release(request, TIMEOUT).await.unwrap();
             assert!(
@@ -208,7 +213,8 @@ async fn close_fails_pending_operations() {
     let server = TestServer::dedicated().await;
     let mut client = Client::new(&server).await;
     let fillers = fillers(&server, &mut client).await;
-    let (free, owner) = (keys(&server, "free"), client.new_owner());
+    let free = keys(&server, "free");
+    let owner = client.new_owner();
     let client = &client;
     let mut releases: Vec<_> = fillers.iter().map(|filler| release(client, filler)).collect();
     poll_once(&mut releases.iter_mut().map(Pin::as_mut).collect::<Vec<_>>()).await;
@@ -256,7 +262,8 @@ async fn contended_lock_is_not_batched() {
 async fn queue_without_its_waiters_hash_does_not_block_the_lock() {
     let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let (mut client, mut other) = (Client::new(&server).await, Client::new(&server).await);
+    let mut client = Client::new(&server).await;
+    let mut other = Client::new(&server).await;
     let wanted = [keys(&server, "wanted")];
     let (owner, _) = client.hold(&wanted[0]).await;
     other.ensure_subscribed().await;
@@ -288,7 +295,8 @@ async fn denied_key_fails_only_its_own_operation() {
 #[tokio::test]
 async fn rejected_batch_is_not_retried_per_operation() {
     let server = TestServer::dedicated().await;
-    let (mut admin, mut blocker) = (server.admin().await, server.admin().await);
+    let mut admin = server.admin().await;
+    let mut blocker = server.admin().await;
     let mut client = Client::new(&server).await;
     let wanted: Vec<_> =
         (0..BATCH_THRESHOLD + 4).map(|n| (keys(&server, &n.to_string()), client.new_owner())).collect();
@@ -316,7 +324,8 @@ async fn acquire_may_have_run_after_runtime_shutdown() {
     load_scripts(&server, &mut Client::new(&server).await).await;
     let relay = Relay::to(&server);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let (url, prefix) = (relay.url(), server.prefix().to_owned());
+    let url = relay.url();
+    let prefix = server.prefix().to_owned();
     let connected = runtime.spawn(async move { Client::connect(url, &prefix, NodeConfig::default()).await });
     let mut client = connected.await.unwrap().unwrap();
     let wanted: Vec<_> =

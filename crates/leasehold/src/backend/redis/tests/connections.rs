@@ -49,7 +49,8 @@ async fn connections(admin: &mut Admin) -> usize {
 async fn calls_run_in_the_order_of_their_first_poll() {
     let server = TestServer::start().await;
     let keys = keys(&server, "order");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let _ = a.hold(&keys).await;
     let owners: Vec<OwnerId> = (0..300).map(|_| b.new_owner()).collect();
     let mut calls: Vec<_> = owners

@@ -78,7 +78,9 @@ async fn queueing_paths_leave_equivalent_state() {
     let mut admin = server.admin().await;
     let mut client = Client::new(&server).await;
     client.ensure_subscribed().await;
-    let (holder, earlier, waiter) = (client.new_owner(), client.new_owner(), client.new_owner());
+    let holder = client.new_owner();
+    let earlier = client.new_owner();
+    let waiter = client.new_owner();
     for scenario in ["first waiter", "second waiter", "cancelled waiter", "lost waiters hash"] {
         let mut run = async |slow: bool| {
             let keys = keys(&server, &format!("{scenario} {slow}"));
@@ -109,7 +111,8 @@ async fn queueing_paths_leave_equivalent_state() {
             assert_eq!(score.text(), ticket.0.to_string(), "{scenario}");
             (read_state(&mut admin, &keys).await, (position, requeued, subscribers))
         };
-        let ((fast, fast_reply), (slow, slow_reply)) = (run(false).await, run(true).await);
+        let (fast, fast_reply) = run(false).await;
+        let (slow, slow_reply) = run(true).await;
         assert_eq!(fast_reply, slow_reply, "{scenario}");
         assert_equivalent(&fast, &slow, scenario);
     }
@@ -119,7 +122,8 @@ async fn queueing_paths_leave_equivalent_state() {
 #[tokio::test]
 async fn repeated_request_keeps_its_place_after_its_entry_is_lost() {
     let server = TestServer::start().await;
-    let (mut client, keys) = (Client::new(&server).await, keys(&server, "a"));
+    let mut client = Client::new(&server).await;
+    let keys = keys(&server, "a");
     client.hold(&keys).await;
     let (waiter, first_ticket) = client.enqueue(&keys).await;
     client.enqueue(&keys).await;
@@ -136,10 +140,13 @@ async fn repeated_request_keeps_its_place_after_its_entry_is_lost() {
 async fn release_paths_leave_equivalent_state() {
     let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let (mut local, mut remote) = (Client::new(&server).await, Client::new(&server).await);
+    let mut local = Client::new(&server).await;
+    let mut remote = Client::new(&server).await;
     local.ensure_subscribed().await;
     remote.ensure_subscribed().await;
-    let (holder, local_waiter, remote_waiter) = (local.new_owner(), local.new_owner(), remote.new_owner());
+    let holder = local.new_owner();
+    let local_waiter = local.new_owner();
+    let remote_waiter = remote.new_owner();
     for (scenario, waiter, cancels) in [
         ("no waiter", None, false),
         ("cancelled waiter", Some((&remote, remote_waiter)), true),

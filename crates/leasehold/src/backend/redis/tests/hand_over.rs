@@ -16,7 +16,8 @@ async fn skips_unsubscribed_waiters() {
         client.enqueue(&keys).await;
         unsubscribed.push(client);
     }
-    let (mut b, mut c) = (Client::new(&server).await, Client::new(&server).await);
+    let mut b = Client::new(&server).await;
+    let mut c = Client::new(&server).await;
     b.ensure_subscribed().await;
     c.ensure_subscribed().await;
     let (first, _) = b.enqueue(&keys).await;
@@ -69,8 +70,9 @@ async fn expired_grant_moves_the_lock_to_another_client() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "blame");
-    let (mut a, mut slow, mut quick) =
-        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut slow = Client::new(&server).await;
+    let mut quick = Client::new(&server).await;
     slow.ensure_subscribed().await;
     quick.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
@@ -103,7 +105,8 @@ async fn late_client_is_served_if_no_other_waits() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "late");
-    let (mut a, mut late) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut late = Client::new(&server).await;
     late.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
     let (waiter, _) = late.enqueue(&keys).await;
@@ -124,7 +127,8 @@ async fn unsubscribed_waiter_is_removed_a_minute_after_its_deadline() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "gone");
-    let (mut a, mut gone) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut gone = Client::new(&server).await;
     let (owner, _) = a.hold(&keys).await;
     let (waiter, _) = gone.enqueue(&keys).await;
     admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &format!("c:{}", gone.id), "1 c nowhere"])
@@ -142,7 +146,8 @@ async fn broken_counter_frees_the_lock_and_notifies_the_waiter() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "counter");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
     let (waiter, ticket) = b.enqueue(&keys).await;
@@ -195,7 +200,8 @@ async fn scan_over_dead_clients_is_bounded() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "hundred");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
     for i in 0..700 {
@@ -203,7 +209,8 @@ async fn scan_over_dead_clients_is_bounded() {
         admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
         let entry = format!("30000 5000 x 1 {dead}");
         let liveness = format!("9000000000000000 c nowhere:{dead}");
-        let (w, c) = (format!("w:{dead}:1"), format!("c:{dead}"));
+        let w = format!("w:{dead}:1");
+        let c = format!("c:{dead}");
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let (waiter, _) = b.enqueue(&keys).await;

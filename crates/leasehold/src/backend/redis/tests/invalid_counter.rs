@@ -77,7 +77,8 @@ impl Path {
         keys: &Keys,
         corrupt: impl AsyncFnOnce(),
     ) -> Option<BackendError> {
-        let (owner, share) = (client.new_owner(), Share { count: 1, capacity: 1 });
+        let owner = client.new_owner();
+        let share = Share { count: 1, capacity: 1 };
         let (holder, token) = match self {
             Self::HandOver(_) | Self::Raise(_) | Self::Resize | Self::Adopt => {
                 client.hold_share(keys, share).await
@@ -129,7 +130,8 @@ async fn assert_refused_and_unchanged(fence_ttl: Duration, expires: bool) {
         let cases = VALUES.map(|value| ("SET", value)).into_iter().chain([("RPUSH", "1")]);
         for (column, (command, value)) in cases.enumerate() {
             let keys = keys(&server, &format!("{row}-{column}")).of_kind(path.kind());
-            let (fence, mut before) = (keys.fence().concat(), None);
+            let fence = keys.fence().concat();
+            let mut before = None;
             let corrupt = async || {
                 admin_call(&mut admin, &["DEL", &fence]).await;
                 admin_call(&mut admin, &[command, &fence, value]).await;
@@ -139,8 +141,8 @@ async fn assert_refused_and_unchanged(fence_ttl: Duration, expires: bool) {
                 before = Some(admin.call(&["GET", &fence]).await);
             };
             let error = path.run(&server, &mut client, &keys, corrupt).await.map(|error| error.kind);
-            let (after, ttl) =
-                (admin.call(&["GET", &fence]).await, admin.call(&["PTTL", &fence]).await.int());
+            let after = admin.call(&["GET", &fence]).await;
+            let ttl = admin.call(&["PTTL", &fence]).await.int();
             let same_ttl = if expires { (HOUR_MS / 2..=HOUR_MS).contains(&ttl) } else { ttl == -1 };
             if error != Some(BackendErrorKind::BadCounter) || before.as_ref() != Some(&after) || !same_ttl {
                 failures

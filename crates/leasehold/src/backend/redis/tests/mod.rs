@@ -64,7 +64,8 @@ impl Client {
     async fn connect(url: String, prefix: &str, config: NodeConfig) -> Result<Self, BackendError> {
         let id = Uuid::new_v4();
         let endpoint = Endpoint::from_url(&url).unwrap();
-        let (pushes, (sender, received)) = (PushHandler::default(), unbounded_channel());
+        let pushes = PushHandler::default();
+        let (sender, received) = unbounded_channel();
         pushes.set(move |push| drop(sender.send(push)));
         let server = Connector::for_test(config, id, prefix, pushes).connect(&endpoint).await?;
         Ok(Self { server, pushes: received, id, last_owner: 0 })

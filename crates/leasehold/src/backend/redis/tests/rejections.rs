@@ -19,8 +19,11 @@ pub(super) async fn restore_memory(admin: &mut Admin) {
 async fn fault_f11_out_of_memory_rejects_only_new_holds_and_waiters() {
     let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let (free, held, queued) = (keys(&server, "free"), keys(&server, "held"), keys(&server, "queued"));
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let free = keys(&server, "free");
+    let held = keys(&server, "held");
+    let queued = keys(&server, "queued");
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold(&held).await;
     let (first, _) = a.hold(&queued).await;
@@ -152,7 +155,8 @@ async fn rejected_hand_over_publishes_nothing() {
         return;
     }
     let keys = keys(&server, "untold");
-    let (mut holder, mut next) = (Client::new(&server).await, Client::new(&server).await);
+    let mut holder = Client::new(&server).await;
+    let mut next = Client::new(&server).await;
     next.ensure_subscribed().await;
     let (owner, _) = holder.hold(&keys).await;
     let (waiter, _) = next.enqueue(&keys).await;
@@ -317,7 +321,8 @@ async fn fault_f32_invalid_counter_that_sorts_below_the_clock_is_rejected() {
     let mut client = Client::new(&server).await;
     let born = format!("{}born", server.prefix());
     let vote = |keys: &Keys, owner| {
-        let (born, holder_info) = (born.as_str().into(), "wtest".into());
+        let born = born.as_str().into();
+        let holder_info = "wtest".into();
         crate::backend::api::Vote {
             keys: keys.clone(),
             start_key: born,
@@ -333,7 +338,8 @@ async fn fault_f32_invalid_counter_that_sorts_below_the_clock_is_rejected() {
     let mut wrong = Vec::new();
     for broken in ["-100000000000000", "1 is not a count", "0000000000000001", "10000000000000000"] {
         for script in ["acquire", "vote"] {
-            let (keys, owner) = (keys(&server, &format!("{script} {broken}")), client.new_owner());
+            let keys = keys(&server, &format!("{script} {broken}"));
+            let owner = client.new_owner();
             admin_call(&mut admin, &["SET", &keys.fence().concat(), broken]).await;
             let error = if script == "acquire" {
                 client.acquire(&keys, owner, Mode::Try).await.err()

@@ -75,7 +75,8 @@ async fn cancel_hands_over_a_free_lock() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "leave");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let _ = a.hold(&keys).await;
     let (first, _) = a.enqueue(&keys).await;
@@ -97,8 +98,9 @@ async fn cancel_hands_over_a_free_lock() {
 async fn force_releases_only_the_inspected_hold() {
     let server = TestServer::start().await;
     let keys = keys(&server, "force");
-    let (mut a, mut b, operator) =
-        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
+    let operator = Client::new(&server).await;
     a.ensure_subscribed().await;
     b.ensure_subscribed().await;
     let (owner, token) = a.hold(&keys).await;
@@ -229,11 +231,13 @@ async fn expired_tombstones_and_liveness_entries_are_removed() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "sweep");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     let _ = a.hold(&keys).await;
     let (waiter, _) = b.enqueue(&keys).await;
     for i in 0..200 {
-        let (v, c) = (format!("v:{}:{i}", a.id), format!("c:{}", Uuid::new_v4()));
+        let v = format!("v:{}:{i}", a.id);
+        let c = format!("c:{}", Uuid::new_v4());
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &v, "1", &c, "1 c x"]).await;
     }
     let keep = format!("v:{}:keep", a.id);
@@ -273,14 +277,16 @@ async fn expired_grant_marks_its_client_late_unless_it_is_the_caller() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "blamed");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold(&keys).await;
     b.enqueue(&keys).await;
     let (next, _) = b.enqueue(&keys).await;
     b.enqueue(&keys).await;
     a.release(&keys, owner).await;
-    let (waiters, liveness) = (keys.waiters().concat(), format!("c:{}", b.id));
+    let waiters = keys.waiters().concat();
+    let liveness = format!("c:{}", b.id);
     let deadline = async |admin: &mut Admin| -> u64 {
         let liveness = admin_call(admin, &["HGET", &waiters, &liveness]).await.text();
         liveness.split_once(' ').unwrap().0.parse().unwrap()
@@ -340,7 +346,8 @@ async fn min_hold_keeps_a_released_lock_unavailable() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "rest");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, token) = a.hold(&keys).await;
     let min_hold = Duration::from_secs(20);

@@ -8,8 +8,11 @@ async fn bad_key_does_not_fail_the_rest_of_the_batch() {
     let mut admin = server.admin().await;
     let mut client = Client::new(&server).await;
     let mut other = Client::new(&server).await;
-    let (held, string, taken, absent, hash) =
-        (keys(&server, "a"), keys(&server, "b"), keys(&server, "c"), keys(&server, "d"), keys(&server, "e"));
+    let held = keys(&server, "a");
+    let string = keys(&server, "b");
+    let taken = keys(&server, "c");
+    let absent = keys(&server, "d");
+    let hash = keys(&server, "e");
     let (owner, token) = client.hold(&held).await;
     admin_call(&mut admin, &["SET", string.name(), "x"]).await;
     admin_call(&mut admin, &["HSET", hash.name(), "x", "1", "owner", "onobody"]).await;

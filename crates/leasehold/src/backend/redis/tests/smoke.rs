@@ -4,7 +4,8 @@ use super::*;
 async fn acquire_hand_over_renew_and_release() {
     let server = TestServer::start().await;
     let keys = keys(&server, "smoke");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (first, token) = a.hold(&keys).await;
     let (second, _) = b.enqueue(&keys).await;

@@ -17,7 +17,8 @@ async fn request_delayed_on_a_replaced_connection_never_runs() {
     let mut admin = server.admin().await;
     admin_call(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     let relay = Relay::to(&server);
-    let (stuck, other) = (keys(&server, "stuck"), keys(&server, "other"));
+    let stuck = keys(&server, "stuck");
+    let other = keys(&server, "other");
     let config = NodeConfig { push: false, ..NodeConfig::default() };
     let half = config.command_timeout / 2;
     let mut client = Client::connect(relay.url(), server.prefix(), config).await.unwrap();
@@ -69,7 +70,8 @@ async fn kill_closes_only_the_previous_connection() {
         .unwrap();
         (connection, handshake.identity.unwrap())
     };
-    let ((_previous, old), (connection, current)) = (open().await, open().await);
+    let (_previous, old) = open().await;
+    let (connection, current) = open().await;
     assert!(!kill(&connection.client, &old, &current, SOON).await, "the user lacks the permission");
     admin_call(&mut admin, &["ACL", "SETUSER", server.user(), "+client|kill"]).await;
     for old in [&old, &old, &current] {

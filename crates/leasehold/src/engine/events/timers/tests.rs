@@ -2,7 +2,8 @@ use super::*;
 
 #[test]
 fn only_the_first_waiter_rechecks_without_jitter() {
-    let (remaining, rng) = (Duration::from_secs(2), Rng::new(1));
+    let remaining = Duration::from_secs(2);
+    let rng = Rng::new(1);
     assert_eq!(RecheckPolicy::Push.delay(remaining, true, &rng), remaining + FIRST_WAITER_DELAY);
     let jitter = |_| RecheckPolicy::Push.delay(remaining, false, &rng).checked_sub(remaining).unwrap();
     let jitters: Vec<Duration> = (0..1_000).map(jitter).collect();
@@ -12,7 +13,8 @@ fn only_the_first_waiter_rechecks_without_jitter() {
 
 #[test]
 fn polls_three_times_per_claim_time_and_never_spins() {
-    let (ms, rng) = (Duration::from_millis, Rng::new(1));
+    let ms = Duration::from_millis;
+    let rng = Rng::new(1);
     for claim_time in [200, 1_000, 5_000].map(ms) {
         let mut delays =
             (0..1_000).map(|_| RecheckPolicy::Polling(claim_time).delay(MAX_INTERVAL, false, &rng));

@@ -11,7 +11,8 @@ use crate::memory::Store;
 async fn duplicate_reply_does_not_release_the_hold() {
     let store = Store::new();
     let lock = store.client().lock("a").unwrap();
-    let (context, remaining) = (&*lock.driver.context, lock.spec.lease);
+    let context = &*lock.driver.context;
+    let remaining = lock.spec.lease;
     let mut acquisition = Acquisition::new(context, &lock.spec).unwrap();
     let call = AcquireCall::begin(context, acquisition.owner, Purpose::Wait).unwrap();
     assert!(

@@ -32,7 +32,9 @@ fn lateness_is_forgotten_after_a_minute() {
 
 #[test]
 fn tracking_is_limited() {
-    let (mut tracked, a, b) = (Tracked::default(), keys("a"), keys("b"));
+    let mut tracked = Tracked::default();
+    let a = keys("a");
+    let b = keys("b");
     assert!((0..MAX_TRACKED as u64).all(|owner| tracked.insert(&a, owner)));
     assert!(!tracked.insert(&b, 0));
     assert_eq!((tracked.exclusive_owners_of("b").count(), tracked.owners().count()), (0, MAX_TRACKED));
@@ -79,9 +81,11 @@ fn bucket_shrinks_when_holds_leave() {
 
 #[test]
 fn waits_only_for_earlier_releases_of_the_same_name() {
-    let (releases, a) = (Arc::new(PendingRequests::default()), keys("a"));
-    let (first, second, _other) =
-        (releases.register(&a), releases.register(&a), releases.register(&keys("b")));
+    let releases = Arc::new(PendingRequests::default());
+    let a = keys("a");
+    let first = releases.register(&a);
+    let second = releases.register(&a);
+    let _other = releases.register(&keys("b"));
     let attempted = releases.attempted(&a.clone().of_kind(Kind::Semaphore)).unwrap();
     let later = releases.register(&a);
     drop(second);

@@ -30,7 +30,8 @@ fn resent_request_needs_a_tombstone() {
 /// Otherwise every attempt during a long outage would queue a release.
 #[test]
 fn unsent_request_adds_no_residue() {
-    let (mut pending, unsent) = (pending("a"), failure(false));
+    let mut pending = pending("a");
+    let unsent = failure(false);
     pending.begin_request(Purpose::Try, at(0));
     pending.end_request(Some(&unsent));
     assert_eq!(pending.residue, ServerResidue::None);

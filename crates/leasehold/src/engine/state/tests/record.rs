@@ -61,7 +61,8 @@ fn no_guard_can_be_added_after_the_last() {
 
 #[test]
 fn hand_off_needs_a_live_hold_with_one_guard() {
-    let (held, lost) = (record(), record());
+    let held = record();
+    let lost = record();
     assert!(held.add_guard());
     assert!(!held.mark_handed_off() && held.is_live(), "there are two guards");
     assert!(!held.remove_guard() && held.mark_handed_off());
@@ -82,7 +83,8 @@ fn older_and_invalid_tokens_are_ignored() {
 
 #[test]
 fn accepts_the_same_sequences_as_a_token() {
-    let (spec, owner) = (spec("a"), record().owner);
+    let spec = spec("a");
+    let owner = record().owner;
     for sequence in [0, Token::MAX_SEQUENCE, Token::MAX_SEQUENCE + 1] {
         let token = Record::new(&spec, owner, sequence, at(0), at(0)).map(|record| record.token());
         assert_eq!(token.ok(), Token::new(spec.keys.shared_name(), sequence, owner.holder()).ok());

@@ -61,8 +61,9 @@ fn waiters_are_ordered_by_ticket_and_then_by_age() {
 
 #[test]
 fn only_the_first_waiter_postpones_the_timer() {
-    let (mut table, a, b) =
-        (table_with(&[("a", Some(1)), ("a", Some(2)), ("b", None)]), keys("a"), keys("b"));
+    let mut table = table_with(&[("a", Some(1)), ("a", Some(2)), ("b", None)]);
+    let a = keys("a");
+    let b = keys("b");
     let waiters = &mut table.waiters;
     assert_eq!(waiters.next_wakeup(), Moment::NEVER);
     assert!(waiters.recheck_at(&a, at(10)));
@@ -83,8 +84,8 @@ fn only_the_first_waiter_postpones_the_timer() {
 
 #[test]
 fn cancelled_requeue_makes_the_queue_uncertain() {
-    let (mut table, a) =
-        (table_with(&[("a", Some(1)), ("a", Some(2)), ("a", Some(3)), ("b", None)]), keys("a"));
+    let mut table = table_with(&[("a", Some(1)), ("a", Some(2)), ("a", Some(3)), ("b", None)]);
+    let a = keys("a");
     let lock = table.waiters.get_mut(&a).unwrap();
     assert!(lock.start_requeue(2));
     assert!(!lock.start_requeue(2), "one requeue at a time");
@@ -96,7 +97,8 @@ fn cancelled_requeue_makes_the_queue_uncertain() {
 
 #[test]
 fn request_predates_a_later_release_or_missed_push() {
-    let (mut table, a) = (table_with(&[("a", None)]), keys("a"));
+    let mut table = table_with(&[("a", None)]);
+    let a = keys("a");
     table.waiters.missed_push(&a, at(20));
     let lock = table.waiters.get_mut(&a).unwrap();
     lock.released_at = at(10);
@@ -110,7 +112,8 @@ fn request_predates_a_later_release_or_missed_push() {
 #[test]
 fn missed_push_requeues_all_parties_of_a_barrier() {
     for (kind, all_requeue) in [(Kind::Lock, false), (Kind::Barrier, true)] {
-        let (mut table, keys) = (Table::default(), keys("a").of_kind(kind));
+        let mut table = Table::default();
+        let keys = keys("a").of_kind(kind);
         table.waiters.insert(&keys, (1, 1), Duration::from_secs(5));
         table.waiters.missed_push(&keys, at(1));
         assert_eq!(table.waiters.get(&keys).unwrap().queue_uncertain, all_requeue);

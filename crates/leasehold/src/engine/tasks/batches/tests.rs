@@ -3,7 +3,8 @@ use crate::base::{Keys, OwnerId};
 
 /// Batches holds of these kinds and leases, and returns each batch's timeout and size. Times are in milliseconds.
 fn batch_sizes(holds: impl IntoIterator<Item = (Kind, u64)>) -> Vec<(u128, usize)> {
-    let (owner, command_timeout) = (OwnerId { client: uuid::Uuid::nil(), count: 1 }, Duration::from_secs(2));
+    let owner = OwnerId { client: uuid::Uuid::nil(), count: 1 };
+    let command_timeout = Duration::from_secs(2);
     let request = |(kind, lease)| {
         let keys = Keys::new("", "a").unwrap().of_kind(kind);
         Renew { keys, owner, lease: Duration::from_millis(lease), track: true }

@@ -27,9 +27,10 @@ async fn needs_the_replica<T>(f: &Fixture, call: impl Future<Output = Result<T, 
 fn a_frozen_replica_prevents_every_new_hold() {
     Fixture::run(Sentinel, async |f| {
         let (client, lock) = connect(&f, MOMENT).await;
-        let (brief, shared) =
-            (client.lock("b").unwrap().renewed(SECOND).unwrap(), client.rw_lock("c").unwrap());
-        let (guard, reader) = (hold(&brief).await, shared.read().await.unwrap());
+        let brief = client.lock("b").unwrap().renewed(SECOND).unwrap();
+        let shared = client.rw_lock("c").unwrap();
+        let guard = hold(&brief).await;
+        let reader = shared.read().await.unwrap();
         f.freeze(1..2, true);
         assert_unacknowledged(brief.adopt(&guard.hand_off().unwrap()).await);
         assert_unacknowledged(reader.try_upgrade().await);
@@ -43,7 +44,8 @@ fn a_frozen_replica_prevents_every_new_hold() {
 
         // A hand-over was written by another connection, and a repeated request writes nothing.
         let rival = f.lock(LONG).await;
-        let (guard, mut waiter) = (hold(&rival).await, f.queue(&lock.anonymous()).await);
+        let guard = hold(&rival).await;
+        let mut waiter = f.queue(&lock.anonymous()).await;
         release(guard).await;
         assert_pending(SECOND * 5, &mut waiter).await;
         release(within(SECOND, rival.acquire()).await.unwrap()).await;
@@ -77,7 +79,8 @@ fn a_hold_without_acknowledged_renewals_ends_at_its_old_deadline() {
 #[test]
 fn a_contender_is_not_told_busy_while_a_required_replica_is_missing() {
     Fixture::run(Sentinel, async |f| {
-        let ((client, lock), (patient, first)) = (connect(&f, MOMENT).await, connect(&f, LEASE).await);
+        let (client, lock) = connect(&f, MOMENT).await;
+        let (patient, first) = connect(&f, LEASE).await;
         let earlier = hold(&patient.lock("earlier").unwrap()).await;
         f.freeze(1..2, true);
         let first = f.queue(&first).await;
@@ -120,7 +123,8 @@ fn an_adoption_outlasts_a_stalled_replica() {
 #[test]
 fn an_attempt_and_its_success_count_only_when_the_replicas_have_them() {
     Fixture::run(Sentinel, async |f| {
-        let (lock, slot) = (connect(&f, MOMENT).await.1, Slot::named("x").unwrap());
+        let lock = connect(&f, MOMENT).await.1;
+        let slot = Slot::named("x").unwrap();
         let SlotState::Open(open) = lock.check_slot(&slot).await.unwrap() else { panic!("closed") };
         let guard = hold(&lock).await;
         let start = needs_the_replica(&f, open.start(&guard)).await;

@@ -62,7 +62,8 @@ fn releases_for_a_failed_shard_do_not_hold_up_the_others() {
 #[test]
 fn a_waiter_cancelled_during_a_migration_leaves_nothing() {
     Fixture::run(Cluster, async |mut f| {
-        let (guard, lock) = (hold(&f.rival().await).await, f.lock(LONG).await);
+        let guard = hold(&f.rival().await).await;
+        let lock = f.lock(LONG).await;
         let mut queued = Box::pin(lock.acquire());
         assert_pending(MOMENT, &mut queued).await;
         begin_migration(&f, &[]);

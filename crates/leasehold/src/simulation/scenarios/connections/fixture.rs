@@ -56,7 +56,8 @@ impl Fixture {
 
     /// Starts to wait for a lock, and lets a moment pass.
     pub(super) async fn queue(&self, lock: &Lock) -> Waiter {
-        let ((sender, waiter), lock) = (tokio::sync::oneshot::channel(), lock.clone());
+        let (sender, waiter) = tokio::sync::oneshot::channel();
+        let lock = lock.clone();
         self.process.spawn(async move { drop(sender.send(lock.acquire().await)) });
         sleep(MOMENT).await;
         waiter

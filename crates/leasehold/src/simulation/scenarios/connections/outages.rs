@@ -30,7 +30,8 @@ fn a_connect_that_timed_out_is_not_retried() {
 fn every_call_into_a_black_hole_fails_with_its_phase() {
     Fixture::run(Standalone, async |f| {
         let client = f.connect(f.builder().command_timeout(MOMENT)).await;
-        let (lock, guard) = (client.lock("a").unwrap(), hold(&client.lock("b").unwrap()).await);
+        let lock = client.lock("a").unwrap();
+        let guard = hold(&client.lock("b").unwrap()).await;
         f.freeze(0..1, true);
         let (tried, inspected) = join!(async { lock.no_wait().acquire().await }, lock.inspect());
         let error = assert_timed_out(tried, Phase::Acquire);
@@ -50,13 +51,15 @@ fn every_call_into_a_black_hole_fails_with_its_phase() {
 #[test]
 fn bounded_wait_ends_in_time_in_any_server_state() {
     Fixture::run(Standalone, async |f| {
-        let (_guard, lock) = (hold(&f.rival().await).await, f.lock(LEASE).await.max_wait(ms(500)));
+        let _guard = hold(&f.rival().await).await;
+        let lock = f.lock(LEASE).await.max_wait(ms(500));
         for state in ["healthy", "frozen", "dead"] {
             f.freeze(0..1, state == "frozen");
             if state == "dead" {
                 f.kill(0);
             }
-            let (started, error) = (Instant::now(), lock.acquire().await.unwrap_err());
+            let started = Instant::now();
+            let error = lock.acquire().await.unwrap_err();
             let kinds: &[_] = if state == "healthy" { &[Busy] } else { &[TimedOut, Unavailable] };
             assert!(
                 kinds.contains(&error.kind()) && (state == "healthy" || error.phase().is_some()),
@@ -110,8 +113,10 @@ fn idle_connections_are_reopened() {
 #[test]
 fn waiter_keeps_its_position_across_a_disconnect() {
     Fixture::run(Standalone, async |f| {
-        let (guard, first) = (hold(&f.rival().await).await, f.queue(&f.lock(LONG).await).await);
-        let (connections, second) = (f.connections(), f.queue(&f.lock(LONG).await).await);
+        let guard = hold(&f.rival().await).await;
+        let first = f.queue(&f.lock(LONG).await).await;
+        let connections = f.connections();
+        let second = f.queue(&f.lock(LONG).await).await;
         f.reset(&connections);
         sleep(SECOND).await;
         release(guard).await;
@@ -127,7 +132,8 @@ fn restart_without_data_ends_the_hold() {
     Fixture::run(Standalone, async |f| {
         let lock = f.lock(LEASE).await;
         let run_id = || lock.driver.context.backend.status(&lock.spec.keys).run_id.unwrap();
-        let (guard, old_run_id) = (hold(&lock).await, run_id());
+        let guard = hold(&lock).await;
+        let old_run_id = run_id();
         f.kill(0);
         let mut waiter = f.queue(&lock).await;
         assert_pending(SECOND * 10, &mut waiter).await;
@@ -174,7 +180,8 @@ fn lazy_client_becomes_ready_when_the_server_appears() {
 fn a_backend_closes_without_its_server_and_then_fails_at_once() {
     Fixture::run(Standalone, async |f| {
         let lock = f.lock(LEASE).await;
-        let (backend, keys) = (&lock.driver.context.backend, &lock.spec.keys);
+        let backend = &lock.driver.context.backend;
+        let keys = &lock.spec.keys;
         f.freeze(0..1, true);
         within(SECOND * 3, async { join!(backend.inspect(keys, LONG), backend.close(LEASE)) })
             .await

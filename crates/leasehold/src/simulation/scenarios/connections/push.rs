@@ -4,7 +4,8 @@ use super::*;
 
 /// Checks that a grant arrives sooner than a poll or a recheck would find it.
 async fn assert_pushes(f: &Fixture, lock: &Lock, rival: &Lock) {
-    let (guard, waiter) = (hold(rival).await, f.queue(lock).await);
+    let guard = hold(rival).await;
+    let waiter = f.queue(lock).await;
     release(guard).await;
     release(ends_within(ms(10), waiter).await.unwrap()).await;
 }
@@ -13,9 +14,11 @@ async fn assert_pushes(f: &Fixture, lock: &Lock, rival: &Lock) {
 fn a_client_polls_while_the_push_connection_cannot_log_in() {
     for was_open in [false, true] {
         Fixture::run(Standalone, async |f| {
-            let (lock, rival) = (f.lock(LONG).await, f.rival().await);
+            let lock = f.lock(LONG).await;
+            let rival = f.rival().await;
             f.refuse_logins(0, !was_open);
-            let (guard, waiter) = (hold(&rival).await, f.queue(&lock).await);
+            let guard = hold(&rival).await;
+            let waiter = f.queue(&lock).await;
             f.refuse_logins(0, true);
             f.reset(&f.connections()[2..]);
             sleep(SECOND).await;
@@ -32,7 +35,8 @@ fn a_client_polls_while_the_push_connection_cannot_log_in() {
 #[test]
 fn the_push_connection_is_open_only_while_it_is_needed() {
     Fixture::run(Standalone, async |f| {
-        let (lock, rival) = (f.lock(LONG).await, f.rival().await);
+        let lock = f.lock(LONG).await;
+        let rival = f.rival().await;
         let guard = hold(&rival).await;
         assert_eq!(f.take_attempts(), 3);
         assert_pending(SECOND * 130, join_all((0..5).map(|_| lock.acquire()))).await;
@@ -50,7 +54,8 @@ fn the_push_connection_is_open_only_while_it_is_needed() {
 fn the_push_connection_is_replaced_only_if_it_is_at_fault() {
     for fault in ["half-open", "reset", "slow server", "other connections"] {
         Fixture::run(Standalone, async |f| {
-            let (lock, rival) = (f.lock(LONG).await, f.rival().await);
+            let lock = f.lock(LONG).await;
+            let rival = f.rival().await;
             assert_pushes(&f, &lock, &rival).await;
             let before = f.connections();
             match fault {
@@ -72,9 +77,13 @@ fn the_push_connection_is_replaced_only_if_it_is_at_fault() {
 #[test]
 fn client_still_works_after_a_forty_second_suspension() {
     Fixture::run(Standalone, async |f| {
-        let (client, rival) = (f.connect(f.builder()).await, f.rival().await);
-        let (lock, brief) = (client.lock("a").unwrap(), client.lock("b").unwrap().renewed(SECOND).unwrap());
-        let (first, guard, waiter) = (hold(&brief).await, hold(&rival).await, f.queue(&lock).await);
+        let client = f.connect(f.builder()).await;
+        let rival = f.rival().await;
+        let lock = client.lock("a").unwrap();
+        let brief = client.lock("b").unwrap().renewed(SECOND).unwrap();
+        let first = hold(&brief).await;
+        let guard = hold(&rival).await;
+        let waiter = f.queue(&lock).await;
         f.process.pause_for(SECOND * 40).await;
         let second = hold(&brief).await;
         sleep(SECOND * 3).await;

@@ -44,13 +44,15 @@ impl Calls {
     }
 
     async fn claim(&self) -> Ownership {
-        let (keys, owner) = (&self.0.spec.keys, self.owner(1));
+        let keys = &self.0.spec.keys;
+        let owner = self.owner(1);
         let claim = Claim { keys, owner, lease: LONG, fixed: false, holder_info: "wtest" };
         self.0.driver.context.backend.claim(claim, LEASE.into()).await.unwrap().body
     }
 
     async fn fail_to_release(&self) {
-        let (keys, target) = (&self.0.spec.keys, Target::Own(self.owner(1)));
+        let keys = &self.0.spec.keys;
+        let target = Target::Own(self.owner(1));
         let request = Release { keys, target, tombstone: None, min_hold: Duration::ZERO };
         assert!(self.0.driver.context.backend.release(request, SECOND).await.unwrap_err().is_temporary());
     }
@@ -98,7 +100,8 @@ fn claim_waits_for_the_slowest_server_only_if_a_vote_has_a_short_lease() {
             let calls = Calls::holding(&f).await;
             f.admin(0..grants, &["PEXPIRE", "a", "5000"]);
             f.world.network().machines[2].request_delay = MOMENT * 2;
-            let (started, claimed) = (Instant::now(), calls.claim().await);
+            let started = Instant::now();
+            let claimed = calls.claim().await;
             assert!(
                 matches!(claimed, Ownership::Held { remaining, .. } if remaining > LONG / 2),
                 "{claimed:?}"
@@ -127,7 +130,8 @@ fn late_busy_server_is_asked_again() {
 fn retried_release_notifies_the_next_local_waiter() {
     Fixture::run(Quorum(3), async |f| {
         let lock = f.quorum_lock(LONG).await;
-        let (guard, waiter) = (hold(&lock).await, f.queue(&lock).await);
+        let guard = hold(&lock).await;
+        let waiter = f.queue(&lock).await;
         f.tap().plans.push(("release", Box::new([Fault::Ignore].into_iter())));
         release(guard).await;
         release(ends_within(SECOND, waiter).await.unwrap()).await;

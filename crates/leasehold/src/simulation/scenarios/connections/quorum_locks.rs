@@ -7,7 +7,8 @@ use crate::Evicted;
 fn twenty_contenders_are_served_in_arrival_order() {
     Fixture::run(Quorum(3), async |f| {
         let locks = join_all((0..4).map(|_| f.quorum_lock(LEASE))).await;
-        let (mut guard, mut waiters) = (hold(&locks[0]).await, Vec::new());
+        let mut guard = hold(&locks[0]).await;
+        let mut waiters = Vec::new();
         // The first wait of each client also tries the lock.
         join_all(locks.iter().map(|lock| assert_pending(MOMENT, lock.acquire()))).await;
         sleep(SECOND * 2).await;
@@ -111,7 +112,8 @@ fn hold_survives_a_rolling_restart() {
 #[test]
 fn waiter_gets_the_vote_of_a_server_that_was_slow() {
     Fixture::run(Quorum(3), async |f| {
-        let (guard, lock) = (hold(&f.quorum_lock(LONG).await).await, f.quorum_lock(LONG).await);
+        let guard = hold(&f.quorum_lock(LONG).await).await;
+        let lock = f.quorum_lock(LONG).await;
         f.freeze(2..3, true);
         let waiter = f.queue(&lock).await;
         sleep(SECOND).await;
@@ -195,7 +197,8 @@ fn forced_release_needs_a_majority() {
     Fixture::run(Quorum(3), async |mut f| {
         // Without the tap, the frozen servers lack the script and so never run the request.
         f.process.tap = None;
-        let (guard, lock) = (hold(&f.quorum_lock(LONG).await).await, f.quorum_lock(LONG).await);
+        let guard = hold(&f.quorum_lock(LONG).await).await;
+        let lock = f.quorum_lock(LONG).await;
         let seen = lock.inspect().await.unwrap();
         f.freeze(1..3, true);
         assert!(lock.force_release(&seen).await.unwrap_err().to_string().contains("of 3 servers"));
@@ -211,7 +214,8 @@ fn forced_release_needs_a_majority() {
 #[test]
 fn waiter_that_forces_a_release_acquires_immediately() {
     Fixture::run(Quorum(3), async |f| {
-        let (_guard, lock) = (hold(&f.quorum_lock(LONG).await).await, f.quorum_lock(LONG).await);
+        let _guard = hold(&f.quorum_lock(LONG).await).await;
+        let lock = f.quorum_lock(LONG).await;
         let waiter = f.queue(&lock).await;
         f.world.network().machines[0].request_delay = ms(10);
         assert_eq!(lock.force_release(&lock.inspect().await.unwrap()).await.unwrap(), Evicted::Freed);

@@ -12,7 +12,8 @@ fn lock_out(f: &Fixture, server: usize) {
 fn sleeping_waiter_is_denied_and_leaves_the_queue_later() {
     for closed in [2, 3] {
         Fixture::run(Standalone, async |f| {
-            let (_guard, lock) = (hold(&f.rival().await).await, f.lock(LONG).await);
+            let _guard = hold(&f.rival().await).await;
+            let lock = f.lock(LONG).await;
             let waiter = f.queue(&lock).await;
             f.refuse_logins(0, true);
             f.reset(&f.connections()[..closed]);
@@ -96,7 +97,8 @@ fn quorum_is_denied_only_by_a_majority() {
 fn quorum_tolerates_one_refusing_server() {
     for (fault, nth) in ["full", "loading", "login"].into_iter().flat_map(|fault| [(fault, 0), (fault, 2)]) {
         Fixture::run(Quorum(3), async |f| {
-            let (lock, guard) = (f.quorum_lock(LONG).await, hold(&f.quorum_lock(LONG).await).await);
+            let lock = f.quorum_lock(LONG).await;
+            let guard = hold(&f.quorum_lock(LONG).await).await;
             f.server(nth, |server| server.set_full(fault == "full"));
             f.server(nth, |server| server.set_loading(fault == "loading"));
             f.refuse_logins(nth, fault == "login");

@@ -11,7 +11,8 @@ const SERVERS: [&str; 2] = ["redis-0a:6379", "redis-0b:6379"];
 
 fn report(f: &Fixture, sentinels: Range<usize>, primary: usize, epoch: u64) {
     for sentinel in sentinels {
-        let (name, primary) = ("main".to_owned(), SERVERS[primary].to_owned());
+        let name = "main".to_owned();
+        let primary = SERVERS[primary].to_owned();
         let mode = Mode::Sentinel(Some(Monitored { name, primary, epoch, down_after: 1_000 }));
         f.server(sentinel, |server| server.set_mode(mode));
     }

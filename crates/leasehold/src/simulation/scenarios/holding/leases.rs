@@ -11,7 +11,8 @@ fn remaining_never_exceeds_the_server_ttl() {
         let lock = one.lock("a").unwrap().renewed(SECOND).unwrap();
         let guard = hold(&lock).await;
         for _ in 0..150 {
-            let (local, on_server) = (guard.remaining(), ttl(&lock).await);
+            let local = guard.remaining();
+            let on_server = ttl(&lock).await;
             assert!(
                 local < on_server && (ms(650)..=SECOND).contains(&on_server),
                 "{local:?} of {on_server:?}"
@@ -27,7 +28,8 @@ fn token_is_stable_across_renewal_reentry_and_extension() {
     on_each_backend(async |one, _| {
         let lock = one.lock("a").unwrap().renewed(SECOND).unwrap();
         let guard = hold(&lock).await;
-        let (token, inner) = (guard.token(), guard.reenter());
+        let token = guard.token();
+        let inner = guard.reenter();
         assert!(guard.extend_to(SECOND * 2).await.unwrap() > SECOND);
         sleep(SECOND * 5).await;
         guard.confirm().await.expect("an extended hold is still renewed");
@@ -42,7 +44,8 @@ fn fixed_hold_is_never_renewed() {
         let lock = one.lock("a").unwrap().fixed(SECOND * 3).unwrap();
         // A confirmation postpones the background checks.
         for confirms in [false, true] {
-            let (guard, started) = (hold(&lock).await, Instant::now());
+            let guard = hold(&lock).await;
+            let started = Instant::now();
             while guard.is_held() {
                 assert!(started.elapsed() + ttl(&lock).await <= SECOND * 3);
                 assert!(!confirms || guard.confirm().await.is_ok() || !guard.is_held());
@@ -86,7 +89,8 @@ fn expiry_is_reported_by_every_accessor() {
     on_each_backend(async |one, two| {
         for (successor, losses) in [(one, 1), (two, 2)] {
             let guard = hold(&one.lock("a").unwrap().fixed(SECOND).unwrap()).await;
-            let (states, inner) = (guard.states(), guard.reenter());
+            let states = guard.states();
+            let inner = guard.reenter();
             let next = takes(USABLE, successor.lock("a").unwrap().acquire()).await.unwrap();
             assert_eq!(
                 [states.get(), guard.state(), inner.state()],

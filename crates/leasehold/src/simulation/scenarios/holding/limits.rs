@@ -26,7 +26,8 @@ fn max_hold_is_not_moved_by_extension_or_reentry() {
         sleep(SECOND).await;
         guard.progress();
         assert!(guard.extend_to(LEASE * 2).await.unwrap() <= SECOND && guard.remaining() <= SECOND);
-        let (inner, another) = (guard.reenter(), guard.reenter());
+        let inner = guard.reenter();
+        let another = guard.reenter();
         drop(guard);
         assert_eq!(takes(SECOND, inner.lost()).await, LostReason::MaxHold);
         assert_eq!(another.release().await.unwrap(), Outcome::Lost(LostReason::MaxHold));
@@ -52,8 +53,8 @@ fn progress_keeps_a_hold_and_its_absence_admits_the_next() {
 fn waiter_acquires_when_min_hold_ends() {
     on_each_backend(async |one, two| {
         for lock in [two, one].map(|client| client.lock("a").unwrap()) {
-            let (started, guard) =
-                (Instant::now(), hold(&one.lock("a").unwrap().min_hold(LIMIT).unwrap()).await);
+            let started = Instant::now();
+            let guard = hold(&one.lock("a").unwrap().min_hold(LIMIT).unwrap()).await;
             let (next, ()) = join!(biased; lock.acquire(), async {
                 sleep(SHORT).await;
                 drop(guard);

@@ -37,7 +37,8 @@ fn on_each_backend(test: impl AsyncFn(&Client, &Client)) {
 
 /// Awaits `future`, which must end within [`SOON`] of the expected time.
 async fn takes<T>(expected: Duration, future: impl Future<Output = T>) -> T {
-    let (started, output) = (Instant::now(), future.await);
+    let started = Instant::now();
+    let output = future.await;
     assert!(started.elapsed().abs_diff(expected) <= SOON, "{:?} instead of {expected:?}", started.elapsed());
     output
 }

@@ -29,7 +29,8 @@ fn unreachable_server_is_reported_as_at_risk_then_lost() {
     const REASON: LostReason = LostReason::Unreachable;
     Rig::run(async |rig| {
         let guard = rig.hold("a", LEASE).await;
-        let (mut states, cancellation) = (guard.states(), guard.cancellation_token());
+        let mut states = guard.states();
+        let cancellation = guard.cancellation_token();
         cut_link(&rig);
         assert!(states.changed().await.unwrap().is_at_risk());
         assert_eq!(states.changed().await, Some(HoldState::Lost(REASON)));
@@ -81,7 +82,8 @@ fn a_hold_is_renewed_over_the_remaining_connection_after_the_password_expired() 
 #[test]
 fn a_hold_that_was_handed_over_gets_its_full_lease_early_and_survives_a_pause() {
     Rig::run(async |rig| {
-        let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+        let holder = rig.holder(LEASE).await;
+        let waiter = rig.queue(&rig.lock).await;
         release(holder).await;
         let guard = ends_within(SOON, waiter).await.unwrap();
         sleep(ms(100)).await;
@@ -95,7 +97,8 @@ fn a_hold_that_was_handed_over_gets_its_full_lease_early_and_survives_a_pause() 
 #[test]
 fn unreliable_link_never_hides_a_loss() {
     Rig::run(async |rig| {
-        let (guards, mut rng) = (hold_many(&rig.client, 20, SECOND).await, rig.world.rng());
+        let guards = hold_many(&rig.client, 20, SECOND).await;
+        let mut rng = rig.world.rng();
         rig.world.network().on_request(rig.process.host, move |_| match rng.u64(..30) {
             0..3 => Some(RequestFault::Lost),
             3..6 => Some(RequestFault::ReplyLost),

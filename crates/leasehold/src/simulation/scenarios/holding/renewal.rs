@@ -21,7 +21,8 @@ fn releasing_a_reentered_hold_does_not_stop_renewal_of_the_next() {
     Rig::run(async |rig| {
         for client in [&rig.client, &rig.other().await.1] {
             let outer = hold(&client.lock("a").unwrap()).await;
-            let (inner, waiter) = (outer.reenter(), rig.queue(&rig.lock).await);
+            let inner = outer.reenter();
+            let waiter = rig.queue(&rig.lock).await;
             assert_eq!(outer.release().await.unwrap(), Outcome::StillHeld);
             release(inner).await;
             let guard = ends_within(SOON, waiter).await.unwrap();
@@ -37,7 +38,8 @@ fn churn_loses_no_hold_and_leaves_nothing_to_renew() {
     Rig::run(async |rig| {
         let kept = rig.hold("kept", SHORT).await;
         sleep(SHORT).await;
-        let (lock, tasks) = (rig.lock.clone().renewed(SECOND).unwrap(), rig.process.task_count());
+        let lock = rig.lock.clone().renewed(SECOND).unwrap();
+        let tasks = rig.process.task_count();
         let churn = async |mut rng: fastrand::Rng| {
             for _ in 0..150 {
                 let lock = if rng.bool() { lock.no_wait() } else { lock.clone() };

@@ -14,7 +14,8 @@ async fn run<T>(lock: &Lock, slot: &Slot, work: impl Future<Output = T>) -> Ran<
 #[test]
 fn work_that_crosses_a_boundary_closes_the_period_in_which_it_began() {
     on_each_backend(async |one, _| {
-        let (lock, slot) = (one.lock("a").unwrap(), Slot::every(SECOND).unwrap());
+        let lock = one.lock("a").unwrap();
+        let slot = Slot::every(SECOND).unwrap();
         let first = run(&lock, &slot, sleep(SECOND + SOON)).await.record.unwrap();
         let period = first.period().unwrap();
         assert!(period.start <= first.holder().since().unwrap() && period.end < first.finished_at());
@@ -26,7 +27,8 @@ fn work_that_crosses_a_boundary_closes_the_period_in_which_it_began() {
 #[expect(deprecated, reason = "`recheck` is a released method")]
 fn a_caller_that_waits_past_its_period_still_finds_the_record() {
     on_each_backend(async |one, _| {
-        let (lock, slot) = (one.lock("a").unwrap(), Slot::every(SECOND).unwrap());
+        let lock = one.lock("a").unwrap();
+        let slot = Slot::every(SECOND).unwrap();
         let Ok(SlotState::Open(open)) = lock.check_slot(&slot).await else { panic!("the slot is closed") };
         let success = run(&lock, &slot, async {}).await.record.unwrap();
         sleep(SECOND).await;

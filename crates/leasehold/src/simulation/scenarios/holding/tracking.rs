@@ -57,7 +57,8 @@ fn flush_causes_batched_rechecks() {
 #[test]
 fn own_renewals_and_releases_cause_no_recheck() {
     Rig::run(async |rig| {
-        let (guard, other) = (hold_tracked(&rig, "a").await, hold_tracked(&rig, "b").await);
+        let guard = hold_tracked(&rig, "a").await;
+        let other = hold_tracked(&rig, "b").await;
         rig.sent();
         for _ in 0..3 {
             guard.extend_to(HOUR).await.unwrap();
@@ -73,7 +74,8 @@ fn own_renewals_and_releases_cause_no_recheck() {
 #[test]
 fn eviction_is_reported_by_push() {
     on_each_backend(async |one, two| {
-        let (guard, operator) = (hold(&one.lock("a").unwrap()).await, two.lock("a").unwrap());
+        let guard = hold(&one.lock("a").unwrap()).await;
+        let operator = two.lock("a").unwrap();
         sleep(SECOND * 2).await;
         assert_eq!(
             operator.force_release(&operator.inspect().await.unwrap()).await.unwrap(),

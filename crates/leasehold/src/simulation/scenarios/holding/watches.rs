@@ -26,7 +26,8 @@ fn watch_reports_an_outage_once_and_then_recovers() {
 #[test]
 fn watch_does_not_report_renewals() {
     on_each_backend(async |one, two| {
-        let (guard, mut watch) = (hold(&one.lock("a").unwrap()).await, two.lock("a").unwrap().watch());
+        let guard = hold(&one.lock("a").unwrap()).await;
+        let mut watch = two.lock("a").unwrap().watch();
         assert!(next(&mut watch).await.held().is_some());
         timeout(LEASE * 2, watch.next()).await.unwrap_err();
         release(guard).await;

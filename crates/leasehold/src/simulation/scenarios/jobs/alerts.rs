@@ -64,12 +64,14 @@ fn setting_the_clock_back_by_several_intervals_shows() {
 /// Runs three instances for `MINUTES`, with a fault every few minutes if `faults` is set. Returns the samples.
 async fn sample(fleet: &Fleet, slot: &Slot, work: Work, mut faults: Option<fastrand::Rng>) -> Vec<JobStatus> {
     const MINUTES: u32 = 60;
-    let (world, deployment) = (&fleet.scene.world, &fleet.scene.deployment);
+    let world = &fleet.scene.world;
+    let deployment = &fleet.scene.deployment;
     let mut instances = [(); 3].map(|()| fleet.instance(slot, work));
     let inject = async {
         while let Some(rng) = faults.as_mut().filter(|_| world.now() < MINUTE * (MINUTES - 20)) {
             sleep(SECOND * rng.u32(240..480)).await;
-            let (duration, index) = (SECOND * rng.u32(1..200), rng.usize(..3));
+            let duration = SECOND * rng.u32(1..200);
+            let index = rng.usize(..3);
             match rng.u8(..7) {
                 0 => std::mem::replace(&mut instances[index], fleet.instance(slot, work)).kill(),
                 1 => {
@@ -117,7 +119,8 @@ fn each_occurrence_succeeds_or_shows_in_the_samples_under_random_faults() {
     for seed in 0..if crate::simulation::is_full_run() { 60 } else { 6 } {
         Fleet::run(async |fleet| {
             let expression = ["*/30 * * * * *", "* * * * *", "*/3 * * * *"][seed as usize % 3];
-            let (slot, rng) = (cron(expression, 1 + seed % 2), fastrand::Rng::with_seed(seed.into()));
+            let slot = cron(expression, 1 + seed % 2);
+            let rng = fastrand::Rng::with_seed(seed.into());
             let work: Work = |attempt| (SECOND * 20, !attempt.slot().contains(":33:00"));
             let samples = sample(&fleet, &slot, work, Some(rng)).await;
             let next = |time: &SystemTime| slot.schedule().unwrap().next_after(*time);

@@ -100,7 +100,8 @@ fn two_loops_with_different_schedules_are_reported_while_both_are_alive() {
 #[test]
 fn a_stopped_run_is_repeated_neither_by_a_loop_nor_by_a_waiting_caller() {
     Fleet::run(async |fleet| {
-        let (slot, lock) = (cron("*/5 * * * *", 3), &fleet.operator);
+        let slot = cron("*/5 * * * *", 3);
+        let lock = &fleet.operator;
         for _ in 0..3 {
             fleet.instance(&slot, |_| (MINUTE * 2, true));
         }
@@ -190,7 +191,8 @@ fn an_election_loop_outlasts_refused_logins_and_a_panic() {
         let terms = Arc::new(Mutex::new(Vec::new()));
         for name in ["first", "second"] {
             let peer = fleet.scene.peer(name, fleet.scene.deployment.builder()).await;
-            let (election, terms) = (peer.client().election("leader").unwrap(), terms.clone());
+            let election = peer.client().election("leader").unwrap();
+            let terms = terms.clone();
             let work = move |_| {
                 terms.lock().push(name);
                 assert!(terms.lock().len() != 2, "no printer");

@@ -50,10 +50,12 @@ impl Fleet {
     fn instance_with(&self, slot: &Slot, work: Work, configure: fn(Lock) -> Lock) -> Process {
         let peer = self.scene.lazy_peer("instance", self.scene.deployment.builder());
         let scheduler = configure(peer.client().lock("job").unwrap()).scheduler(slot.clone()).unwrap();
-        let (started, succeeded) = (self.started.clone(), self.succeeded.clone());
+        let started = self.started.clone();
+        let succeeded = self.succeeded.clone();
         let running = scheduler.run(std::future::pending::<()>(), move |held, attempt| {
             started.lock().push(attempt.clone());
-            let ((duration, succeeds), succeeded) = (work(&attempt), succeeded.clone());
+            let (duration, succeeds) = work(&attempt);
+            let succeeded = succeeded.clone();
             async move {
                 if tokio::time::timeout(duration, held.stop_requested()).await.is_ok() || !succeeds {
                     return Err("no mail");

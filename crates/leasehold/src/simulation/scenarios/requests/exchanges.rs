@@ -119,7 +119,8 @@ impl Exchange {
                 join!(biased; downgrade(&writer), hold(1, Kind::Reader, 20, &[30]));
             }
             Self::Permits => {
-                let (first, last) = (hold(1, Kind::OnePermit, 0, &[70]), hold(1, Kind::OnePermit, 40, &[10]));
+                let first = hold(1, Kind::OnePermit, 0, &[70]);
+                let last = hold(1, Kind::OnePermit, 40, &[10]);
                 join!(biased; first, hold(0, Kind::AllPermits, 20, &[20]), last);
             }
             Self::Latch => count_down(peers, name).await,

@@ -79,7 +79,8 @@ fn intercept(
     faults: &[(Message, Fault)],
     seen: &Arc<Mutex<Vec<Message>>>,
 ) {
-    let (faults, seen) = (faults.to_vec(), seen.clone());
+    let faults = faults.to_vec();
+    let seen = seen.clone();
     let next = move |position: fn(usize) -> Position| {
         let mut seen = seen.lock();
         let message =
@@ -87,7 +88,8 @@ fn intercept(
         seen.push(message);
         faults.iter().find(|(target, _)| *target == message).map(|(_, fault)| *fault)
     };
-    let (mut network, next_push) = (scene.world.network(), next.clone());
+    let mut network = scene.world.network();
+    let next_push = next.clone();
     network.on_request(peer.process.host, move |command| {
         match next(if command.starts_with(b"EVAL") { Position::Script } else { Position::Plain })? {
             Fault::Request(fault) => Some(fault),

@@ -18,8 +18,8 @@ pub(super) fn on_both(test: impl AsyncFn(Rig, Fleet)) {
     for in_memory in [false, true] {
         println!("in memory: {in_memory}");
         Rig::run(async |rig| {
-            let (peers, store) =
-                ([rig.other().await, rig.other().await, rig.other().await], in_memory.then(Store::new));
+            let peers = [rig.other().await, rig.other().await, rig.other().await];
+            let store = in_memory.then(Store::new);
             let hosts = peers.each_ref().map(|(process, _)| process.host);
             let clients = peers.map(|(_, client)| store.as_ref().map_or(client, Store::client));
             let locks = clients.each_ref().map(|client| client.lock("a").unwrap());
@@ -65,7 +65,8 @@ impl Fleet {
 
 /// Asserts that `future` takes `expected`, apart from a few round trips.
 async fn takes<T>(expected: Duration, future: impl Future<Output = T>) -> T {
-    let (started, output) = (Instant::now(), Box::pin(future).await);
+    let started = Instant::now();
+    let output = Box::pin(future).await;
     assert!(
         started.elapsed().abs_diff(expected) <= PROMPT,
         "{:?} instead of {expected:?}",
@@ -79,8 +80,8 @@ async fn takes<T>(expected: Duration, future: impl Future<Output = T>) -> T {
 fn long_hold_keeps_the_queue_order() {
     on_both(async |rig, fleet| {
         let [one, two, three] = fleet.locks;
-        let (holder, waiters) =
-            (hold(&one).await, queue_up(&rig, &[two.max_wait(LEASE * 4), three, one], 3).await);
+        let holder = hold(&one).await;
+        let waiters = queue_up(&rig, &[two.max_wait(LEASE * 4), three, one], 3).await;
         sleep(LEASE * 7 / 2).await;
         release(holder).await;
         serve(PROMPT, waiters).await;
@@ -106,7 +107,8 @@ fn expiring_holds_are_passed_on_in_order() {
 fn long_server_pause_serves_every_waiter() {
     on_both(async |rig, fleet| {
         let locks = fleet.locks.clone().map(|lock| lock.renewed(SECOND).unwrap());
-        let (holder, waiters) = (hold(&locks[0]).await, queue_up(&rig, &locks, 6).await);
+        let holder = hold(&locks[0]).await;
+        let waiters = queue_up(&rig, &locks, 6).await;
         fleet.set_frozen(true);
         sleep(SECOND * 4).await;
         assert!(holder.state().is_lost() && waiters.iter().all(Waiter::is_empty));
@@ -119,7 +121,8 @@ fn long_server_pause_serves_every_waiter() {
 #[test]
 fn thousand_waiters_cancel_at_once() {
     on_both(async |rig, fleet| {
-        let (staying, leaving) = (&fleet.locks[..1], &fleet.locks[1..2]);
+        let staying = &fleet.locks[..1];
+        let leaving = &fleet.locks[1..2];
         let mut waiters = queue_up(&rig, staying, 2).await;
         let cancelled = queue_up(&rig, leaving, 1_000).await;
         waiters.extend(queue_up(&rig, staying, 1).await);
@@ -132,8 +135,10 @@ fn thousand_waiters_cancel_at_once() {
 #[test]
 fn on_wait_reports_each_change_of_holder_and_position_once() {
     on_both(async |rig, fleet| {
-        let ([one, two, _], reports) = (fleet.locks, Arc::new(Mutex::new(Vec::new())));
-        let (sink, mut expected) = (reports.clone(), Vec::new());
+        let [one, two, _] = fleet.locks;
+        let reports = Arc::new(Mutex::new(Vec::new()));
+        let sink = reports.clone();
+        let mut expected = Vec::new();
         let observed = two.on_wait(move |busy| {
             sink.lock().push((busy.holder().unwrap().client().unwrap().token(), busy.place()));
         });
@@ -164,7 +169,8 @@ fn holds_on_a_dead_server_are_lost_as_unreachable() {
 #[test]
 fn holds_acquired_after_a_restart_are_renewed() {
     on_both(async |rig, fleet| {
-        let (before, mut deployment) = (fleet.hold_every_kind().await.unwrap(), rig.deployment);
+        let before = fleet.hold_every_kind().await.unwrap();
+        let mut deployment = rig.deployment;
         let release_all = async |(guards, all): ([Guard; 6], AllGuard), expected| {
             assert_eq!(try_join_all(guards.map(Guard::release)).await.unwrap(), [expected; 6]);
             assert_eq!(all.release().await.unwrap(), expected);
@@ -275,7 +281,8 @@ fn releasing_lost_permits_adds_none() {
         on_both(async |_, fleet| {
             let pool = fleet.clients[1].semaphore("a", 5).unwrap();
             let three = hold(&permits(&fleet.locks[0], 3, 5).fixed(SECOND).unwrap()).await;
-            let (seen, kept) = (pool.inspect().await.unwrap(), pool.acquire().await.unwrap());
+            let seen = pool.inspect().await.unwrap();
+            let kept = pool.acquire().await.unwrap();
             if is_evicted {
                 assert_eq!(pool.force_release(&seen.holds()[0]).await.unwrap(), Evicted::Freed);
             } else {

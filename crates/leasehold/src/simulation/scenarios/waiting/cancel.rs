@@ -77,7 +77,8 @@ fn cancelled_release_finishes_in_the_background() {
     for fault in [Ignore, DelayReply(SECOND)] {
         Rig::run(async |rig| {
             let guard = hold(&rig.lock).await;
-            let (owner, held) = (guard.owner(), guard.held());
+            let owner = guard.owner();
+            let held = guard.held();
             rig.plan("release", [fault.clone()]);
             timeout(SHORT, guard.release()).await.unwrap_err();
             assert!(!held.is_held());
@@ -108,7 +109,8 @@ fn cancelled_confirm_does_not_stop_renewals() {
 fn retried_release_admits_a_waiter_of_the_same_client() {
     for fault in [RequestFault::Lost, RequestFault::ReplyLost] {
         Rig::run(async |rig| {
-            let (guard, waiter) = (hold(&rig.lock).await, rig.queue(&rig.lock).await);
+            let guard = hold(&rig.lock).await;
+            let waiter = rig.queue(&rig.lock).await;
             let mut fault = Some(fault);
             rig.world.network().on_request(rig.process.host, move |_| fault.take());
             release(guard).await;
@@ -122,7 +124,8 @@ fn retried_release_admits_a_waiter_of_the_same_client() {
 #[test]
 fn release_in_flight_admits_no_waiter() {
     Rig::run(async |rig| {
-        let (guard, mut waiter) = (hold(&rig.lock).await, rig.queue(&rig.lock).await);
+        let guard = hold(&rig.lock).await;
+        let mut waiter = rig.queue(&rig.lock).await;
         rig.plan("release", [DelayRequest(SECOND)]);
         join!(biased; release(guard), timeout(SECOND, &mut waiter)).1.unwrap_err();
         serve(PROMPT, [waiter]).await;
@@ -134,7 +137,8 @@ fn lost_release_reply_is_not_reported_as_a_loss() {
     for successors in [0, 1] {
         Rig::run(async |rig| {
             let guard = hold(&rig.lock).await;
-            let (held, other) = (guard.held(), other_lock(&rig).await);
+            let held = guard.held();
+            let other = other_lock(&rig).await;
             rig.plan("release", [DelayReply(LEASE)]);
             let (outcome, next) = join!(biased; guard.release(), async {
             sleep(SHORT).await;
@@ -152,7 +156,8 @@ fn lost_release_reply_is_not_reported_as_a_loss() {
 #[test]
 fn force_release_with_a_lost_reply_reports_a_possible_change() {
     Rig::run(async |rig| {
-        let (_holder, seen) = (rig.holder(LEASE).await, rig.lock.inspect().await.unwrap());
+        let _holder = rig.holder(LEASE).await;
+        let seen = rig.lock.inspect().await.unwrap();
         let mut fault = Some(RequestFault::ReplyLost);
         rig.world.network().on_request(rig.process.host, move |_| fault.take());
         assert!(rig.lock.force_release(&seen).await.unwrap_err().may_have_changed_server());

@@ -6,9 +6,11 @@ use super::*;
 
 /// Starts clients whose push connections are open. Returns their locks, and the count of their push messages.
 async fn subscribed(rig: &Rig, clients: usize) -> (Vec<Lock>, Arc<AtomicUsize>) {
-    let (mut locks, messages) = (Vec::new(), Arc::<AtomicUsize>::default());
+    let mut locks = Vec::new();
+    let messages = Arc::<AtomicUsize>::default();
     for _ in 0..clients {
-        let ((process, client), messages) = (rig.other().await, messages.clone());
+        let (process, client) = rig.other().await;
+        let messages = messages.clone();
         assert!(client.health().await.is_push_working());
         rig.world.network().on_push(process.host, move || {
             messages.fetch_add(1, Relaxed);
@@ -50,7 +52,8 @@ fn long_hold_after_a_hand_over_costs_a_third_command() {
     for confirms in [false, true] {
         Rig::run(async |rig| {
             let lock = if confirms { rig.lock.clone().confirm_first() } else { rig.lock.clone() };
-            let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&lock).await);
+            let holder = rig.holder(LEASE).await;
+            let waiter = rig.queue(&lock).await;
             release(holder).await;
             let guard = ends_within(PROMPT, waiter).await.unwrap();
             assert_eq!(guard.remaining() > CLAIM_TIME, confirms);
@@ -96,7 +99,8 @@ fn idle_waiters_send_only_rechecks() {
 #[test]
 fn ten_thousand_waits_share_one_push_connection() {
     Rig::run(async |rig| {
-        let ((_, holder), (process, waiting)) = (rig.other().await, rig.other().await);
+        let (_, holder) = rig.other().await;
+        let (process, waiting) = rig.other().await;
         let names: Vec<_> = (0..10_000).map(|n| format!("a{n}")).collect();
         let connections = || rig.world.network().connections_of(process.host).len();
         let before = connections();

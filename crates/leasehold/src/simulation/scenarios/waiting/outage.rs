@@ -6,7 +6,8 @@ use crate::Phase;
 #[test]
 fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
     Rig::run(async |mut rig| {
-        let (holder, peers) = (hold(&rig.lock).await, join_all([(); 3].map(|()| rig.other())).await);
+        let holder = hold(&rig.lock).await;
+        let peers = join_all([(); 3].map(|()| rig.other())).await;
         let waiters = queue_up(&rig, &[0, 1, 2].map(|n| peers[n].1.lock("a").unwrap()), 9).await;
         rig.world.network().partitions = peers.iter().map(|(process, _)| (process.host, None)).collect();
         rig.deployment.restart(0, SHORT, false).await;
@@ -27,7 +28,8 @@ fn queue_order_is_rebuilt_from_tickets_after_a_restart() {
 #[test]
 fn requests_sent_during_a_server_pause_leave_one_hold_and_no_waiter() {
     Rig::run(async |rig| {
-        let (holder, queued) = (rig.holder(LEASE).await, rig.queue(&rig.lock.max_wait(SECOND)).await);
+        let holder = rig.holder(LEASE).await;
+        let queued = rig.queue(&rig.lock.max_wait(SECOND)).await;
         rig.world.network().machines[0].is_frozen = true;
         let free = rig.spawn(&rig.client.lock("b").unwrap());
         rig.lock.max_wait(SECOND * 5).acquire().await.unwrap_err();
@@ -44,7 +46,8 @@ fn requests_sent_during_a_server_pause_leave_one_hold_and_no_waiter() {
 fn server_clock_step_during_a_wait_does_not_extend_the_deadline() {
     for offset in [10_000, -10_000] {
         Rig::run(async |rig| {
-            let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+            let holder = rig.holder(LEASE).await;
+            let waiter = rig.queue(&rig.lock).await;
             rig.world.network().machines[0].clock_offset = offset;
             release(holder).await;
             let guard = ends_within(PROMPT, waiter).await.unwrap();
@@ -59,7 +62,8 @@ fn server_clock_step_during_a_wait_does_not_extend_the_deadline() {
 fn waiter_with_an_evicted_entry_is_not_starved() {
     Rig::run(async |rig| {
         let lock = rig.lock.clone().renewed(SECOND).unwrap();
-        let (holder, evicted) = (hold(&lock).await, rig.queue(&lock).await);
+        let holder = hold(&lock).await;
+        let evicted = rig.queue(&lock).await;
         rig.admin(&["DEL", "{a}:queue", "{a}:waiters"]);
         for lock in vec![lock; 3] {
             rig.process.spawn(async move {
@@ -82,7 +86,8 @@ fn wait_on_a_dead_server_backs_off() {
         rig.world.network().kill(0);
         let error = timeout(SECOND * 2, lock.max_wait(SECOND).acquire()).await.unwrap().unwrap_err();
         assert!(error.is_temporary() && error.to_string().contains("redis-0a:6379"), "{error}");
-        let (before, waiter) = (rig.world.network().attempts, rig.spawn(&lock));
+        let before = rig.world.network().attempts;
+        let waiter = rig.spawn(&lock);
         sleep(SECOND * 10).await;
         let attempts = rig.world.network().attempts - before;
         assert!((1..40).contains(&attempts), "{attempts} attempts");
@@ -114,7 +119,8 @@ fn wait_on_a_rejecting_server_backs_off() {
 fn timeout_applies_before_the_waiter_is_queued() {
     for (request, kind) in [("wait", ErrorKind::TimedOut), ("subscribe", ErrorKind::Busy)] {
         Rig::run(async |rig| {
-            let (_holder, started) = (rig.holder(LEASE).await, Instant::now());
+            let _holder = rig.holder(LEASE).await;
+            let started = Instant::now();
             rig.plan(request, [Ignore]);
             let error = rig.lock.max_wait(ms(100)).acquire().await.unwrap_err();
             assert!(error.kind() == kind && (ms(100)..SECOND).contains(&started.elapsed()), "{error}");

@@ -23,7 +23,8 @@ fn release_does_not_skip_a_polling_waiter() {
         let environment = Process::start(&rig.world, "polling", 1.0).environment(false);
         let polling = rig.deployment.builder().without_push().connect_in(environment).await.unwrap();
         let locks = [rig.lock.clone(), polling.lock("a").unwrap(), other_lock(&rig).await];
-        let (holder, waiters) = (rig.holder(LEASE).await, queue_up(&rig, &locks, 6).await);
+        let holder = rig.holder(LEASE).await;
+        let waiters = queue_up(&rig, &locks, 6).await;
         release(holder).await;
         serve(POLL, waiters).await;
     });

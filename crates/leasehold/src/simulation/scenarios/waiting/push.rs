@@ -8,7 +8,8 @@ fn waiter_recovers_when_push_is_killed_at_the_release() {
         // The connection breaks before the release, or while the grant is in flight.
         for is_before in [true, false] {
             Rig::run_with(layout, identity, async |rig| {
-                let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+                let holder = rig.holder(LEASE).await;
+                let waiter = rig.queue(&rig.lock).await;
                 lose_pushes(&rig);
                 if is_before {
                     rig.reset_push_connection();
@@ -29,7 +30,8 @@ fn waiter_recovers_when_push_is_killed_at_the_release() {
 fn recheck_recovers_a_grant_that_never_arrives() {
     for lease in [SECOND, LEASE] {
         Rig::run(async |rig| {
-            let (holder, waiter) = (rig.holder(lease).await, rig.queue(&rig.lock).await);
+            let holder = rig.holder(lease).await;
+            let waiter = rig.queue(&rig.lock).await;
             lose_pushes(&rig);
             release(holder).await;
             serve(lease, [waiter]).await;
@@ -43,7 +45,8 @@ fn stale_enqueue_reply_does_not_hide_a_grant() {
     for is_missed in [false, true] {
         Rig::run(async |rig| {
             rig.plan("wait", [DelayReply(SHORT)]);
-            let (holder, waiter) = (rig.holder(LEASE).await, rig.queue(&rig.lock).await);
+            let holder = rig.holder(LEASE).await;
+            let waiter = rig.queue(&rig.lock).await;
             if is_missed {
                 rig.reset_push_connection();
             }
@@ -58,7 +61,8 @@ fn stale_enqueue_reply_does_not_hide_a_grant() {
 #[test]
 fn repeated_push_reconnects_starve_no_lock() {
     Rig::run(async |rig| {
-        let (other, mut pairs) = (rig.other().await.1, Vec::new());
+        let other = rig.other().await.1;
+        let mut pairs = Vec::new();
         for name in (0..200).map(|n| format!("a{n}")) {
             pairs
                 .push((hold(&other.lock(&name).unwrap()).await, rig.spawn(&rig.client.lock(&name).unwrap())));
@@ -79,7 +83,8 @@ fn repeated_push_reconnects_starve_no_lock() {
 #[test]
 fn always_late_grant_messages_starve_no_waiter() {
     Rig::run(async |rig| {
-        let (holder, mut locks) = (rig.holder(SECOND * 2).await, Vec::new());
+        let holder = rig.holder(SECOND * 2).await;
+        let mut locks = Vec::new();
         for _ in 0..3 {
             let (process, client) = rig.other().await;
             rig.world.network().on_push(process.host, || Some(PushFault::Delayed(ms(1_500))));

@@ -8,7 +8,8 @@ const SHORT_LEASE: Duration = ms(2_000);
 
 /// Queues a waiter in a new process, and stops the process. Its connections stay open.
 async fn stopped_waiter(rig: &Rig) -> (Process, Waiter) {
-    let ((process, client), (sender, waiter)) = (rig.other().await, tokio::sync::oneshot::channel());
+    let (process, client) = rig.other().await;
+    let (sender, waiter) = tokio::sync::oneshot::channel();
     let lock = client.lock("a").unwrap().renewed(SHORT_LEASE).unwrap();
     process.spawn(async move { drop(sender.send(lock.acquire().await)) });
     sleep(ms(30)).await;
@@ -34,8 +35,10 @@ fn waiter_acquires_when_a_killed_holders_lease_expires() {
 #[test]
 fn stopped_waiter_causes_one_bounded_delay_and_no_polling() {
     Rig::run(async |rig| {
-        let (holder, (process, stopped)) = (rig.holder(SHORT_LEASE).await, stopped_waiter(&rig).await);
-        let (live, behind) = (rig.queue(&rig.lock).await, rig.queue(&rig.lock).await);
+        let holder = rig.holder(SHORT_LEASE).await;
+        let (process, stopped) = stopped_waiter(&rig).await;
+        let live = rig.queue(&rig.lock).await;
+        let behind = rig.queue(&rig.lock).await;
         release(holder).await;
         let guard = ends_within(SHORT_LEASE + SHORT, live).await.unwrap();
         assert_eq!(rig.count("wait"), 1);
@@ -53,8 +56,8 @@ fn stopped_waiter_causes_one_bounded_delay_and_no_polling() {
 fn ten_stopped_waiters_cause_one_bounded_delay() {
     for is_deleted in [false, true] {
         Rig::run(async |rig| {
-            let (holder, _stopped) =
-                (rig.holder(SHORT_LEASE).await, join_all((0..10).map(|_| stopped_waiter(&rig))).await);
+            let holder = rig.holder(SHORT_LEASE).await;
+            let _stopped = join_all((0..10).map(|_| stopped_waiter(&rig))).await;
             let live = rig.queue(&rig.lock).await;
             if is_deleted {
                 rig.admin(&["DEL", "a"]);

@@ -31,7 +31,8 @@ impl Network {
         let Host::Client(client) = host else { panic!("{host:?} is not a client") };
         let server =
             self.machines.iter().position(|machine| machine.address == address).expect("a known address");
-        let (id, (inbox, inbound)) = (self.new_id().cast_signed(), mpsc::unbounded_channel());
+        let id = self.new_id().cast_signed();
+        let (inbox, inbound) = mpsc::unbounded_channel();
         self.attempts += 1;
         self.sockets.insert(id, Socket { client, server, inbox: Some(inbox), is_half_open: false });
         self.send(Lane::ToServer(id), Duration::ZERO, Packet::Connect(id));

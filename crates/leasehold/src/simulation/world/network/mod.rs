@@ -214,7 +214,8 @@ impl Network {
     fn deliver(&mut self, packet: Packet) {
         match packet {
             Packet::Connect(id) => {
-                let (index, now) = (self.sockets[&id].server, self.now());
+                let index = self.sockets[&id].server;
+                let now = self.now();
                 let is_up = self.with_server(index, |server| server.connect(id)).is_some();
                 // The cost applies even if the client has given up.
                 let machine = &mut self.machines[index];

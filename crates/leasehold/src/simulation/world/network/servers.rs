@@ -54,7 +54,8 @@ impl Network {
         if machine.primary.is_none() {
             self.occupancy.sample(server, now, time);
         }
-        let (output, changes) = (server.take_output(), server.take_changes());
+        let output = server.take_output();
+        let changes = server.take_changes();
         for (id, output) in output {
             self.reply(
                 id,

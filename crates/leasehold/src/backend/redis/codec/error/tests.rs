@@ -54,7 +54,8 @@ fn server_error_table_matches_the_docs() {
     for (row, (code, ..)) in rows.into_iter().zip(SERVER_ERRORS) {
         let error = decoder().reply(&format!("{code} and more")).unwrap();
         let yes_or_no = |flag| if flag { "yes" } else { "no" };
-        let (retried, changed) = (yes_or_no(error.is_temporary()), yes_or_no(error.may_have_run));
+        let retried = yes_or_no(error.is_temporary());
+        let changed = yes_or_no(error.may_have_run);
         let kind = crate::Error::from(error).kind();
         assert!(row.starts_with(&format!("| `{code}` | `{kind:?}` | {retried} | {changed} |")), "{row}");
     }

@@ -9,7 +9,8 @@ fn joined(args: Args) -> String {
 
 #[test]
 fn acquire_encodes_every_field() {
-    let (keys, owner) = (Keys::new("", "a").unwrap(), OwnerId { client: Uuid::max(), count: 1 });
+    let keys = Keys::new("", "a").unwrap();
+    let owner = OwnerId { client: Uuid::max(), count: 1 };
     let request = Acquire {
         keys: &keys,
         share: Share { count: 2, capacity: 9 },
@@ -24,7 +25,8 @@ fn acquire_encodes_every_field() {
         holder_info: "p1@a/",
     };
     let encoder = Encoder::new(CLIENT, "", Duration::from_millis(7), false);
-    let (lock_keys, options) = ("a|{a}:fence|{a}:queue|{a}:waiters", format!("{owner}|1000|7|p1@a/"));
+    let lock_keys = "a|{a}:fence|{a}:queue|{a}:waiters";
+    let options = format!("{owner}|1000|7|p1@a/");
     assert_eq!(
         joined(encoder.acquire(&request, false)),
         format!("4|{lock_keys}|{options}|2000 wait 5 3000 4 {CLIENT} c push:{CLIENT}")
@@ -43,7 +45,8 @@ fn acquire_encodes_every_field() {
 #[test]
 fn plain_release_omits_the_optional_arguments() {
     let encoder = Encoder::new(CLIENT, "", Duration::from_millis(7), false);
-    let (keys, owner) = (Keys::new("", "a").unwrap(), OwnerId { client: CLIENT, count: 3 });
+    let keys = Keys::new("", "a").unwrap();
+    let owner = OwnerId { client: CLIENT, count: 3 };
     let plain =
         Release { keys: &keys, target: Target::Own(owner), tombstone: None, min_hold: Duration::ZERO };
     let expected = format!("4|a|{{a}}:fence|{{a}}:queue|{{a}}:waiters|{owner}|7");

@@ -19,8 +19,9 @@ fn picks(links: &Links, link: Link, session: &Arc<Session>) -> bool {
 }
 
 fn connected() -> (Links, Arc<Session>, Arc<Session>) {
-    let (links, background, foreground) =
-        (Links::new(None, Arc::default(), Clock::System), session(1), session(1));
+    let links = Links::new(None, Arc::default(), Clock::System);
+    let background = session(1);
+    let foreground = session(1);
     links.install(Link::Background, &background, false);
     links.install(Link::Foreground, &foreground, false);
     (links, background, foreground)

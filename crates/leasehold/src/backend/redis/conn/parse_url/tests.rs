@@ -152,7 +152,8 @@ fn the_spellings_of_other_clients_mean_the_same() {
 
 #[test]
 fn other_forms_are_answered_with_ours_and_no_advice_moves_the_lock() {
-    let (plain, sentinel) = ("host[:port][/database]", "[/database]?sentinelServiceName=NAME");
+    let plain = "host[:port][/database]";
+    let sentinel = "[/database]?sentinelServiceName=NAME";
     for (url, advice) in [
         ("sentinel://:s3cret@a:1/2;sentinel://:s3cret@b:1/2", sentinel),
         ("redis://:s3cret@a:1/2?master_name=m", sentinel),
@@ -228,7 +229,8 @@ proptest! {
         options in "(protocol=(resp)?[23])?",
     ) {
         let url = format!("{start}{options}");
-        let (ours, theirs) = (parse(&url).unwrap().config, url.parse::<redis::ConnectionInfo>().unwrap());
+        let ours = parse(&url).unwrap().config;
+        let theirs = url.parse::<redis::ConnectionInfo>().unwrap();
         let server = match theirs.addr().clone() {
             redis::ConnectionAddr::Tcp(host, port) => ServerConfig::new_centralized(host, port),
             path => socket(&path.to_string()).unwrap(),

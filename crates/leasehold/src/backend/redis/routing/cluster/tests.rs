@@ -14,7 +14,8 @@ async fn only_other_nodes_can_report_that_a_working_primary_was_replaced() {
     let routes = Arc::new(Routes::new(connector, endpoint, None));
     let shard = routes.shard(&current);
     routes.map.replace(Map::Slots(vec![Some(shard.clone()); SLOTS]));
-    let (rival, witness) = (Address::new("rival", 1), Address::new("witness", 1));
+    let rival = Address::new("rival", 1);
+    let witness = Address::new("witness", 1);
     let report = [SlotRange { slots: 0..=SLOTS - 1, nodes: vec![(rival.host.clone(), rival.port)] }];
 
     assert!(!claims_live_slots(&routes, &rival, &report), "nothing is known about an unopened primary");

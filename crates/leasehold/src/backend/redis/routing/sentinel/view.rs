@@ -65,7 +65,8 @@ impl View {
     /// Judges the report that was last recorded for a Sentinel.
     pub(super) fn judge(&self, index: usize, report: &Report) -> Verdict {
         let Some(current) = &self.current else { return Verdict::Follow };
-        let (has_majority, is_higher) = (self.has_majority(&report.primary), report.epoch > current.epoch);
+        let has_majority = self.has_majority(&report.primary);
+        let is_higher = report.epoch > current.epoch;
         let repliers = self.sentinels.iter().filter(|sentinel| sentinel.report.is_some()).count();
         // A Sentinel that never knew the current primary may just be cut off from the others.
         let is_unanimous = self.naming(&report.primary).count() == repliers

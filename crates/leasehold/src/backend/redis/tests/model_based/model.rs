@@ -158,7 +158,8 @@ impl Model {
 
     /// Serves the queue during a call by `caller`. Returns the granted owners, and whether a waiter blocks the queue.
     fn serve(&mut self, caller: usize) -> (Vec<usize>, bool) {
-        let (mut granted, mut late) = (Vec::new(), Vec::new());
+        let mut granted = Vec::new();
+        let mut late = Vec::new();
         for (ticket, owner) in self.queue.clone() {
             let client = self.client(owner);
             if self.is_locked() {
@@ -338,20 +339,23 @@ impl Model {
     pub(super) fn change_share(&mut self, owner: usize, share: Share) -> Outcome {
         let caller = self.client(owner);
         self.mark_late(caller);
-        let (used, size) = (self.used(), self.stored_size.unwrap_or(share.capacity));
+        let used = self.used();
+        let size = self.stored_size.unwrap_or(share.capacity);
         let without_reports = |reply| Outcome { reply, granted: vec![], reported: BTreeSet::new() };
         let Some(hold) = self.hold_mut(owner) else { return without_reports(ModelReply::ShareNotHeld) };
         if share.count > hold.count && used - hold.count + share.count > size {
             return without_reports(ModelReply::TooMuch);
         }
-        (hold.count, hold.claimed) = (share.count, true);
+        hold.count = share.count;
+        hold.claimed = true;
         let (granted, _) = self.serve(caller);
         self.outcome(ModelReply::Changed, granted, caller, None)
     }
 
     pub(super) fn resize(&mut self, size: Option<u64>, caller: usize) -> Outcome {
         self.mark_late(caller);
-        (self.stored_size, self.has_waiters_hash) = (size, true);
+        self.stored_size = size;
+        self.has_waiters_hash = true;
         let (granted, _) = self.serve(caller);
         self.outcome(ModelReply::Changed, granted, caller, None)
     }
@@ -379,7 +383,8 @@ impl Model {
                 self.entries.clear();
                 self.tombstones.clear();
                 self.late.clear();
-                (self.prev, self.has_waiters_hash) = (None, false);
+                self.prev = None;
+                self.has_waiters_hash = false;
                 if self.is_lock() {
                     self.overdue.clear();
                     self.holds.iter_mut().for_each(|hold| hold.claimed = true);

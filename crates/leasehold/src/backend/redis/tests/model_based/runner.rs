@@ -91,8 +91,8 @@ impl Run<'_> {
         let shared = kind != Kind::Lock;
         match step {
             Step::Acquire { client, share_seed, waits } => {
-                let (id, share) =
-                    (self.harness.clients[client].new_owner(), program.share(kind, client, share_seed));
+                let id = self.harness.clients[client].new_owner();
+                let share = program.share(kind, client, share_seed);
                 self.model.owners.push(Owner { id, client, share });
                 self.acquire(self.model.owners.len() - 1, waits, None).await
             }
@@ -141,7 +141,8 @@ impl Run<'_> {
                 };
                 let idx = hold.owner;
                 self.model.expire_hold(idx);
-                let (admin, name) = (&mut self.harness.admin, self.keys.name());
+                let admin = &mut self.harness.admin;
+                let name = self.keys.name();
                 if shared {
                     expire_hold(admin, &self.keys, self.model.owners[idx].id).await;
                     return Ok(());
@@ -183,7 +184,9 @@ impl Run<'_> {
         let outcome = self.model.acquire(idx, waits, ticket.map(|ticket| ticket.0));
         self.forget_tokens(&outcome);
         let mode = if waits { Mode::Wait(ticket) } else { Mode::Try };
-        let (lease, claim, check_max) = (LONG, CLAIM_LONG, LONG);
+        let lease = LONG;
+        let claim = CLAIM_LONG;
+        let check_max = LONG;
         let request = Acquire {
             share,
             lease,
@@ -193,7 +196,8 @@ impl Run<'_> {
         };
         let reply =
             self.harness.clients[client].server.acquire(request, CALL_TIMEOUT).await.map_err(describe)?;
-        let (mut contention, mut new_ticket) = (None, None);
+        let mut contention = None;
+        let mut new_ticket = None;
         let actual = match reply.body {
             AcquireReply::Free { .. } => unreachable!("every owner of the model asks for a hold"),
             AcquireReply::OwnerEnded => ModelReply::OwnerEnded,
@@ -210,7 +214,8 @@ impl Run<'_> {
             }
             AcquireReply::Queued { ticket, position, requeued, subscribers, contention: seen } => {
                 check_eq("subscribers", &subscribers, &Some(u64::from(client != UNSUBSCRIBED)))?;
-                (contention, new_ticket) = (Some(seen), Some(ticket));
+                contention = Some(seen);
+                new_ticket = Some(ticket);
                 ModelReply::Queued { position: usize::try_from(position).unwrap(), requeued }
             }
             AcquireReply::QueueFull(_) => return Err("no limit was set".to_owned()),
@@ -298,7 +303,8 @@ impl Run<'_> {
             Some(other) => return Err(format!("unexpected holder: {other:?}")),
         };
         let holds = self.model.holds.iter().any(|hold| {
-            let (owner, token) = (self.model.owners[hold.owner].id.to_string(), self.tokens.get(&hold.owner));
+            let owner = self.model.owners[hold.owner].id.to_string();
+            let token = self.tokens.get(&hold.owner);
             reported
                 .as_ref()
                 .is_some_and(|reported| reported.0 == owner && token.is_none_or(|token| reported.1 == *token))
@@ -347,7 +353,8 @@ impl Run<'_> {
             if granted.is_empty() && evicted.is_none() {
                 continue;
             }
-            let (mut messages, mut eviction) = (Vec::new(), None);
+            let mut messages = Vec::new();
+            let mut eviction = None;
             for push in self.harness.drain_pushes(client, self.keys.name()).await {
                 match push {
                     Push::Grants(grants) => {

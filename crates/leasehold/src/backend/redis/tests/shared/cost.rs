@@ -133,7 +133,8 @@ impl Meter {
     /// `target` is `own` or `waiter`.
     async fn release(&mut self, owners: RangeInclusive<u64>, target: &str) -> Measured {
         let kind = self.keys.kind();
-        let (owner, id) = (self.owner(), self.id.clone());
+        let owner = self.owner();
+        let id = self.id.clone();
         let mut args = vec![&*owner, HOUR, &id, "0", target, "", "", "0"];
         if kind != Kind::Lock {
             args.push(kind.letter());
@@ -142,7 +143,8 @@ impl Meter {
     }
 
     async fn change(&mut self, number: u64, operation: &str, amount: u64) -> Measured {
-        let (owner, id) = (self.owner(), self.id.clone());
+        let owner = self.owner();
+        let id = self.id.clone();
         let [amount, capacity] = [amount, RW_CAPACITY].map(|number| number.to_string());
         let args = [&*id, HOUR, &owner, operation, &amount, &capacity, "0", self.keys.kind().letter(), "1"];
         self.run(&SCRIPTS.change, &self.all_keys(), &args, number..=number).await
@@ -170,7 +172,9 @@ impl Meter {
     /// Measures the requests of the first holder, up to its release.
     async fn holding_costs(&mut self) -> Vec<(&'static str, i64)> {
         let scripts = SCRIPTS.of(self.keys.kind());
-        let (owner, id, keys) = (self.owner(), self.id.clone(), self.all_keys());
+        let owner = self.owner();
+        let id = self.id.clone();
+        let keys = self.all_keys();
         let claim = self.run(&scripts.claim, &keys[..1], &[&owner, HOUR, "renewed", "wtest"], 1..=1).await;
         let renewal = self.run(&scripts.renew, &keys[..1], &[&id, "@", HOUR], 1..=1).await;
         let raise = self.run(&scripts.raise, &keys[..2], &[&owner, HOUR, "0"], 1..=1).await;
@@ -263,7 +267,8 @@ async fn waiters_of_a_crashed_client_are_read_only_once_after_its_deadline() {
         client.wait(1..=1, share).await.replied("held");
         crashed.wait(1..=size, share).await.replied("queued");
         let seconds = admin_call(&mut client.admin, &["TIME"]).await.texts().remove(0);
-        let (field, liveness) = (format!("c:{}", crashed.id), format!("{seconds}000000 c nowhere"));
+        let field = format!("c:{}", crashed.id);
+        let liveness = format!("{seconds}000000 c nowhere");
         admin_call(&mut client.admin, &["HSET", &client.keys.waiters().concat(), &field, &liveness]).await;
         client.wait(2..=2, share).await.replied("queued");
         [client.waiting_costs(share).await, client.holding_costs().await].concat()
@@ -310,6 +315,7 @@ async fn rush_on_250_permits_takes_no_more_work_than_on_one() {
         let releases = client.release(1..=250, "own").await.replied("released");
         waits + withdrawals + releases
     };
-    let (one, many) = (work_with(1).await, work_with(250).await);
+    let one = work_with(1).await;
+    let many = work_with(250).await;
     assert!(many <= one, "{many} with 250 permits, {one} with one");
 }

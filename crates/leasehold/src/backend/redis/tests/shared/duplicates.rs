@@ -6,9 +6,11 @@ use super::*;
 async fn delayed_downgrade_does_not_undo_an_upgrade() {
     let server = TestServer::start().await;
     let keys = rw(&server, "late");
-    let (mut client, mut other) = (Client::new(&server).await, Client::new(&server).await);
+    let mut client = Client::new(&server).await;
+    let mut other = Client::new(&server).await;
     let (writer, token) = client.hold_share(&keys, Share::WRITER).await;
-    let (down, up) = (ChangeOp::Share(Share::READER, 2), ChangeOp::Share(Share::WRITER, 3));
+    let down = ChangeOp::Share(Share::READER, 2);
+    let up = ChangeOp::Share(Share::WRITER, 3);
     for change in [down, down, up, up] {
         assert!(matches!(client.change(&keys, writer, change).await.unwrap().body, ChangeReply::Applied(_)));
     }

@@ -45,7 +45,8 @@ async fn broken_counter_allows_release_and_notifies_the_waiter() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "counter");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (writer, _) = a.hold_share(&keys, Share::WRITER).await;
     let (reader, ticket) = b.enqueue_share(&keys, Share::READER).await;
@@ -77,16 +78,21 @@ async fn broken_counter_allows_release_and_notifies_the_waiter() {
 async fn fault_f11_out_of_memory_rejects_only_new_shares_and_waiters() {
     let server = TestServer::dedicated().await;
     let mut admin = server.admin().await;
-    let (free, read, queued) = (rw(&server, "free"), rw(&server, "read"), rw(&server, "queued"));
-    let (latch, barrier) =
-        (keys(&server, "latch").of_kind(Kind::Latch), keys(&server, "barrier").of_kind(Kind::Barrier));
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let free = rw(&server, "free");
+    let read = rw(&server, "read");
+    let queued = rw(&server, "queued");
+    let latch = keys(&server, "latch").of_kind(Kind::Latch);
+    let barrier = keys(&server, "barrier").of_kind(Kind::Barrier);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (reader, _) = a.hold_share(&read, Share::READER).await;
     let (writer, _) = a.hold_share(&queued, Share::WRITER).await;
     let (second, ticket) = b.enqueue_share(&queued, Share::READER).await;
     let (third, _) = b.enqueue_share(&queued, Share::WRITER).await;
-    let (closer, counter, fresh) = (a.new_owner(), a.new_owner(), a.new_owner());
+    let closer = a.new_owner();
+    let counter = a.new_owner();
+    let fresh = a.new_owner();
     a.change(&latch, closer, ChangeOp::Close(2, None)).await.unwrap();
     // The cached earliest expiry is in the past, but no hold has expired.
     admin_call(&mut admin, &["HSET", read.name(), "first", "e1"]).await;

@@ -8,8 +8,9 @@ async fn unsubscribed_waiter_is_skipped_until_it_rechecks() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "deaf");
-    let (mut a, mut b, mut unsubscribed) =
-        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
+    let mut unsubscribed = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (writer, _) = a.hold_share(&keys, Share::WRITER).await;
     let (waiting, ticket) = unsubscribed.enqueue_share(&keys, Share::READER).await;
@@ -90,12 +91,14 @@ impl Client {
 async fn script_grants_at_most_64_with_one_message_per_client() {
     let server = TestServer::start().await;
     let keys = rw(&server, "many");
-    let (mut a, mut b, mut c) =
-        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
+    let mut c = Client::new(&server).await;
     b.ensure_subscribed().await;
     c.ensure_subscribed().await;
     let (writer, _) = a.hold_share(&keys, Share::WRITER).await;
-    let (mut b_waiters, mut c_waiters) = (Vec::new(), Vec::new());
+    let mut b_waiters = Vec::new();
+    let mut c_waiters = Vec::new();
     for _ in 0..75 {
         b_waiters.push(b.enqueue_share(&keys, Share::READER).await.0);
         c_waiters.push(c.enqueue_share(&keys, Share::READER).await.0);
@@ -177,8 +180,9 @@ async fn client_with_an_expired_grant_is_served_last() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = keys(&server, "blame").of_kind(Kind::Semaphore);
-    let (mut a, mut slow, mut quick) =
-        (Client::new(&server).await, Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut slow = Client::new(&server).await;
+    let mut quick = Client::new(&server).await;
     slow.ensure_subscribed().await;
     quick.ensure_subscribed().await;
     let (owner, _) = a.hold_share(&keys, permits(2, 2)).await;
@@ -201,7 +205,8 @@ async fn scan_over_dead_clients_is_bounded() {
     let server = TestServer::start().await;
     let mut admin = server.admin().await;
     let keys = rw(&server, "hundred");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     b.ensure_subscribed().await;
     let (owner, _) = a.hold_share(&keys, Share::WRITER).await;
     for i in 0..700 {
@@ -209,7 +214,8 @@ async fn scan_over_dead_clients_is_bounded() {
         admin_call(&mut admin, &["ZADD", &keys.queue().concat(), &i.to_string(), &format!("{dead}:1")]).await;
         let entry = format!("30000 5000 r 1/{} {dead}", crate::types::limits::RW_CAPACITY);
         let liveness = format!("9000000000000000 c nowhere:{dead}");
-        let (w, c) = (format!("w:{dead}:1"), format!("c:{dead}"));
+        let w = format!("w:{dead}:1");
+        let c = format!("c:{dead}");
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let (waiter, _) = b.enqueue_share(&keys, Share::READER).await;
@@ -260,7 +266,8 @@ async fn enforces_max_waiters() {
 async fn unreachable_waiters_late_in_a_long_queue_do_not_count_towards_max_waiters() {
     let server = TestServer::start().await;
     let keys = rw(&server, "long");
-    let (mut client, mut unsubscribed) = (Client::new(&server).await, Client::new(&server).await);
+    let mut client = Client::new(&server).await;
+    let mut unsubscribed = Client::new(&server).await;
     client.hold_share(&keys, Share::WRITER).await;
     for place in 0..100 {
         let waiting = if place > 60 && place % 4 == 0 { &mut unsubscribed } else { &mut client };

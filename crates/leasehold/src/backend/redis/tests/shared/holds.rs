@@ -124,7 +124,8 @@ async fn name_used_by_another_kind_is_rejected_without_writes() {
     let mut admin = server.admin().await;
     let mut client = Client::new(&server).await;
     let plain = keys(&server, "taken");
-    let (kinds, share) = ([Kind::RwLock, Kind::Semaphore, Kind::Latch, Kind::Barrier], permits(0, 2));
+    let kinds = [Kind::RwLock, Kind::Semaphore, Kind::Latch, Kind::Barrier];
+    let share = permits(0, 2);
     // The name is in use only by a waiter, on a semaphore of size zero.
     let paused = plain.clone().of_kind(Kind::Semaphore);
     let resizer = client.new_owner();
@@ -181,7 +182,8 @@ async fn assert_all_expire_except(server: &TestServer, persistent: &[&str]) {
 async fn force_releases_only_the_inspected_hold() {
     let server = TestServer::start().await;
     let keys = rw(&server, "force");
-    let (mut a, mut b) = (Client::new(&server).await, Client::new(&server).await);
+    let mut a = Client::new(&server).await;
+    let mut b = Client::new(&server).await;
     a.ensure_subscribed().await;
     b.ensure_subscribed().await;
     let (reader, token) = a.hold_share(&keys, Share::READER).await;

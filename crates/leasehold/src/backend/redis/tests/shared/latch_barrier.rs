@@ -30,7 +30,9 @@ async fn repeated_latch_request_counts_once() {
     let mut admin = server.admin().await;
     let keys = latch(&server);
     let mut client = Client::new(&server).await;
-    let (closer, other, counter) = (client.new_owner(), client.new_owner(), client.new_owner());
+    let closer = client.new_owner();
+    let other = client.new_owner();
+    let counter = client.new_owner();
     for _ in 0..2 {
         let closed = client.change(&keys, closer, ChangeOp::Close(3, Some(LEASE))).await.unwrap();
         assert_eq!(closed.body, ChangeReply::Applied(3));
@@ -57,7 +59,9 @@ async fn closing_a_latch_again_releases_its_previous_waiters() {
     let server = TestServer::start().await;
     let keys = latch(&server);
     let mut client = Client::new(&server).await;
-    let (one, two, three) = (client.new_owner(), client.new_owner(), client.new_owner());
+    let one = client.new_owner();
+    let two = client.new_owner();
+    let three = client.new_owner();
     client.change(&keys, one, ChangeOp::Close(1, None)).await.unwrap();
     for _ in 0..70 {
         client.enqueue_share(&keys, OPEN).await;
@@ -114,7 +118,8 @@ async fn released_party_does_not_queue_again() {
     let server = TestServer::start().await;
     let keys = keys(&server, "again").of_kind(Kind::Barrier);
     let parties = permits(0, 3);
-    let (mut one, mut other) = (Client::new(&server).await, Client::new(&server).await);
+    let mut one = Client::new(&server).await;
+    let mut other = Client::new(&server).await;
     one.ensure_subscribed().await;
     let (first, ticket) = one.enqueue_share(&keys, parties).await;
     let (second, _) = one.enqueue_share(&keys, parties).await;
@@ -133,7 +138,8 @@ async fn released_party_does_not_queue_again() {
 
 /// Moves a client's liveness deadline into the past, as if it had died while the server still counts it as subscribed.
 async fn mark_late(admin: &mut Admin, keys: &Keys, client: Uuid) {
-    let (waiters, liveness) = (keys.waiters().concat(), format!("c:{client}"));
+    let waiters = keys.waiters().concat();
+    let liveness = format!("c:{client}");
     let entry = admin_call(admin, &["HGET", &waiters, &liveness]).await.text();
     let (_, channel) = entry.split_once(' ').unwrap();
     admin_call(admin, &["HSET", &waiters, &liveness, &format!("1000 {channel}")]).await;
@@ -145,7 +151,8 @@ async fn late_client_does_not_count_at_a_barrier() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "late").of_kind(Kind::Barrier);
     let parties = permits(0, 3);
-    let (mut slow, mut client) = (Client::new(&server).await, Client::new(&server).await);
+    let mut slow = Client::new(&server).await;
+    let mut client = Client::new(&server).await;
     slow.ensure_subscribed().await;
     client.ensure_subscribed().await;
     let (late, ticket) = slow.enqueue_share(&keys, parties).await;
@@ -164,14 +171,16 @@ async fn late_client_is_not_released_with_the_generation() {
     let mut admin = server.admin().await;
     let keys = keys(&server, "late").of_kind(Kind::Barrier);
     let parties = permits(0, 70);
-    let (mut slow, mut client) = (Client::new(&server).await, Client::new(&server).await);
+    let mut slow = Client::new(&server).await;
+    let mut client = Client::new(&server).await;
     slow.ensure_subscribed().await;
     let (late, _) = slow.enqueue_share(&keys, parties).await;
     mark_late(&mut admin, &keys, late.client).await;
     for _ in 0..69 {
         client.enqueue_share(&keys, parties).await;
     }
-    let (last, unused_owner) = (client.new_owner(), client.new_owner());
+    let last = client.new_owner();
+    let unused_owner = client.new_owner();
     let reply = client.acquire_share(&keys, last, parties, Mode::Wait(None)).await.unwrap();
     assert_eq!((reply.grants.len(), reply.more_to_grant), (64, true));
     let rest = client.release(&keys, unused_owner).await;
@@ -197,7 +206,8 @@ async fn barrier_supports_more_clients_than_the_scan_limit() {
             .await;
         let entry = format!("30000 5000 b 0/601 {other}");
         let liveness = format!("9000000000000000 p nowhere:{other}");
-        let (w, c) = (format!("w:{other}:1"), format!("c:{other}"));
+        let w = format!("w:{other}:1");
+        let c = format!("c:{other}");
         admin_call(&mut admin, &["HSET", &keys.waiters().concat(), &w, &entry, &c, &liveness]).await;
     }
     let last = client.new_owner();

@@ -50,7 +50,8 @@ async fn waiters_of_mixed_sizes_are_served_in_order() {
         all.push(Waiter { client, owner, count });
     }
     // Release each hold in turn. Every client gets its new grants in one reply or one message.
-    let (mut used, mut waiting) = (SIZE, all.into_iter().peekable());
+    let mut used = SIZE;
+    let mut waiting = all.into_iter().peekable();
     let mut holding = VecDeque::from([Waiter { client: 0, owner: blocker, count: SIZE }]);
     while let Some(Waiter { client: caller, owner, count }) = holding.pop_front() {
         let reply = clients[caller].release(&keys, owner).await;
