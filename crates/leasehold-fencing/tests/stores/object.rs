@@ -252,7 +252,7 @@ async fn announced_claim_stops_a_busy_holder() {
             turn = 1 - turn;
             match handles[turn].put(vec![last + 1]).await {
                 Ok(()) => {
-                    last = last + 1;
+                    last += 1;
                     refusals = 0;
                     let outcome = (&mut claim).now_or_never();
                     assert!(outcome.is_none(), "the claim gave up: {outcome:?}");

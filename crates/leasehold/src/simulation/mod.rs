@@ -58,8 +58,8 @@ fn replay() {
     for seed in seeds {
         let report = random::run(seed);
         println!("seed {seed}: {report}\ndigest {}", report.digest);
-        count = count + 1;
-        simulated = simulated + report.simulated;
+        count += 1;
+        simulated += report.simulated;
     }
     println!(
         "{count} seeds, {:.2} simulated hours in {:.1?}",

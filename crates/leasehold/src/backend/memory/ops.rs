@@ -123,7 +123,7 @@ pub(super) fn claim(entry: &mut Entry, now: Moment, request: &Claim<'_>) -> Owne
         return Ownership::NotHeld(entry.found(request.keys.kind()));
     };
     hold.unclaimed = false;
-    hold.holder_info = request.holder_info.to_owned();
+    request.holder_info.clone_into(&mut hold.holder_info);
     let start = if request.fixed { hold.since } else { now };
     hold.extend(start + request.lease, now)
 }
@@ -236,7 +236,7 @@ pub(super) fn adopt(entry: &mut Entry, shared: &mut Shared, link: &Link, request
     hold.token = token;
     hold.lease = request.lease;
     hold.unclaimed = false;
-    hold.holder_info = request.holder_info.to_owned();
+    request.holder_info.clone_into(&mut hold.holder_info);
     hold.value = None;
     hold.extend(shared.now + request.lease, shared.now)
 }

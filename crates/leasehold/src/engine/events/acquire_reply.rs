@@ -42,7 +42,7 @@ impl AcquireCall {
         let last_contact = pending.last_contact(now);
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
         let spec = pending.spec.clone();
-        let was_queued = pending.queued;
+        let was_queued = pending.is_queued();
         let liveness_interval = RecheckPolicy::of(context, &table, &spec.keys).liveness_interval();
         let ShardStatus { run_id, round_trip, .. } = context.backend.status(&spec.keys);
         Some(Self {
@@ -133,6 +133,10 @@ impl AcquireCall {
         let keys = &self.spec.keys;
         let owner = self.owner.count;
         let sent = self.first_sent;
+        if self.is_unsubscribed && matches!(reply.body, AcquireReply::Queued { .. }) {
+            // Such a call becomes a waiter only now, because it usually finds the lock free.
+            table.make_waiter(owner);
+        }
         let passed = table.waiters.get(keys).and_then(|lock| lock.passed);
         let has_passed = |ticket| !self.spec.share.is_hold() && Some(ticket) <= passed;
         let Some(pending) = table.pending(owner) else { return };
@@ -147,7 +151,8 @@ impl AcquireCall {
             // The message that this waiter has passed has overtaken the reply with its ticket.
             AcquireReply::Queued { ticket, .. } if has_passed(*ticket) => Some(Stage::Won(Win::Passed)),
             AcquireReply::Queued { ticket, position, contention, .. } => {
-                pending.queued = matches!(pending.stage, Stage::Waiting);
+                // A grant may have overtaken this reply, and the owner has then left the queue again.
+                pending.set_queued(matches!(pending.stage, Stage::Waiting));
                 if pending.wants_busy {
                     pending.note_busy(Busy { place: Some(position + 1), ..contention.clone() }, sent);
                 }

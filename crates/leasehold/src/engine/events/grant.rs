@@ -35,7 +35,7 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
     let mut table = context.table();
     if let Some(pending) = table.pending(owner) {
         let keys = pending.spec.keys.clone();
-        let is_new = pending.is_waiter
+        let is_new = pending.is_waiter()
             && is_for(&keys)
             && matches!(pending.stage, Stage::Waiting | Stage::Withdrawing)
             && pending.granted_token != Some(grant.token);
@@ -45,7 +45,7 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
         }
         debug!(lock = grant.lock, owner = %grant.owner, token = grant.token, "granted");
         pending.granted_token = Some(grant.token);
-        pending.queued = false;
+        pending.set_queued(false);
         // If the grant is never claimed, the lock's other waiters must notice when it expires.
         timers::recheck_within(context, &mut table, &keys, grant.remaining);
         withdrawal::wake(table, owner, Stage::Won(Win::Granted(lease)));

@@ -14,7 +14,9 @@ use tracing::debug;
 use super::timers;
 use crate::base::{Moment, OwnerId};
 use crate::engine::context::Context;
-use crate::engine::state::{Abandoned, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win};
+use crate::engine::state::{
+    Abandoned, GrantSharing, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win,
+};
 use crate::lease::GrantedLease;
 use crate::types::{Busy, Holder};
 
@@ -80,8 +82,7 @@ pub(crate) fn abandon(
     let Some(mut job) = pending.cleanup(owner) else { return };
     let grant = if let Stage::Won(Win::Granted(grant)) = pending.stage { Some(grant) } else { None };
     let has_waiters = table.waiters.get(&job.keys).is_some_and(|lock| lock.waiting().next().is_some());
-    let may_offer =
-        may_offer && pending.shares_grants && !pending.has_offered_grant && has_waiters && !table.closing;
+    let may_offer = may_offer && pending.sharing == GrantSharing::Allowed && has_waiters && !table.closing;
     if !may_offer || (grant.is_none() && !pending.can_withdraw()) {
         drop(table);
         return context.queue_release(job);

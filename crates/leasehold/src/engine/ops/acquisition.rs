@@ -300,7 +300,7 @@ impl<'a> Acquisition<'a> {
 
     /// Adds the lock, phase, server address and elapsed time to an error.
     pub(crate) fn annotate(&self, error: Error) -> Error {
-        let queued = self.with_pending(|pending| pending.queued).unwrap_or(false);
+        let queued = self.with_pending(|pending| pending.is_queued()).unwrap_or(false);
         let phase = if queued && self.phase == Phase::Acquire { Phase::Wait } else { self.phase };
         self.context.annotate(error, &self.spec.keys, phase, self.started)
     }

@@ -10,7 +10,7 @@ use super::inherit;
 use super::queue::{OnWait, Progress, wait_for_turn};
 use super::try_acquire::try_now;
 use crate::engine::context::Context;
-use crate::engine::state::{Record, Spec};
+use crate::engine::state::{GrantSharing, Record, Spec};
 use crate::types::Error;
 
 /// Waits for the lock in queue order. Without a time limit, an unreachable server is retried indefinitely.
@@ -23,7 +23,7 @@ pub(crate) async fn wait(
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(within);
     acquisition.with_pending(|pending| {
-        pending.shares_grants = true;
+        pending.sharing = GrantSharing::Allowed;
         pending.wants_busy = within.is_some() || on_wait.is_some();
     })?;
     let mut progress = on_wait.map(Progress::new).map(Box::new);
@@ -74,7 +74,9 @@ async fn wait_for_hold(
         match Box::pin(accept_win(acquisition, win)).await? {
             Accepted::Held(record) => return Ok(Some(record)),
             // An abandoned owner cannot queue again, because its withdrawal may still arrive.
-            Accepted::Unconfirmed if !acquisition.with_pending(|pending| pending.has_offered_grant)? => {
+            Accepted::Unconfirmed
+                if acquisition.with_pending(|pending| pending.sharing)? != GrantSharing::TakenOver =>
+            {
                 acquisition.resume_waiting();
             }
             Accepted::Unconfirmed | Accepted::Unusable => {

@@ -25,7 +25,7 @@ mod watches;
 pub(super) use cleanup_queue::{CleanupQueue, ReleaseJob};
 pub(super) use holders::HolderKey;
 pub(super) use lateness::Lateness;
-pub(super) use pending::{Abandoned, PendingAcquire, Purpose, Stage, Win};
+pub(super) use pending::{Abandoned, GrantSharing, PendingAcquire, Purpose, Stage, Win};
 pub(super) use pending_requests::{PendingRequest, PendingRequests};
 pub(crate) use record::Record;
 pub(super) use renewal_queue::MAX_BATCH;

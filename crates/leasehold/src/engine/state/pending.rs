@@ -12,11 +12,9 @@ use crate::lease::GrantedLease;
 use crate::types::Busy;
 
 /// An owner that is acquiring a lock.
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct PendingAcquire {
     pub(crate) spec: Arc<Spec>,
-    /// The owner is in the queue or about to join it. Only then can a grant be meant for it.
-    pub(crate) is_waiter: bool,
+    membership: Membership,
     pub(crate) stage: Stage,
     pub(crate) ticket: Option<Ticket>,
     /// The request that has no result yet. An owner has at most one.
@@ -24,8 +22,6 @@ pub(crate) struct PendingAcquire {
     pub(super) residue: ServerResidue,
     /// When the current request was first sent. Kept across retries while its outcome is unknown.
     first_sent: Option<Moment>,
-    /// The server reported the owner as queued, and no grant has arrived since.
-    pub(crate) queued: bool,
     /// The latest server time at which a barrier party is known to have been queued, or zero.
     pub(crate) queued_at: u64,
     /// When the first request with an unknown outcome was sent, or [`Moment::NEVER`].
@@ -39,10 +35,29 @@ pub(crate) struct PendingAcquire {
     pub(crate) wants_busy: bool,
     /// The error of the latest request, if it failed.
     pub(crate) error: Option<Box<BackendError>>,
-    /// The caller waits for a hold, so it can use the grant of a dropped call, and other callers can use its own.
-    pub(crate) shares_grants: bool,
-    /// The caller has taken this owner and its grant over from a dropped call.
-    pub(crate) has_offered_grant: bool,
+    pub(crate) sharing: GrantSharing,
+}
+
+/// How far an owner has got with joining the lock's queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Membership {
+    /// The owner only tries the lock, so no grant can be meant for it.
+    Outside,
+    /// The owner is among the client's waiters, but the server has not queued it yet, or has already made its grant.
+    Waiter,
+    /// The server has reported the owner as queued, and no grant has arrived since.
+    Queued,
+}
+
+/// Whether a grant can pass between this owner and the client's other waiters when a call is dropped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GrantSharing {
+    /// The caller does not wait for a hold.
+    Never,
+    /// The caller can use the grant of a dropped call, and other callers can use its own.
+    Allowed,
+    /// The caller has taken this owner and its grant over from a dropped call. That grant is not passed on again.
+    TakenOver,
 }
 
 /// What a reply has shown of the holder, and the earliest moment that it can describe.
@@ -135,13 +150,12 @@ impl PendingAcquire {
     pub(crate) fn new(spec: Arc<Spec>) -> Self {
         Self {
             spec,
-            is_waiter: false,
+            membership: Membership::Outside,
             stage: Stage::Waiting,
             ticket: None,
             in_flight: None,
             residue: ServerResidue::None,
             first_sent: None,
-            queued: false,
             queued_at: 0,
             unanswered_since: Moment::NEVER,
             granted_token: None,
@@ -149,24 +163,38 @@ impl PendingAcquire {
             sighting: None,
             wants_busy: true,
             error: None,
-            shares_grants: false,
-            has_offered_grant: false,
+            sharing: GrantSharing::Never,
         }
     }
 
     /// Returns the state of a new owner that replaces this one. It remains a waiter with the same ticket, and keeps
     /// the latest holder and error in case the caller times out before the next reply.
     pub(crate) fn successor(&self) -> Self {
-        let Self { is_waiter, ticket, wants_busy, shares_grants, .. } = *self;
-        let sighting = self.sighting.clone();
-        let error = self.error.clone();
-        Self { is_waiter, ticket, sighting, wants_busy, error, shares_grants, ..Self::new(self.spec.clone()) }
+        Self {
+            membership: if self.is_waiter() { Membership::Waiter } else { Membership::Outside },
+            ticket: self.ticket,
+            sighting: self.sighting.clone(),
+            wants_busy: self.wants_busy,
+            error: self.error.clone(),
+            // The new owner has no grant, so it has not taken one over.
+            sharing: if self.sharing == GrantSharing::Never {
+                GrantSharing::Never
+            } else {
+                GrantSharing::Allowed
+            },
+            ..Self::new(self.spec.clone())
+        }
     }
 
     /// Returns the state with which this owner's caller continues as an abandoned owner.
     pub(crate) fn with_offered_grant(&self, grant: GrantedLease, needs_tombstone: bool) -> Self {
         let residue = if needs_tombstone { ServerResidue::Unknown } else { ServerResidue::Known };
-        Self { stage: Stage::Won(Win::Granted(grant)), residue, has_offered_grant: true, ..self.successor() }
+        Self {
+            stage: Stage::Won(Win::Granted(grant)),
+            residue,
+            sharing: GrantSharing::TakenOver,
+            ..self.successor()
+        }
     }
 
     /// Returns the state with which a waiter that has reached its limit tries the lock once more.
@@ -174,6 +202,28 @@ impl PendingAcquire {
         // The owner is still queued if its withdrawal has failed. A busy reply to the try must not hide that.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
         Self { residue, ..Self::new(self.spec) }
+    }
+
+    /// Whether the owner is in the queue or about to join it. Only then can a grant be meant for it.
+    pub(crate) fn is_waiter(&self) -> bool {
+        self.membership != Membership::Outside
+    }
+
+    /// Whether the server has reported the owner as queued, and no grant has arrived since.
+    pub(crate) fn is_queued(&self) -> bool {
+        self.membership == Membership::Queued
+    }
+
+    /// Only the table calls this, because it also has to index the waiter.
+    pub(super) fn become_waiter(&mut self) {
+        if !self.is_waiter() {
+            self.membership = Membership::Waiter;
+        }
+    }
+
+    /// Records whether the server has the owner in its queue. The owner must already be a waiter.
+    pub(crate) fn set_queued(&mut self, is_queued: bool) {
+        self.membership = if is_queued { Membership::Queued } else { Membership::Waiter };
     }
 
     pub(crate) fn busy(&self) -> Option<&Busy> {
@@ -195,7 +245,7 @@ impl PendingAcquire {
     /// Whether a grant could cross this owner's departure: it is queued for a share on a server that replies.
     pub(crate) fn can_withdraw(&self) -> bool {
         let is_waiting = matches!(self.stage, Stage::Waiting | Stage::Withdrawing | Stage::Offered { .. });
-        is_waiting && self.queued && self.error.is_none() && self.spec.share.is_hold()
+        is_waiting && self.is_queued() && self.error.is_none() && self.spec.share.is_hold()
     }
 
     pub(crate) fn begin_withdrawal(&mut self) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use super::holders::{HolderKey, Holders};
-use super::pending::{Abandoned, PendingAcquire, Purpose, ServerResidue, Stage};
+use super::pending::{Abandoned, GrantSharing, PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
 use super::spec::Spec;
@@ -105,7 +105,7 @@ impl Table {
     pub(crate) fn remove(&mut self, owner: u64) -> Option<OwnerState> {
         let state = self.owners.remove(&owner)?;
         match &state {
-            OwnerState::Pending(pending) if pending.is_waiter => {
+            OwnerState::Pending(pending) if pending.is_waiter() => {
                 let claim_time = lease::claim_time(pending.spec.lease);
                 self.waiters.remove(&pending.spec.keys, position(pending.ticket, owner), claim_time);
             }
@@ -126,7 +126,7 @@ impl Table {
     // Pending owners.
 
     pub(crate) fn insert_pending(&mut self, owner: u64, pending: PendingAcquire) {
-        let is_waiter = pending.is_waiter;
+        let is_waiter = pending.is_waiter();
         self.owners.insert(owner, OwnerState::Pending(Box::new(pending)));
         if is_waiter {
             self.make_waiter(owner);
@@ -159,7 +159,7 @@ impl Table {
         let with_ticket = self.waiters.get(&spec.keys)?.waiting.range(..position(None, 0));
         with_ticket.rev().take(MAX_CANDIDATES).map(|(_, owner)| *owner).find(|owner| {
             matches!(self.get(*owner), Some(OwnerState::Pending(pending))
-                if pending.shares_grants && pending.queued && pending.is_idle() && pending.spec.has_same_hold(spec))
+                if pending.sharing != GrantSharing::Never && pending.is_queued() && pending.is_idle() && pending.spec.has_same_hold(spec))
         })
     }
 
@@ -168,7 +168,7 @@ impl Table {
         let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) else { return };
         let claim_time = lease::claim_time(pending.spec.lease);
         self.waiters.insert(&pending.spec.keys, position(pending.ticket, owner), claim_time);
-        self.update_pending(owner, |pending| pending.is_waiter = true);
+        self.update_pending(owner, PendingAcquire::become_waiter);
     }
 
     /// Turns a waiter that has withdrawn into a call that tries the lock. It gets no further grants or rechecks.
@@ -211,7 +211,7 @@ impl Table {
         let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner) else { return };
         let old_position = position(pending.ticket, owner);
         update(pending);
-        if pending.is_waiter
+        if pending.is_waiter()
             && let Some(lock) = self.waiters.get_mut(&pending.spec.keys)
         {
             lock.waiting.remove(&old_position);

@@ -294,7 +294,8 @@ fn seen(fields: &mut Fields) -> Result<Seen> {
         "ours" => Seen::Held(fields.seen_hold(&first, at, remaining, waiters)?),
         "resting" => Seen::Resting(fields.seen_hold(&first, at, remaining, waiters)?),
         _ => {
-            let (fingerprint, _) = (fields.string()?.to_string(), fields.string()?);
+            let fingerprint = fields.string()?.to_string();
+            let _unused = fields.string()?;
             if matches!(&*kind, "" | "several") {
                 return Ok(Seen::Free { waiters });
             }

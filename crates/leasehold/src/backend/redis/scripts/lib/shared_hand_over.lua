@@ -55,7 +55,9 @@ local function offer_share(ctx, record, outcome, waiter)
     return false
   end
   waiter.ttl = math.min(waiter.claim, waiter.lease)
-  if waiter.share > 0 then
+  -- A waiter at a latch or barrier has the share 0.
+  local takes_hold = waiter.share > 0
+  if takes_hold then
     waiter.token, outcome.failure =
       add_hold(ctx, record, waiter.owner, 'g', waiter.share, format_int(waiter.lease), waiter.ttl, '')
     if not waiter.token then

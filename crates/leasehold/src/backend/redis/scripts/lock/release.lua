@@ -67,7 +67,8 @@ if head then
   local entries = redis.pcall('HMGET', waiters, 'w:' .. head, 'c:' .. head_client)
   local lease, claim, kind, share = parse_waiter(entries[1])
   local deadline, mode, channel = parse_liveness(entries[2])
-  local wants_grant = kind == 'x' and share ~= '0' and mode == 'c'
+  local only_waits_until_free = share == '0'
+  local wants_grant = kind == 'x' and not only_waits_until_free and mode == 'c'
   local subscribers = wants_grant and (head_client == client and 1 or count_subscribers(channel)) or 0
   if subscribers > 0 and client_status(deadline, mode, subscribers, now) == 'live' then
     redis.call('DEL', name)

@@ -90,10 +90,12 @@ local has_share, room_failure
 if not queued_ticket then
   has_share, room_failure = has_room(ctx, record, share, capacity)
 end
+-- A waiter at a latch or barrier has the share 0.
+local takes_hold = share > 0
 if room_failure then
   return room_failure
 elseif latch_opened or (queued == 0 and has_share and kind ~= 'b') then
-  if share > 0 then
+  if takes_hold then
     local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
     return failure or {'held', now, 0, grants, token, lease, 0, record.number}
   end
@@ -134,7 +136,7 @@ end
 
 local fits = has_room(ctx, record, share, capacity)
 local stopped_early = outcome.blocked or outcome.truncated or outcome.more or outcome.failure
-if not request.waits and share > 0 and fits and not stopped_early then
+if not request.waits and takes_hold and fits and not stopped_early then
   -- No remaining waiter can be served, so the caller may go first.
   local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
   publish_grants(ctx, outcome)
