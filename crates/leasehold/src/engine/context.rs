@@ -29,6 +29,7 @@ pub(crate) struct Context {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
+    /// The background releases that have not been attempted yet. New requests for the same name wait for them.
     pub(crate) releases: Arc<PendingRequests>,
     /// The waits that could not send their first request at once.
     pub(super) delayed_calls: Arc<PendingRequests>,
@@ -38,11 +39,11 @@ pub(crate) struct Context {
     pub(super) hooks: Arc<ShutdownHooks>,
     /// Wakes the renewal task when work becomes due earlier than it planned to wake.
     pub(super) wake_renewal: Notify,
-    /// The same for the recheck task.
+    /// Wakes the recheck task when a timer is set earlier than it planned to wake, or waiters must rejoin a queue.
     pub(super) wake_recheck: Notify,
-    /// The same for the watch task.
+    /// Wakes the watch task when a lock must be read or untracked.
     pub(super) wake_watch: Notify,
-    /// The same for the check of shared holds.
+    /// Wakes the check of shared holds when one of their records has changed.
     pub(super) wake_share_check: Notify,
     pub(super) watches: Mutex<Watches>,
     pub(super) lateness: Mutex<Lateness>,
@@ -116,6 +117,7 @@ impl Context {
         self.owner_id(self.next_owner.fetch_add(1, Ordering::Relaxed))
     }
 
+    /// Returns the full ID of the owner that the table stores under `count`.
     pub(super) fn owner_id(&self, count: u64) -> OwnerId {
         OwnerId { client: self.client_id, count }
     }
@@ -143,10 +145,12 @@ impl Context {
 
     /// Passes a release to the cleanup task. The table must not be locked.
     pub(super) fn queue_release(&self, mut job: ReleaseJob) {
-        // The parent process still has the hold.
+        // A forked child has only a copy of the hold. The parent process still uses the lock.
         if self.is_forked() {
             return;
         }
+        // Register the release before it is queued, so that the caller's next request waits for it. Requests do not
+        // wait for a delayed release, or for a withdrawal, which never ends a hold.
         if job.pending.is_none() && job.not_before.is_none() && !job.is_withdrawal {
             let pending = if job.is_departure {
                 self.releases.register_departure(&job.keys)
@@ -156,6 +160,7 @@ impl Context {
             job.pending = Some(pending);
         }
         self.cleanup.push(job);
+        // This runtime may be shutting down, and its hook may have run already. A new hook waits for this release.
         self.hooks.install();
     }
 

@@ -29,6 +29,7 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
+    /// Registers the push handler, and spawns the renewal, recheck, watch and cleanup tasks.
     pub(crate) fn start(
         backend: Arc<dyn Backend>,
         pushes: &PushHandler,
@@ -87,6 +88,8 @@ impl Driver {
     async fn stop(&self) {
         self.stop.cancel();
         let mut tasks = self.tasks.lock().await;
+        // A handle is removed only after its task has ended. If this future is dropped, the next caller still waits for
+        // that task.
         while let Some(task) = tasks.last_mut() {
             let _ = task.await;
             tasks.pop();
@@ -97,6 +100,7 @@ impl Driver {
     async fn abort(&self) {
         self.stop.cancel();
         self.abort_handles.iter().for_each(AbortHandle::abort);
+        // The aborted cleanup task will not finish the queued releases, so a concurrent `close` must stop waiting.
         self.context.cleanup.abandon();
         self.context.backend.close(Duration::ZERO).await;
     }
@@ -124,8 +128,10 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     if context.is_forked() {
         return;
     }
+    // This comes first, so that a concurrent call cannot add an owner or a hold that the steps below would miss.
     context.table().closing = true;
     let watches = context.watches.lock().close();
+    // Dropping the watches wakes their watchers, so it happens after the mutex is unlocked.
     drop(watches);
     let graceful = async {
         let waiters = cancel_pending(context);
@@ -140,6 +146,7 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     };
     if tokio::time::timeout(within, graceful).await.is_err() {
         warn!(?within, "closing timed out; locks that were not released will expire with their leases");
+        // The time may have run out before `graceful` reached the holds.
         end_holds(context);
         leave_unfinished_work(context);
         driver.abort().await;
@@ -150,6 +157,7 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
 fn cancel_pending(context: &Context) -> usize {
     let owners = context.table().owners_where(|state| matches!(state, OwnerState::Pending(_)));
     for &owner in &owners {
+        // The table was unlocked after the list was made, so the caller may have left in the meantime.
         let Some(OwnerState::Pending(pending)) = context.table().remove(owner) else { continue };
         if let Some(job) = pending.cleanup(context.owner_id(owner)) {
             context.queue_release(job);

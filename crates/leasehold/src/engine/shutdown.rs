@@ -27,6 +27,7 @@ thread_local! {
     static SHUTTING_DOWN: Cell<Option<(Id, Duration)>> = const { Cell::new(None) };
 }
 
+/// Keeps track of the runtimes that have a `Hook` for one client.
 pub(super) struct ShutdownHooks {
     table: Arc<Mutex<Table>>,
     releases: Arc<PendingRequests>,
@@ -67,6 +68,8 @@ impl ShutdownHooks {
     }
 }
 
+/// The value that a runtime's idle task owns. When the runtime drops it, it blocks until the pending releases have been
+/// attempted, or `SHUTDOWN_WAIT` is used up.
 struct Hook {
     hooks: Weak<ShutdownHooks>,
     runtime: Id,
@@ -75,13 +78,14 @@ struct Hook {
 impl Drop for Hook {
     fn drop(&mut self) {
         let Some(hooks) = self.hooks.upgrade().filter(|hooks| !hooks.finished.is_cancelled()) else { return };
+        // A guard that this runtime drops later must be able to install a new hook.
         hooks.runtimes.lock().remove(&self.runtime);
         let waited = match SHUTTING_DOWN.get() {
             Some((runtime, waited)) if runtime == self.runtime => waited,
             _ => Duration::ZERO,
         };
-        // Guards that are dropped one by one wait a round trip each. Half of the time is kept for the last of
-        // them, which then waits for all the others together.
+        // A runtime drops its tasks one by one, and each guard's hook waits a round trip. While holds remain, the hooks
+        // use only half of the time. The last guard's hook can then still wait for all remaining releases.
         let limit = if hooks.table.lock().holders.is_empty() { SHUTDOWN_WAIT } else { SHUTDOWN_WAIT / 2 };
         let started = Instant::now();
         hooks.releases.block_until_attempted(limit.saturating_sub(waited));

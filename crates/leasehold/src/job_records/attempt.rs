@@ -84,6 +84,7 @@ impl SlotAttempt {
         self.missed
     }
 
+    /// Returns when the attempt started or, once its failure is recorded, when it failed.
     pub(crate) fn time(&self) -> ServerTime {
         self.holder.observed_at
     }
@@ -205,6 +206,7 @@ impl Attempts {
         }
     }
 
+    /// Stores `failure`, unless `keeps_failure` says that the current failure must stay.
     pub(crate) fn fail(&mut self, failure: FailedAttempt) {
         if !self.keeps_failure(&failure.attempt.slot, failure.attempt.time()) {
             self.failure = Some(failure);
@@ -215,7 +217,8 @@ impl Attempts {
     /// Returns `true` if a result for `slot` at `time` leaves the current failure as it is. See
     /// [`JobStatus::is_failed`](crate::JobStatus::is_failed) for the rule, which `lib/job_failure.lua` also implements.
     pub(crate) fn keeps_failure(&self, slot: &SlotId, time: ServerTime) -> bool {
-        // The failure has the later time if the clock was set back.
+        // If the server's clock was set back, the stored failure is later than `time`. The earlier of the two times
+        // decides whether the failed slot is due.
         let failed = self.failed().and_then(|failure| failure.slot.due_span(failure.time().min(time)));
         failed.is_some_and(|failed| slot.due_span(time).is_none_or(|own| own.end <= failed.start))
     }
@@ -225,6 +228,7 @@ impl Attempts {
         self.failure.as_ref().filter(|_| self.failing).map(FailedAttempt::attempt)
     }
 
+    /// Returns the running attempt, or else the last one that failed.
     pub(crate) fn latest(&self) -> Option<&SlotAttempt> {
         self.running.as_ref().or(self.failure.as_ref().map(FailedAttempt::attempt))
     }

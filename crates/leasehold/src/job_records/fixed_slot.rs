@@ -50,7 +50,8 @@ impl FixedSlot {
         Lifetime { keep: self.retention + self.rules.retry_after, ..self.success_lifetime() }
     }
 
-    /// Returns the least lifetime of the last success. It matters most when a periodic job keeps failing.
+    /// Returns the minimum time for which the job's last success is kept. A periodic job that keeps failing can thus
+    /// still show when it last succeeded, after that slot's own record has expired.
     pub(crate) fn keep_last(&self) -> Duration {
         if self.next_run.is_some() { KEEP_JOB } else { Duration::ZERO }
     }
@@ -109,8 +110,9 @@ impl NextRun {
         self.start > now + EARLY_START
     }
 
-    /// Returns `true` if the clock was set back by more than an interval. That counts as a lost run, because the coming
-    /// slots may be closed, and the job cannot become overdue.
+    /// Returns `true` if this run's slot starts more than an interval from `now`, which means that the clock was set
+    /// back. That counts as a lost run: the slots that now come again may be closed already, and the job cannot become
+    /// overdue until the clock has caught up.
     pub(super) fn is_void(&self, now: ServerTime) -> bool {
         self.start.since(now) > self.due.since(self.start).max(EARLY_START)
     }
@@ -135,30 +137,36 @@ pub(crate) struct ScheduleUse {
 pub(crate) struct SlotId(pub(crate) String);
 
 impl SlotId {
+    /// Returns the ID of the slot with this name.
     pub(crate) fn named(name: &str) -> Self {
         Self(format!("slot={}", utf8_percent_encode(name, ENCODED)))
     }
 
+    /// Returns the ID of an occurrence, which is the named slot whose name is `time` in UTC.
     #[cfg(feature = "schedule")]
     pub(crate) fn occurrence(time: ServerTime) -> Self {
         Self::named(&timestamp(time.into()))
     }
 
+    /// Returns the decoded name, or `None` for a period.
     pub(crate) fn name(&self) -> Option<String> {
         Some(percent_decode_str(self.0.strip_prefix("slot=")?).decode_utf8_lossy().into_owned())
     }
 
+    /// Returns the start and end of a period, or `None` for a named slot.
     pub(crate) fn period(&self) -> Option<Range<SystemTime>> {
         let (start, length) = self.0.strip_prefix("period=")?.split_once('+')?;
         let start = UNIX_EPOCH.checked_add(Duration::from_millis(start.parse().ok()?))?;
         Some(start..start.checked_add(Duration::from_millis(length.parse().ok()?))?)
     }
 
+    /// Returns the start of a period, or the time of a slot whose name is a timestamp.
     pub(crate) fn scheduled_at(&self) -> Option<SystemTime> {
         self.period().map(|period| period.start).or_else(|| humantime::parse_rfc3339(&self.name()?).ok())
     }
 
-    /// Returns the period, or the microsecond of an occurrence, if the slot is due at `time`.
+    /// Returns the time span that the slot covers, for comparing the order of slots. An occurrence covers one
+    /// microsecond. Returns `None` if the slot has no time, or is more than `EARLY_START` after `time`.
     pub(super) fn due_span(&self, time: ServerTime) -> Option<Range<SystemTime>> {
         let start = self.scheduled_at().filter(|start| ServerTime::from(*start) <= time + EARLY_START)?;
         self.period().or_else(|| Some(start..start.checked_add(Duration::from_micros(1))?))

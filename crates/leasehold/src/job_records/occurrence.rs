@@ -36,7 +36,7 @@ pub(crate) fn select(schedule: &Schedule, time: ServerTime, allow_early: bool) -
     })
 }
 
-/// Returns the occurrences from `first`, which is one, up to and without `end`.
+/// Returns the occurrences in the range `first..end`, or `None` if there are none. `first` must be an occurrence.
 pub(crate) fn between(schedule: &Schedule, first: ServerTime, end: ServerTime) -> Option<Missed> {
     if first >= end {
         return None;

@@ -33,6 +33,7 @@ impl Pause {
         &self.reason
     }
 
+    /// Returns `true` if the pause ends after `time`, or has no end.
     pub(crate) fn lasts_past(&self, time: ServerTime) -> bool {
         self.until.is_none_or(|until| time < until)
     }

@@ -191,6 +191,8 @@ impl JobStatus {
         let Some(last) = last else { return job };
         let mut job = job.unwrap_or_else(|| Self { read_at: last.read_at, ..Self::default() });
         let finished = last.holder.observed_at;
+        // If the record already has this success, its writer has updated the record too. Otherwise, the steps below
+        // apply the success as a newer client would have.
         if job.success.as_ref().is_some_and(|known| known.holder == last.holder) {
             return Some(job);
         }

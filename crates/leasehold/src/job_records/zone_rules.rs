@@ -75,7 +75,8 @@ pub(super) fn postponed(known: &NextRun, end: ServerTime) -> Option<NextRun> {
     Some(NextRun { due: after.due, overdue: after.overdue, offsets, ..known.clone() })
 }
 
-/// Returns the schedule with the recorded offset, for each of `known.start` and `known.due` where this host disagrees.
+/// Reconstructs the zone rules of the host that wrote `known`, at `known.start` and at `known.due`. Each element is
+/// `schedule` with that host's fixed UTC offset, or `None` if this host agrees or the offset is unknown.
 fn other_rules(schedule: &Schedule, known: &NextRun) -> [Option<Schedule>; 2] {
     [(0, known.start), (1, known.due)].map(|(index, time)| {
         let offset =

@@ -17,8 +17,8 @@ use crate::types::{Error, ErrorKind};
 /// How often an idle loop confirms its schedule, and reads the server's clock, which may drift or be set.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The same for the in-memory store, whose clock is the client's. With a poll every minute, a year of paused time would
-/// take a test half a minute.
+/// The poll interval for the in-memory store, whose clock is the client's. With a poll every minute, a test that
+/// advances paused time by a year would take half a minute.
 const SHARED_CLOCK_POLL_INTERVAL: Duration = Duration::from_secs(12 * 3600);
 
 const MICROSECOND: Duration = Duration::from_micros(1);
@@ -30,6 +30,7 @@ pub(super) enum Step {
     Acquire(OpenSlot, Duration),
 }
 
+/// Decides for one scheduler loop whether to sleep or to wait for the lock.
 #[derive(Debug, Clone)]
 pub(super) struct Planner {
     pub(super) lock: Lock,
@@ -47,11 +48,17 @@ impl Planner {
     pub(super) fn new(lock: Lock, mut slot: Slot, schedule: Schedule) -> Self {
         let shares_clock = lock.driver.context.backend.shares_clock();
         let poll_interval = if shares_clock { SHARED_CLOCK_POLL_INTERVAL } else { POLL_INTERVAL };
+        // The loop counts as alive for two poll intervals after each request.
         slot.rules.loop_time = Some(poll_interval * 2);
         let max_lateness = Duration::from_secs(3600);
         Self { lock, max_lateness, slot, schedule, poll_interval, due: None, pause: None }
     }
 
+    /// Reads the job's state and the server's time, and returns what the loop does next. The first call registers the
+    /// schedule.
+    ///
+    /// The loop waits for the lock if the latest occurrence is open, has an attempt left and is not too late. Otherwise
+    /// it sleeps until a retry, the next occurrence or the next poll.
     pub(super) async fn next_step(&mut self) -> Result<Step, Error> {
         let (job, due) = match self.due {
             Some(due) => (self.confirm(due).await?, due),
@@ -60,7 +67,8 @@ impl Planner {
         self.pause.clone_from(&job.pause);
         let now = job.read_at();
         let (occurrence, next) = self.occurrences_around(now)?;
-        // The server's clock may have been set back.
+        // If the server's clock was set back, the stored due time can be after the next occurrence, which the loop
+        // would then sleep through.
         let due = *self.due.insert(due.min(next));
         if now < due {
             return Ok(Step::Sleep(between(now, due).min(self.poll_interval)));
@@ -74,6 +82,7 @@ impl Planner {
             Err(error) if error.kind() != ErrorKind::Exhausted => return Err(error),
             _ => None,
         };
+        // If another instance is running the last allowed attempt, this one could not take over after a failure.
         let has_attempts =
             |open: &OpenSlot| open.running().is_none_or(|run| run.number() < self.slot.rules.attempts);
         self.due = Some(match open.filter(has_attempts) {
@@ -94,6 +103,7 @@ impl Planner {
                 next
             }
         });
+        // Only the due time has changed. The next step reads the server's clock again, and sleeps until then.
         Ok(Step::Sleep(Duration::ZERO))
     }
 
@@ -105,7 +115,7 @@ impl Planner {
         Ok(status(*self.lock.slot_request(register).await?).unwrap_or_default())
     }
 
-    /// Returns the job's state, and when this loop's first attempt is due.
+    /// Registers the loop's schedule. Returns the job's state, and when this loop's first attempt is due.
     async fn register(&self) -> Result<(JobStatus, SystemTime), Error> {
         let job = self.lock.register_job(&self.slot).await?;
         let (latest, next) = self.occurrences_around(job.read_at())?;
@@ -116,6 +126,8 @@ impl Planner {
             .as_ref()
             .filter(|known| known.fingerprint == self.schedule.fingerprint() && job.read_at < known.due);
         let start = current.map_or(latest, |known| known.start.into());
+        // If the latest occurrence is running or has failed, the record is already due at the next one. This loop still
+        // starts with the latest, so that it can take over or retry.
         let is_unfinished =
             attempts.into_iter().flatten().any(|attempt| attempt.scheduled_at() == Some(start));
         let first =
@@ -151,7 +163,7 @@ impl Planner {
         })
     }
 
-    /// Logs that the occurrences from `first` up to and without `next` will not run.
+    /// Logs that the occurrences in the range `first..next` will not run.
     fn report_too_late(&self, first: SystemTime, next: SystemTime) {
         let name = self.lock.name();
         let limit = humantime::format_duration(self.max_lateness);
@@ -161,6 +173,7 @@ impl Planner {
     }
 }
 
+/// Returns the time from `earlier` to `later`, or zero if they are in the opposite order.
 fn between(earlier: SystemTime, later: SystemTime) -> Duration {
     later.duration_since(earlier).unwrap_or_default()
 }

@@ -109,6 +109,7 @@ impl Lock {
         }
         limits::check("the pause", length, Duration::from_secs(1)..=MAX_PAUSE)
             .map_err(|text| self.invalid(text))?;
+        // A pause hides that the job is overdue, so the request tells the server to count that as a lost run.
         let is_overdue = self.job_status().await?.is_some_and(|job| job.is_overdue());
         let pause = SlotOp::Pause { duration, reason, keep: length + KEEP_JOB, is_overdue };
         let before = self.slot_request(pause).await?;
@@ -156,6 +157,7 @@ impl Lock {
     }
 }
 
+/// Returns the job's status from a reply, including a last success that an old client has written.
 pub(super) fn status(records: SlotRecords) -> Option<JobStatus> {
     JobStatus::combine(records.job, records.last_success.as_ref())
 }

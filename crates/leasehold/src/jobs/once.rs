@@ -79,6 +79,7 @@ impl Lock {
         }
     }
 
+    /// Returns this handle without `min_hold`, which could keep the lock taken past the next occurrence.
     pub(super) fn without_min_hold(&self) -> Self {
         self.clone().with(|spec| spec.min_hold = Duration::ZERO)
     }
@@ -110,10 +111,13 @@ impl Lock {
             }
             let mut guard = deadline.apply(lock).acquire().await?;
             guard.take_turn().await?;
+            // The slot was checked without the lock. Another caller may have succeeded or failed in it since, so
+            // `start` checks it again.
             let start = open.start(&guard).await;
             if let Ok(Start::Attempt(attempt)) = start {
                 return Ok(Entry::Started(SlotRun { guard, slot: open, attempt }));
             }
+            // The work will not run under this hold. The lock is released before the call returns or the delay begins.
             guard.release_or_warn().await;
             match start? {
                 Start::AlreadyDone(success) => return Ok(Entry::Closed(success)),
@@ -159,6 +163,8 @@ impl SlotRun {
         let held = self.held();
         match self.guard.run_work(if_abandoned, || work(held.clone())).await {
             Ok(Ok(output)) => {
+                // The result is recorded before the release. Otherwise the next holder would find the slot open, and
+                // run the work again.
                 let record = record_completion(&self.slot, &self.attempt, &held).await;
                 Ok(Once::Ran(Ran {
                     output,

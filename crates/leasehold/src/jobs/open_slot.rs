@@ -42,9 +42,11 @@ impl Lock {
         self.check_and_pin(&mut slot.clone()).await
     }
 
-    /// Checks a slot. Once the server's time is known, `slot` keeps its period or occurrence for a retry.
+    /// Checks a slot, and pins `slot` to the period or occurrence that the server's time selects. A retry after an
+    /// error thus checks the same slot, even if the next one has begun by then.
     pub(super) async fn check_and_pin(&self, slot: &mut Slot) -> Result<SlotState, Error> {
-        // A script must declare its keys, so the client has to know the server's time first.
+        // The slot's key depends on the server's time, and a script must be given its keys in advance. The time is
+        // therefore read with a separate request.
         let now = if slot.needs_time() {
             self.slot_request(SlotOp::Read(None)).await?.read_at
         } else {
@@ -56,6 +58,7 @@ impl Lock {
             *slot = slot.clone().at(time);
         }
         let mut records = self.read_slot(slot, &mut fixed).await?;
+        // `read_slot` may have switched to the slot of a host with other zone rules, which has another time.
         let scheduled_at = scheduled_at.and(fixed.id.scheduled_at());
         if let Some(success) = records.success.take().filter(|_| !fixed.rules.force) {
             return Ok(SlotState::Closed(success));
@@ -134,6 +137,7 @@ pub enum Start {
 #[derive(Debug, Clone)]
 pub struct OpenSlot(Arc<Checked>);
 
+/// What `Lock::check_slot` has read, and the state of the attempts that start from that check.
 #[derive(Debug)]
 struct Checked {
     lock: Lock,
@@ -145,7 +149,9 @@ struct Checked {
     /// The slot of an occurrence and the runs missed before it, as the first start found them under the lock.
     reconciled: OnceLock<(FixedSlot, Option<Missed>)>,
     records: Box<SlotRecords>,
-    /// The latest attempt and its request to stop, until the server has its result. It has no error while it runs.
+    /// The failure to record for the latest attempt, and the token of its hold's request to stop. This is kept until
+    /// the server has the attempt's result, so that a scheduler can resend it after an outage. The failure has no error
+    /// text while the work is running.
     unrecorded: Mutex<Option<(FailedAttempt, CancellationToken)>>,
 }
 
@@ -187,6 +193,8 @@ impl OpenSlot {
         let Checked { lock, id, reconciled, unrecorded, .. } = &*self.0;
         let context = &lock.driver.context;
         let record = self.hold(held)?;
+        // This happens only once. An earlier start whose reply was lost may have changed the job's record, and a
+        // repeated call must use the same slot and report the same missed occurrences.
         #[cfg(feature = "schedule")]
         if let (Some(schedule), None) = (&self.0.schedule, reconciled.get()) {
             let found = lock.reconcile(schedule, self.slot().clone(), &self.0.records, record).await?;
@@ -201,11 +209,14 @@ impl OpenSlot {
         if let Some(success) = records.success.take().filter(|_| !slot.rules.force) {
             return Ok(Start::AlreadyDone(success));
         }
+        // The attempt is recognized by its ID and owner, because a request whose reply was lost may have started it.
         let is_own = |attempt: &mut SlotAttempt| attempt.id == *id && attempt.holder.owner == held.owner_id();
         if let Some(mut attempt) = records.attempts.running.take_if(is_own) {
             // The reply may have arrived after the hold's deadline.
             engine::ensure_held(context, record)?;
             let job = records.job.unwrap_or_default();
+            // Several instances can find the same missed occurrences. Only the first attempt reports them, and only if
+            // the server has recorded them.
             attempt.missed = missed.filter(|missed| attempt.number == 1 && job.missed == Some(*missed));
             let name = lock.name().escape_debug();
             if let Some(missed) = attempt.missed {
@@ -284,10 +295,12 @@ impl OpenSlot {
     pub async fn record_success(&self, held: &Held) -> Result<Success, Error> {
         let lock = &self.0.lock;
         let slot = self.slot();
-        // The work has finished, so its last step must not shorten the time for retries.
+        // Finishing counts as progress. Otherwise `stall_after` could end the hold during the retries below, because of
+        // the time that the work's last step took.
         held.progress();
         let record = self.hold(held)?;
         let op = SlotOp::Succeed { slot, worker: self.worker(record) };
+        // Set before the request. If the request fails or is cancelled, a scheduler records this failure later.
         if let Some((failure, _)) = &mut *self.0.unrecorded.lock() {
             failure.error = Some("the work succeeded, but its success could not be recorded".to_owned());
         }
@@ -324,6 +337,7 @@ impl OpenSlot {
         }
         let mut failure =
             FailedAttempt { attempt: attempt.clone(), error: Some(bounded_error(error)), exit_code };
+        // The failure is stored before the request, so that a scheduler can resend it if the request fails.
         if let Some((unrecorded, stop)) = &mut *self.0.unrecorded.lock() {
             if stop.is_cancelled() {
                 failure.attempt.retry = Retry::Stopped;
@@ -351,6 +365,7 @@ impl OpenSlot {
         self.0.records.attempts.running.as_ref()
     }
 
+    /// Returns `true` if the slot is an occurrence of a schedule.
     pub(super) fn is_occurrence(&self) -> bool {
         self.0.slot.occurrence().is_some()
     }
@@ -360,6 +375,7 @@ impl OpenSlot {
         self.slot().success_lifetime().end(self.0.records.read_at)
     }
 
+    /// Returns why `records` allow no attempt in this slot, or `None` if one may start.
     fn refusal<'a>(&'a self, records: &'a SlotRecords) -> Option<Refusal<'a>> {
         let request = StartRequest {
             slot: self.slot(),
@@ -371,6 +387,7 @@ impl OpenSlot {
         request.refusal()
     }
 
+    /// Returns the error for a slot that `pause` skips.
     fn paused(&self, pause: &Pause, now: ServerTime) -> Error {
         let message = if pause.lasts_past(now) {
             format!("the job is {pause}")
@@ -387,6 +404,7 @@ impl OpenSlot {
         }
     }
 
+    /// Returns the error for a slot whose next attempt may start only after `delay`.
     pub(super) fn too_soon(&self, delay: Duration) -> Error {
         let message = format!(
             "an attempt has failed in slot {:?}, and the next one may start in {:.1} s",
@@ -396,6 +414,7 @@ impl OpenSlot {
         Error::new(ErrorKind::TooSoon, message).with_lock(self.0.lock.name())
     }
 
+    /// Returns the error for a slot whose attempts have all failed, or whose last attempt was asked to stop.
     fn exhausted(&self, records: &SlotRecords) -> Error {
         // The caller holds the lock or has found it free, so no attempt is still running.
         let mut attempts = records.attempts.clone();
@@ -413,14 +432,18 @@ impl OpenSlot {
         Error::new(ErrorKind::Exhausted, message).with_lock(self.0.lock.name())
     }
 
+    /// Returns the slot that the first start has chosen under the lock, or until then the slot that was checked.
     fn slot(&self) -> &FixedSlot {
         self.0.reconciled.get().map_or(&self.0.slot, |(slot, _)| slot)
     }
 
+    /// Returns the holder that the slot's records name: the hold's owner, with the label of the handle that checked the
+    /// slot.
     fn worker(&self, record: &Record) -> Worker<'_> {
         Worker { owner: record.owner, holder_info: &self.0.lock.spec.holder_info }
     }
 
+    /// Returns the record of `held`. Fails unless it is an exclusive hold of this slot's lock, from the same client.
     fn hold<'a>(&self, held: &'a Held) -> Result<&'a Record, Error> {
         let lock = &self.0.lock;
         let keys = &held.record.keys;

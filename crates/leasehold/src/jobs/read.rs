@@ -24,7 +24,8 @@ impl Lock {
     ) -> Result<Box<SlotRecords>, Error> {
         let records = self.slot_request(SlotOp::Read(Some(fixed))).await?;
         if self.warn_of_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
-            // A schedule whose slots the other one always closes first would otherwise leave no trace.
+            // Record that this schedule is in use. If a host with the other schedule always closes the slots first,
+            // this host never starts an attempt, and the job's status would not show the conflict.
             let register = SlotOp::Register { slot: fixed, replaces: false, pause: None };
             if let Err(error) = self.slot_request(register).await {
                 warn!(lock = self.name(), "cannot record that the schedules differ: {error}");
@@ -37,6 +38,8 @@ impl Lock {
         Ok(records)
     }
 
+    /// Sends a request that needs no hold. In the reply, it updates the job's lost runs and its next run for what the
+    /// server has not recorded: a crashed attempt, and the occurrences that a pause skips.
     pub(super) async fn slot_request(&self, op: SlotOp<'_>) -> Result<Box<SlotRecords>, Error> {
         let mut records = engine::slot_request(&self.driver.context, &self.spec.keys, op).await?;
         if let Some(job) = &mut records.job {

@@ -12,7 +12,8 @@ use crate::primitives::Lock;
 use crate::types::Error;
 
 impl Lock {
-    /// Adapts `slot` and warns if a host with other zone rules wrote `records`. Returns `true` if the slot's ID changes.
+    /// If a host with other zone rules wrote `records`, logs a warning and switches `slot` to that host's slot for the
+    /// same local time. Returns `true` if the slot's ID has changed.
     pub(super) fn share_occurrence(
         &self,
         schedule: &Schedule,
@@ -24,6 +25,7 @@ impl Lock {
         };
         let before = own.start;
         let is_new = records.success.is_none() && records.attempts.latest().is_none();
+        // A slot that already has an attempt or a success is kept, unless the shared slot is the job's latest.
         if let Some(shared) = zone_rules::shared_run(schedule, own, known, records.read_at)
             && (is_new || shared.start == known.start)
         {
@@ -76,6 +78,7 @@ pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) 
     Some(schedule)
 }
 
+/// Returns the next run in the job's record, unless it belongs to another schedule or its slot has not begun.
 fn recorded_run<'a>(schedule: &Schedule, records: &'a SlotRecords) -> Option<&'a NextRun> {
     let known = records.job.as_ref()?.next_run.as_ref()?;
     (known.fingerprint == schedule.fingerprint() && !known.is_premature(records.read_at)).then_some(known)

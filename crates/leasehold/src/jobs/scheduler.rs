@@ -91,6 +91,7 @@ pub struct Scheduler {
     planner: Planner,
     /// The slot of the latest run, whose result may not have reached the server.
     last_run: Option<OpenSlot>,
+    /// Permanent errors are retried too, because the loop has worked before or `keep_retrying` was called.
     retries_all: bool,
     /// The time before the next request. It is zero unless the previous one failed.
     delay: Duration,
@@ -243,6 +244,8 @@ impl Scheduler {
                 _ = &mut shutdown => return Ok(None),
                 acquired = self.acquire_if_due() => acquired,
             };
+            // The start is outside the `select!`. If `shutdown` cancelled it, the server could count an attempt whose
+            // work never runs.
             let started = match acquired {
                 Ok(Some((slot, guard))) => start(slot, guard).await,
                 Ok(None) => Ok(None),
@@ -310,8 +313,11 @@ impl Scheduler {
         if !self.delay.is_zero() {
             sleep(self.delay).await;
         }
+        // An outage may have kept the last run's result from the server. It is recorded before the next step is
+        // planned.
         self.flush().await?;
         let step = self.planner.next_step().await?;
+        // The configuration has worked once, so later errors, such as a refused login, no longer end the loop.
         self.retries_all = true;
         match step {
             Step::Sleep(duration) => {
@@ -324,6 +330,8 @@ impl Scheduler {
             // With no time left, the client would try the lock again and again without waiting.
             Step::Acquire(slot, limit) => match self.acquire(limit.max(FIRST_RETRY_DELAY)).await {
                 Ok(guard) => Ok(Some((slot, guard))),
+                // The limit has passed, so the loop plans again. A full queue is reported at once, and is treated as an
+                // error so that the loop backs off.
                 Err(error) if error.busy().is_some_and(|busy| !busy.is_queue_full()) => Ok(None),
                 Err(error) => Err(error),
             },
@@ -355,7 +363,8 @@ pub(crate) fn describe(
         // The alternate form of an `anyhow::Error` includes its causes.
         Ok(Err(error)) => format!("{error:#}"),
         Err(payload) => {
-            // The panic was caught before it reached the guard. In a scope, the enclosing work still needs the token.
+            // The panic was caught here, so the guard does not see it and would not cancel the token. If the hold was
+            // re-entered in a scope, the enclosing work still uses the token, so it is left alone.
             if held.hold_count() == 1 {
                 held.cancellation_token().cancel();
             }
@@ -370,6 +379,8 @@ pub(crate) fn describe(
 async fn start(slot: OpenSlot, guard: Guard) -> Result<Option<SlotRun>, Error> {
     let refused = match slot.start(&guard).await {
         Ok(Start::Attempt(attempt)) => return Ok(Some(SlotRun { guard, slot, attempt })),
+        // While this instance waited for the lock, another one may have used the last attempt, or the job may have been
+        // paused. Neither is an error of the loop.
         Err(error) if !matches!(error.kind(), ErrorKind::Exhausted | ErrorKind::Paused) => Err(error),
         _ => Ok(None),
     };

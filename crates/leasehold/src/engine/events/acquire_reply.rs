@@ -26,6 +26,7 @@ pub(crate) struct AcquireCall {
     /// The server process that will reply, or an earlier one whose grants have expired.
     run_id: Option<RunId>,
     round_trip: Duration,
+    /// The server had reported the owner as queued before this request was sent.
     was_queued: bool,
     last_contact: LastContact,
     is_unsubscribed: bool,
@@ -59,6 +60,7 @@ impl AcquireCall {
         })
     }
 
+    /// Sends the request. The caller must pass the result to `finish`.
     pub(crate) fn send<'a>(&'a self, context: &'a Context) -> Call<'a, Reply<AcquireReply>> {
         let spec = &*self.spec;
         let request = Acquire {
@@ -87,12 +89,18 @@ impl AcquireCall {
             self.was_queued && result.as_ref().is_ok_and(|reply| shows_lost_queue(&reply.body, keys.kind()));
         let mut is_stale = false;
         if let Some(lock) = table.waiters.get_mut(keys) {
+            // If the client has reconnected or the lock has changed since the request was sent, the reply may describe
+            // an earlier state or another server. It is then not used as a clock anchor.
             is_stale = lock.missed_push_since(self.first_sent);
             if !is_stale && let Some((run_id, anchor)) = self.run_id.zip(self.anchor(&result)) {
                 lock.anchors.insert(run_id, anchor);
             }
+            // The server may have lost the queue without the client acting on it: either the owner that got the news
+            // has left, or the failed request has requeued its owner and the reply was lost. Later replies would look
+            // normal, so remember that the other waiters may have to rejoin.
             lock.queue_uncertain |= (queue_lost && !is_pending) || (self.was_queued && result.is_err());
         }
+        // While the request was in flight, the call may have been dropped, or the client may have been closed.
         let Some(pending) = table.pending(owner) else {
             let is_finished = table.get(owner).is_none();
             drop(table);
@@ -111,6 +119,7 @@ impl AcquireCall {
         let was_uncertain = is_queued
             && table.waiters.get_mut(keys).is_some_and(|lock| std::mem::take(&mut lock.queue_uncertain));
         let waker = table.pending(owner).and_then(|pending| pending.waker.take());
+        // The woken task locks the table, and so do the handlers below.
         drop(table);
         if let Some(waker) = waker {
             waker.wake();
@@ -121,7 +130,8 @@ impl AcquireCall {
                 passing::handle(context, keys, passed);
             }
         }
-        // This comes after the grants, whose waiters need not rejoin the queue.
+        // If the server has lost the queue, the client's other waiters must rejoin it. This comes after the grants,
+        // because a waiter that has a grant does not need to rejoin.
         if (queue_lost || was_uncertain)
             && context.table().waiters.get_mut(keys).is_some_and(|lock| lock.start_requeue(owner))
         {
@@ -129,6 +139,9 @@ impl AcquireCall {
         }
     }
 
+    /// Updates the owner's stage and ticket, and the lock's recheck timer, from a successful reply.
+    ///
+    /// `is_stale` means that a push message may have been missed since the request was sent.
     fn apply_reply(&self, context: &Context, table: &mut Table, reply: &Reply<AcquireReply>, is_stale: bool) {
         let keys = &self.spec.keys;
         let owner = self.owner.count;
@@ -144,9 +157,11 @@ impl AcquireCall {
                 Win::Acquired { sent, token, remaining, number }
             })),
             AcquireReply::Free { .. } => Some(Stage::Won(Win::Passed)),
-            // The message that this waiter has passed has overtaken the reply with its ticket.
+            // Push messages use another connection. The message that lets this ticket pass can therefore arrive before
+            // the reply that assigns the ticket, and it is not sent again.
             AcquireReply::Queued { ticket, .. } if has_passed(*ticket) => Some(Stage::Won(Win::Passed)),
             AcquireReply::Queued { ticket, position, contention, .. } => {
+                // A grant or a withdrawal may have overtaken this reply. The owner then no longer counts as queued.
                 pending.queued = matches!(pending.stage, Stage::Waiting);
                 if pending.wants_busy {
                     pending.note_busy(Busy { place: Some(position + 1), ..contention.clone() }, sent);
@@ -155,12 +170,15 @@ impl AcquireCall {
                 if keys.kind() == Kind::Barrier {
                     table.confirm_queued(keys, owner, reply.at.0);
                 }
+                // The lease in a stale reply may have ended already, so the lock is rechecked soon.
                 let delay = if is_stale {
                     MIN_INTERVAL
                 } else {
                     let remaining = timers::time_until_free(keys, contention.remaining);
                     RecheckPolicy::of(context, table, keys).delay(remaining, *position == 0, &context.rng)
                 };
+                // Another library does not respect the queue. If its clients keep taking the lock first, the waiter
+                // sends a burst of requests without a pause (see `state/lost_races`).
                 let in_burst = table.waiters.get_mut(keys).is_some_and(|lock| {
                     lock.is_foreign = contention.is_foreign();
                     lock.is_foreign && lock.lost_races.continue_burst(context.now(), *position == 0)
@@ -192,6 +210,7 @@ impl AcquireCall {
         }
     }
 
+    /// Handles a failed request: either the recheck task retries it, or the caller gets the error as `Stage::Failed`.
     fn apply_error(&self, context: &Context, table: &mut Table, error: &BackendError) {
         let Some(pending) = table.pending(self.owner.count) else { return };
         // A waiter keeps its ticket through an outage, and while the server is out of memory.
@@ -202,6 +221,8 @@ impl AcquireCall {
                 pending.ticket.is_some() && (error.is_temporary() || kind == BackendErrorKind::OutOfMemory)
             }
         };
+        // A grant may have arrived, or a withdrawal may have begun, while the request was in flight. The error must not
+        // replace that stage.
         if keeps_waiting || !matches!(pending.stage, Stage::Waiting) {
             debug!(lock = self.spec.keys.name(), owner = %self.owner, fault = %error, "a recheck failed");
             self.schedule_recheck(context, table, context.settings.backoff.cap.max(MIN_INTERVAL));
@@ -210,6 +231,7 @@ impl AcquireCall {
         }
     }
 
+    /// Sets the lock's recheck timer to `delay` from now, and wakes the recheck task if it would sleep past that.
     fn schedule_recheck(&self, context: &Context, table: &mut Table, delay: Duration) {
         if table.waiters.recheck_after_reply(&self.spec.keys, self.owner.count, context.now() + delay) {
             context.wake_recheck.notify_one();
@@ -228,8 +250,11 @@ impl AcquireCall {
     }
 }
 
-/// Whether the reply to a queued owner shows that the server has lost the queue, or that the owner's grant was
-/// missed. Either may affect the client's other waiters too. A normal hand-over is still unclaimed.
+/// Returns `true` if the reply to a queued owner suggests that the server has lost the queue, or that the client has
+/// missed the owner's grant. Either may affect the client's other waiters too.
+///
+/// After a normal hand-over, the server reports the hold as unclaimed. A queued owner that gets a full lease instead
+/// has therefore not received the lock through a grant that is still valid.
 fn shows_lost_queue(reply: &AcquireReply, kind: Kind) -> bool {
     match reply {
         AcquireReply::Queued { requeued: true, .. } | AcquireReply::Held { unclaimed: false, .. } => true,

@@ -15,11 +15,13 @@ pub(crate) fn handle_reply_grants<T>(context: &Context, keys: &Keys, reply: &Rep
         handle(context, grant, GrantSource::Reply { sent });
     }
     if reply.more_to_grant {
-        // The script hit its grant limit. Continue with a release for an unused owner ID.
+        // One script call makes only a limited number of grants, and more waiters could be served. Releasing an unused
+        // owner ID frees nothing, but makes the server continue the hand-over.
         context.queue_release(ReleaseJob::for_owner(keys, context.new_owner(), false));
     }
 }
 
+/// Handles a grant that has arrived in a push message.
 pub(super) fn handle_pushed(context: &Context, grant: &Grant) {
     handle(context, grant, GrantSource::Push { arrived: context.now(), stamp: grant.stamp });
 }
@@ -35,6 +37,8 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
     let mut table = context.table();
     if let Some(pending) = table.pending(owner) {
         let keys = pending.spec.keys.clone();
+        // The same grant can arrive in a push message and in several replies. A late copy must not replace a result
+        // that the caller is handling, or revive a grant whose claim has failed.
         let is_new = pending.is_waiter
             && is_for(&keys)
             && matches!(pending.stage, Stage::Waiting | Stage::Withdrawing)
@@ -68,6 +72,8 @@ fn orphaned_lock(table: &Table, grant: &Grant, source: GrantSource) -> Option<Ke
         return None;
     }
     let keys = Keys::from_key(&grant.lock)?.of_kind(grant.kind);
+    // The reply to an earlier request can arrive after the owner's release has finished. The grant in that reply no
+    // longer exists, so it needs no second release.
     let is_outdated = matches!((source, table.waiters.get(&keys)),
         (GrantSource::Reply { sent }, Some(lock)) if lock.released_since(sent));
     (!is_outdated).then_some(keys)

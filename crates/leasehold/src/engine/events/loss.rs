@@ -15,6 +15,8 @@ use crate::types::Error;
 pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     // Registered before the loss is visible, so that an acquisition that reacts to it waits for the release.
     let pending = context.releases.register(&record.keys);
+    // A renewal, a push message, a guard and a release can all end the hold at the same time. Only the first of them
+    // continues.
     if !record.mark_lost(reason) {
         return;
     }

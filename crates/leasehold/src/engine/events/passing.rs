@@ -7,11 +7,12 @@ use crate::base::Keys;
 use crate::engine::context::Context;
 use crate::engine::state::{Stage, Win};
 
-/// Handles the news that all such waiters with tickets up to `passed` have passed.
+/// Wakes the waiters that want no hold and whose ticket is at most `passed`. The server has let them pass.
 pub(super) fn handle(context: &Context, keys: &Keys, passed: Ticket) {
     let mut table = context.table();
     let Some(lock) = table.waiters.get_mut(keys) else { return };
-    // Kept for waiters whose reply, and thus ticket, has not been read yet.
+    // This message can arrive before the reply that gives a waiter its ticket. The handler of that reply compares the
+    // ticket with this value.
     lock.passed = lock.passed.max(Some(passed));
     let owners: Vec<u64> = lock.waiting_up_to(passed).collect();
     let mut wakers = Vec::new();

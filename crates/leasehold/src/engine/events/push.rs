@@ -26,6 +26,7 @@ pub(crate) fn register(context: &Arc<Context>, pushes: &PushHandler) {
     });
 }
 
+/// Applies one push message to the watches, waiters and holds that it concerns.
 fn handle(context: &Context, push: Push) {
     invalidate_watches(context, &push);
     match push {
@@ -80,12 +81,14 @@ fn handle(context: &Context, push: Push) {
                 timers::recheck_within(context, &mut context.table(), &keys, remaining);
             }
         }
+        // An empty list means that any key may have changed, as after a flush.
         Push::Changed(locks) if locks.is_empty() => {
             renew_in_batches(context, &tracked_owners(context, |_| true), Schedule::invalidate);
         }
         Push::Changed(locks) => invalidate(context, &locks),
         Push::Missed => recover(context, |_| true),
         Push::MissedFor(locks) => recover(context, |keys| locks.contains(keys)),
+        // The new primary may lack any of these holds and waiters, so untracked holds are renewed too.
         Push::Moved(locks) => {
             recheck(context, |keys| locks.contains(keys));
             let records = context.table().held_records();
@@ -96,7 +99,7 @@ fn handle(context: &Context, push: Push) {
     }
 }
 
-/// Has the watched locks read that may have changed.
+/// Schedules a read of each watched lock that may have changed according to `push`.
 fn invalidate_watches(context: &Context, push: &Push) {
     let watches = || context.watches.lock();
     let any_due = match push {
@@ -122,13 +125,17 @@ fn recover(context: &Context, filter: impl Fn(&Keys) -> bool) {
     renew_in_batches(context, &owners, Schedule::recheck);
 }
 
+/// Rechecks the awaited locks that match `filter`, after a reconnect or a failover.
 fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
     debug!("push messages may have been missed; rechecking the awaited locks");
+    // The server may have lost the queue again, including the waiters that have just rejoined it. A requeue that is in
+    // progress must therefore start again.
     context.table().waiters.cancel_requeues(&filter);
     timers::recheck_now(context, filter);
 }
 
-/// Has the tracked shared holds of a name checked, because this client's own write has ended the tracking of its key.
+/// Schedules a check of the tracked shared holds of a name. This client's own write has ended the tracking of the key,
+/// and the check starts it again.
 fn check_shares(context: &Context, keys: &Keys) {
     if context.backend.status(keys).tracks_changes && context.table().tracked.mark_shares_changed(keys.name())
     {

@@ -27,6 +27,7 @@ pub(crate) fn handle(
             Err(reason) => lost.push((hold.record.clone(), reason)),
         });
     }
+    // Observers may call into the client, and `lose` locks the table.
     drop(table);
     for record in changed {
         record.publish(now);
@@ -44,6 +45,7 @@ fn apply(
     sent: Moment,
     now: Moment,
 ) -> Result<bool, LostReason> {
+    // The reply may be read after the deadline, but before the renewal task has expired the hold.
     if now >= schedule.deadline() {
         // Even a successful reply does not revive an expired hold.
         return Err(record.expiry_reason());

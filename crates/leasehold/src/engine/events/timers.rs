@@ -44,6 +44,7 @@ pub(crate) enum RecheckPolicy {
 }
 
 impl RecheckPolicy {
+    /// Returns the policy for a lock, from the state of its push connection and the claim times of its waiters.
     pub(crate) fn of(context: &Context, table: &Table, keys: &Keys) -> Self {
         let Some(lock) = table.waiters.get(keys) else { return Self::Push };
         match (context.backend.status(keys).delivery, lock.shortest_claim_time()) {
@@ -111,7 +112,8 @@ pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys)
 
 /// Makes sure that a lock that may become free in `remaining` is rechecked then, if it has waiters.
 pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, remaining: Duration) {
-    // Jitter would multiply a short time, such as a yield to Redisson.
+    // A short delay, such as the pause that lets a Redisson client take its turn, gets no jitter. The jitter would be
+    // several times as long as the delay itself.
     let is_short = remaining <= MIN_INTERVAL;
     let delay = RecheckPolicy::of(context, table, keys).delay(remaining, is_short, &context.rng);
     if table.waiters.recheck_by(keys, context.now() + delay) {
@@ -125,6 +127,7 @@ pub(crate) fn recheck_now(context: &Context, filter: impl Fn(&Keys) -> bool) {
     let mut table = context.table();
     let locks: Vec<Keys> = table.waiters.locks().filter(|keys| filter(keys)).cloned().collect();
     for (index, keys) in (0..).zip(&locks) {
+        // The reply to a request that is in flight may predate the missed message, and must not postpone the recheck.
         table.waiters.missed_push(keys, now);
         let due = now + RECHECK_SPACING * index + context.rng.below(RECHECK_SPACING);
         if table.waiters.recheck_by(keys, due) {

@@ -1,8 +1,9 @@
-//! Takes a waiter out of the queue without wasting a grant that crosses its departure.
+//! Removes a waiter from the queue without wasting a grant that the server makes at the same time.
 //!
-//! In a queue that is too long, the first waiter is always the one whose time is running out. If it left with a
-//! release, its grant would go to the next waiter, which is leaving too, and no hold would ever start. A withdrawal
-//! instead removes the owner unless it has been granted the lock. It never changes a hold, so it may arrive late.
+//! When the queue is longer than the callers' time limits allow, the first waiter is always about to give up. If it
+//! left with a release, its grant would go to the next waiter, which is about to give up too, and no hold would ever
+//! start. A withdrawal instead removes the owner only if it has no grant. A withdrawal never changes a hold, so it does
+//! no harm if it arrives late.
 //!
 //! A caller at its time limit waits for the result. The owner of a dropped call is *abandoned*, and its grant is
 //! offered to another waiter of this client. That is the newest one, because the oldest is the next to be dropped. A
@@ -39,7 +40,8 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
 pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&Busy>, sent: Moment) {
     let mut table = context.table();
     let Some(pending) = table.pending(owner.count) else { return };
-    // The waiter's own grant is no blocker. It is reported as a grant, unless the client has already given up on it.
+    // The server may have granted the lock to this waiter just before the withdrawal. The waiter must not report itself
+    // as the holder that blocked it.
     let is_own = |busy: &Busy| {
         busy.holder().and_then(Holder::client).is_some_and(|holder| holder.owner() == owner.to_string())
     };
@@ -49,8 +51,10 @@ pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&B
     }
 }
 
-/// Applies the result of a withdrawal, after the grants in its reply. Unless the server has `removed` the owner from
-/// the queue, an owner without a grant still needs a release.
+/// Applies the result of a withdrawal. `removed` means that the server has removed the owner from the queue. Otherwise,
+/// an owner without a grant still needs a release.
+///
+/// The grants in the reply must have been handled first. An owner that has received a grant is left unchanged here.
 pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
     let mut table = context.table();
     if let Some(pending) = table.pending(owner).filter(|pending| matches!(pending.stage, Stage::Withdrawing))
@@ -58,6 +62,8 @@ pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
         pending.end_withdrawal(removed);
         wake(table, owner, Stage::Withdrawn);
     } else if let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) {
+        // If a tombstone is needed, an earlier request may still arrive and queue the owner again. The release is then
+        // sent even though the withdrawal has succeeded.
         if removed && !abandoned.release.tombstone {
             // Dropping the state wakes tasks, so the table is unlocked first.
             let state = table.remove(owner);
@@ -68,8 +74,11 @@ pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
     }
 }
 
-/// Cleans up after an owner that its caller has left. `table` must have stayed locked since `pending` was removed, or a
-/// grant could be both released and offered.
+/// Cleans up after a pending owner whose call has ended. If `may_offer` is set and another waiter could use the owner's
+/// grant, the owner becomes abandoned. Otherwise its release is queued.
+///
+/// `table` must have stayed locked since `pending` was removed. A grant that arrived in between would find no owner and
+/// be released, and could then be offered as well.
 pub(crate) fn abandon(
     context: &Context,
     mut table: MutexGuard<'_, Table>,
@@ -86,6 +95,8 @@ pub(crate) fn abandon(
         drop(table);
         return context.queue_release(job);
     }
+    // The release is queued later, if at all. It counts as pending from now on, so that the requests that must not
+    // overtake it already wait.
     job.pending = Some(context.releases.register_departure(&job.keys));
     table.abandon(owner.count, Abandoned { spec: pending.spec.clone(), release: job, is_offered: false });
     if let Some(grant) = grant {
@@ -98,6 +109,7 @@ pub(crate) fn abandon(
 
 /// Offers the grant of an abandoned owner to another waiter, or releases it if no waiter can use it.
 pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: u64, grant: GrantedLease) {
+    // The same grant can arrive in a push message and in the withdrawal's reply. Only one waiter may get it.
     let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) else { return };
     abandoned.is_offered = true;
     let spec = abandoned.spec.clone();

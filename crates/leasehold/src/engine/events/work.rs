@@ -11,6 +11,8 @@ use crate::engine::state::{Record, Usage, WorkKind};
 /// Ends a hold because the client is closing: at once if no work executes under it, and otherwise when that work ends.
 pub(crate) fn close_hold(context: &Context, record: &Record) {
     let mut usage = record.usage();
+    // `close` can get here twice for one hold: in concurrent calls, and again when its time limit passes. The release
+    // must be counted only once.
     if usage.is_closing {
         return;
     }
@@ -29,7 +31,10 @@ pub(crate) fn end_work(context: &Context, record: &Record, kind: WorkKind) {
     }
 }
 
-/// Takes the steps towards the end of a hold that its remaining work allows.
+/// Advances a hold whose client is closing, as far as its remaining work allows.
+///
+/// While spawned work is running, nothing changes. After that, the hold is reported as lost, which stops all other
+/// work. When no work is left, the hold ends and its release is queued.
 fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_, Usage>) {
     if usage.has_spawned_work() {
         return;
@@ -38,6 +43,7 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
     record.mark_closing();
     let has_work = usage.has_work();
     usage.is_closing = has_work;
+    // Observers may call into the client and lock `usage`, so it is unlocked before they are notified.
     drop(usage);
     record.publish_end();
     if !has_work {

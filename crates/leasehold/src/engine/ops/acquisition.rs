@@ -54,6 +54,7 @@ pub(crate) struct Acquisition<'a> {
 }
 
 impl<'a> Acquisition<'a> {
+    /// Adds a new pending owner to the table. Fails if the client is closing, or in a forked child.
     pub(crate) fn new(context: &'a Context, spec: &'a Arc<Spec>) -> Result<Self, Error> {
         context.ensure_not_forked()?;
         if spec.lease_kind == lease::LeaseKind::Renewed {
@@ -81,8 +82,10 @@ impl<'a> Acquisition<'a> {
         self.limit_at = within.map_or(Moment::NEVER, |within| self.started + within);
     }
 
+    /// Adds the current owner to the table with the state `pending`.
     fn register(&mut self, pending: PendingAcquire) -> Result<(), Error> {
         let mut table = self.context.table();
+        // `close` sets this flag and then cancels the pending owners once. It would miss an owner that is added later.
         if table.closing {
             return Err(self.closed_error());
         }
@@ -101,13 +104,15 @@ impl<'a> Acquisition<'a> {
         let OwnerState::Pending(pending) = table.remove(self.owner.count)? else { return None };
         withdrawal::abandon(self.context, table, self.owner, &pending, may_offer);
         self.changed_server |= pending.cleanup(self.owner).is_some();
+        // The call has ended before it could take over a grant that was offered to it. A grant is offered only once, so
+        // it must be released.
         if let Stage::Offered { owner, .. } = pending.stage {
             withdrawal::release(self.context, self.context.table(), owner);
         }
         Some(pending)
     }
 
-    /// Ends the acquisition, which may happen before it is dropped.
+    /// Removes the owner from the table and cleans up after it now, instead of when this value is dropped.
     pub(crate) fn leave(&mut self) {
         self.unregister(true);
     }
@@ -144,7 +149,8 @@ impl<'a> Acquisition<'a> {
         self.register(previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.successor()))
     }
 
-    /// Registers the owner as a waiter. This must precede any request that may join the queue.
+    /// Registers the owner as a waiter. This must precede any request that may join the queue, because a grant can
+    /// arrive before the reply, and the client ignores grants for a pending owner that is not a waiter.
     pub(crate) fn become_waiter(&self) {
         self.context.table().make_waiter(self.owner.count);
     }
@@ -173,6 +179,7 @@ impl<'a> Acquisition<'a> {
 
     /// Like [`send`](Self::send), for a caller that has already waited for a connection.
     pub(super) async fn send_if_ready(&self, purpose: Purpose, ready: Result<(), BackendError>) {
+        // Nothing is sent if a grant has arrived or a recheck has begun while the caller was waiting to send.
         if let Some(call) = AcquireCall::begin(self.context, self.owner, purpose) {
             let result = match ready {
                 Ok(()) => call.send(self.context).await,
@@ -188,10 +195,12 @@ impl<'a> Acquisition<'a> {
         result.ok_or_else(|| self.closed_error())
     }
 
+    /// Returns `true` if this call has not been blocked, has no ticket, and has had no error.
     pub(super) fn is_first_request(&self) -> bool {
         !self.is_blocked && self.with_pending(|pending| pending.is_new()).unwrap_or(false)
     }
 
+    /// Returns the owner's current stage. Fails if the client has been closed.
     pub(crate) fn stage(&self) -> Result<Stage, Error> {
         self.with_pending(|pending| pending.stage.clone())
     }
@@ -226,6 +235,8 @@ impl<'a> Acquisition<'a> {
         let deadline = lease::deadline(sent, remaining, margin);
         if deadline.since(now) < spec.lease / 2 {
             debug!(lock = spec.keys.name(), owner = %self.owner, token, ?remaining, "less than half of the lease is left");
+            // `best_case` is what would be left if the reply had taken no time. If that is enough, only the slow reply
+            // is at fault, and repeating the request gives a later deadline.
             let best_case = lease::deadline(now, remaining, margin).since(now);
             return Ok(if best_case < spec.lease / 2 { Accepted::Unusable } else { Accepted::Unconfirmed });
         }
@@ -254,9 +265,11 @@ impl<'a> Acquisition<'a> {
         // be renewed indefinitely.
         debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");
         let mut table = context.table();
+        // `close` may have begun since the reply arrived. It ends only the holds that are in the table by then.
         if table.closing {
             return Err(self.closed_error());
         }
+        // A request that is in flight or has timed out could arrive after the release, and acquire the lock again.
         record.needs_tombstone =
             table.pending(self.owner.count).is_some_and(|pending| pending.needs_tombstone());
         let record = Arc::new(record);
@@ -285,6 +298,7 @@ impl<'a> Acquisition<'a> {
         self.annotate(error.into())
     }
 
+    /// Returns the error for a lease of which less than half was left when the reply arrived.
     pub(crate) fn too_late_error(&self) -> Error {
         let message =
             "the server's reply arrived after more than half of the lease had passed; use a longer lease";

@@ -32,7 +32,7 @@ impl Acquisition<'_> {
     /// that will never get its guard.
     pub(super) async fn confirm_busy<T>(&mut self, busy: Busy) -> Result<Acquired<T>, Error> {
         if self.needs_confirmation() {
-            // A grant must not wait for the check.
+            // Leave the queue first. A grant that arrived during the probe would block the lock without being used.
             self.leave();
             let timeout = self.context.settings.command_timeout;
             if let Err(error) = self.context.backend.probe(&self.spec.keys, timeout).await
@@ -44,6 +44,7 @@ impl Acquisition<'_> {
         Ok(Acquired::Busy(busy))
     }
 
+    /// Returns `true` if `confirm_busy` must check that the replicas acknowledge writes.
     fn needs_confirmation(&self) -> bool {
         let has_holders = !matches!(self.spec.keys.kind(), Kind::Latch | Kind::Barrier);
         has_holders && self.context.backend.capabilities().ack_timeout.is_some()
@@ -64,6 +65,7 @@ impl Acquisition<'_> {
         }
     }
 
+    /// Returns what blocked a call whose grace period has ended, or an error if no recent reply shows a holder.
     fn busy_after_grace(&self) -> Result<Busy, Error> {
         if self.has_left() {
             // Only `confirm_busy` waits after leaving. The server has just replied, so it is the replicas that are late.
@@ -71,7 +73,8 @@ impl Acquisition<'_> {
             return Err(self.error(BackendError::not_applied(BackendErrorKind::Unacknowledged, message)));
         }
         let busy = self.busy_at_limit()?;
-        // With a short limit, the reply that queued the caller is recent enough, although the withdrawal has none.
+        // The withdrawal has had no reply. If the limit is short, the reply that queued the caller is still recent
+        // enough to show that the lock was busy.
         let is_withdrawing = matches!(self.stage()?, Stage::Withdrawing);
         busy.filter(|_| is_withdrawing && !self.needs_confirmation()).ok_or_else(|| self.no_reply_error())
     }
@@ -90,6 +93,7 @@ impl Acquisition<'_> {
         Ok(())
     }
 
+    /// Returns the error for a call whose time has run out before the server replied.
     pub(super) fn no_reply_error(&self) -> Error {
         let server = self.context.backend.address_of(&self.spec.keys);
         let message = format!("{server} did not reply before the time limit");

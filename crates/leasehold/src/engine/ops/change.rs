@@ -15,7 +15,8 @@ use crate::types::{Error, Phase};
 /// Changes a hold's share without waiting. Returns `false` if other holders leave too little capacity. If the future
 /// is dropped, the hold has either share.
 ///
-/// The change gets its place among the hold's changes in this call, and not when the future is first polled.
+/// Concurrent changes of one hold are ordered by when this function was called, not by when their futures are first
+/// polled.
 pub(crate) fn change_share(
     context: &Context,
     record: &Record,
@@ -23,6 +24,8 @@ pub(crate) fn change_share(
 ) -> impl Future<Output = Result<bool, Error>> {
     // The owner counter doubles as a source of increasing change numbers.
     let number = context.new_owner().count;
+    // A smaller share takes effect locally before it is sent, because the server may apply it even if the reply is lost
+    // or the future is dropped.
     record.request_share(share.count, number);
     async move {
         loss::ensure_held(context, record)?;
@@ -56,6 +59,7 @@ pub(crate) async fn change(
         Box::pin(async move { Ok((sent, reply.await?)) })
     })
     .await?;
+    // Only the last attempt was answered. Earlier attempts stay counted, because they may have made grants.
     unanswered.count.fetch_sub(1, Ordering::Relaxed);
     debug!(lock = keys.name(), what = ?op, body = ?reply.body, "changed");
     grant::handle_reply_grants(context, keys, &reply, sent);

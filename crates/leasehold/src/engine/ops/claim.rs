@@ -32,6 +32,8 @@ fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
     is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
 }
 
+/// Returns the deadline and the claim time with which a hold can start before its grant is claimed. Returns `None` if
+/// the caller must claim the grant first.
 fn early_start(
     &Acquisition { context, spec, .. }: &Acquisition<'_>,
     grant: &GrantedLease,
@@ -71,6 +73,7 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
         if !error.is_temporary() {
             return Err(acquisition.error(error));
         } else if error.kind == BackendErrorKind::Unacknowledged {
+            // Only the primary is known to have the hold, so a failover could lose it. The caller releases it.
             acquisition.with_pending(|pending| pending.error = Some(Box::new(error)))?;
             return Ok(Accepted::Unusable);
         }

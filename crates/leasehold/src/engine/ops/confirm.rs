@@ -45,6 +45,7 @@ pub(crate) async fn proclaim(context: &Context, record: &Record, value: &str) ->
         })
     };
     while_held(context, record, send).await?;
+    // The hold may have ended while the request was in flight.
     loss::ensure_held(context, record)
 }
 
@@ -68,6 +69,7 @@ async fn while_held<T, F: Future<Output = HoldResult<T>>>(
     result.map_err(|error| context.annotate(error.into(), &record.keys, Phase::Renew, started))?
 }
 
+/// Sends one renewal from the caller's task, applies its reply, and returns the hold's remaining time.
 async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) -> HoldResult<Duration> {
     let owner = record.owner;
     let sent = context.now();
@@ -100,6 +102,7 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
     Ok(Ok(record.remaining(now)))
 }
 
+/// Sends one request for a token greater than `above`, and stores the new token in the hold.
 async fn raise_token(context: &Context, record: &Record, above: u64) -> HoldResult<Token> {
     let request = RaiseToken { keys: &record.keys, owner: record.owner, above };
     match record.verify(context.backend.raise_token(request, context.settings.command_timeout).await?.body) {

@@ -1,8 +1,8 @@
 //! Transfers a hold to another process: one client hands it off, and another adopts it.
 //!
-//! A hand-off sends nothing, since the adoption checks the hold anyway. The giver stops renewing, and sends a release
-//! only after its lease has ended. The adoption leaves a tombstone for the giver, and sets the full lease at once to
-//! save a renewal.
+//! A hand-off sends no request, because the adoption checks the hold anyway. The client that hands off stops renewing,
+//! and sends a release only after its deadline. The adoption leaves a tombstone for the previous owner. It also sets
+//! the full lease, so that no renewal has to follow at once.
 
 use std::sync::Arc;
 
@@ -24,6 +24,8 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
     if record.keys.kind() != Kind::Lock || context.backend.extended().is_none() {
         return refuse("only an exclusive lock on a single server can be handed off");
     }
+    // The table stays locked until the hold is handed off, so that the renewal task cannot start a renewal or move the
+    // deadline in between.
     let mut table = context.table();
     let remaining = record.deadline().since(context.now());
     if table.hold(record.owner.count).is_some_and(|hold| remaining < hold.schedule.lease() / 3) {
@@ -32,6 +34,7 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
         );
     }
     if !record.mark_handed_off() {
+        // `ensure_held` locks the table if it finds the hold expired.
         drop(table);
         // The hold may have been lost since the first check.
         loss::ensure_held(context, record)?;
@@ -70,7 +73,8 @@ pub(crate) async fn adopt(
         };
         let result = backend.adopt(request, context.settings.command_timeout).await;
         acquisition.with_pending(|pending| pending.end_request(result.as_ref().err()))?;
-        // Giving up would then release the lock, although the work that it protects is not finished.
+        // After an attempt with an unknown outcome, this owner may already hold the lock. Giving up would release it
+        // although the work that it protects is not finished, so the retries continue for up to one lease.
         let may_hold = acquisition.with_pending(|pending| pending.needs_tombstone())?;
         match result.map(|reply| reply.body) {
             Ok(Ownership::Held { token, remaining, .. }) => {

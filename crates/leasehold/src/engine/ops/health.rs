@@ -59,7 +59,8 @@ async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool
     Ok(timeout(overall, probes).await.unwrap_or_else(timed_out).map_err(BackendError::without_effect)?)
 }
 
-/// Reads an unused lock and subscribes like one of its waiters. Returns whether the shard pushes.
+/// Reads an unused lock, and subscribes as one of its waiters would. Returns `true` if the shard delivers push
+/// messages.
 async fn read(backend: &dyn Backend, keys: &Keys, limit: Duration) -> Result<bool, BackendError> {
     let subscribe = async {
         let Some(subscribe) = backend.subscribe(keys, limit) else { return true };

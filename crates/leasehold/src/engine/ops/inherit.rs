@@ -1,8 +1,9 @@
 //! Keeps large requests from starving when all waits have time limits.
 //!
-//! In a queue that is too long, every waiter reaches the head with almost no time left. That is enough for a request
-//! that needs one holder to leave, but not for a writer or a request for several permits. If such a request gives up
-//! at the head, the client's next limited call for the same share inherits its ticket.
+//! When the queue is longer than the callers' time limits allow, every waiter reaches the head with almost no time
+//! left. That is enough for a request that needs one holder to leave. It is not enough for a *large* request: a writer,
+//! or a request for several permits. If a large request gives up at the head, the client's next call with a time limit
+//! and the same share inherits its ticket. That call is the *heir*.
 //!
 //! The heir is a new call and not an existing waiter, so it has its whole limit for the holders to leave. It therefore
 //! does not matter that smaller requests are served before it arrives.

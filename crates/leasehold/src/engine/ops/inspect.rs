@@ -12,17 +12,20 @@ use crate::engine::context::Context;
 use crate::engine::events::grant;
 use crate::types::{ClientHolder, Error, Evicted, Phase, Seen, SeenHold, SeenShares, StopOutcome};
 
+/// Reads the state of an exclusive lock.
 pub(crate) async fn inspect(context: &Context, keys: &Keys) -> Result<Seen, Error> {
     let timeout = context.settings.command_timeout;
     send_with_retries(context, keys, Phase::Inspect, || context.backend.inspect(keys, timeout)).await
 }
 
+/// Reads the state of a primitive that can have several holders.
 pub(crate) async fn inspect_shared(context: &Context, keys: &Keys) -> Result<SeenShares, Error> {
     let backend = context.backend.require_extended()?;
     let timeout = context.settings.command_timeout;
     send_with_retries(context, keys, Phase::Inspect, || backend.inspect_shared(keys, timeout)).await
 }
 
+/// Asks `holder` to stop, if it still holds the lock and its client supports such requests.
 pub(crate) async fn request_stop(
     context: &Context,
     keys: &Keys,
@@ -43,6 +46,7 @@ pub(crate) async fn request_stop(
     Ok(StopOutcome::Requested)
 }
 
+/// Removes the hold or the foreign value that an inspection has `seen`, unless it has changed since.
 pub(crate) async fn evict(context: &Context, keys: &Keys, seen: &Seen) -> Result<Evicted, Error> {
     let target = match seen {
         // Ending a reservation early would defeat the purpose of `min_hold`.
@@ -53,11 +57,14 @@ pub(crate) async fn evict(context: &Context, keys: &Keys, seen: &Seen) -> Result
     release_by_force(context, keys, target).await
 }
 
+/// Releases the hold that an inspection has `seen`, unless it has ended since.
 pub(crate) async fn evict_hold(context: &Context, keys: &Keys, seen: &SeenHold) -> Result<Evicted, Error> {
     let target = Target::Inspected { owner: seen.holder.owner(), token: seen.holder.token() };
     release_by_force(context, keys, target).await
 }
 
+/// Removes `target` from the server, and retries temporary failures. Fails if a lost reply makes it impossible to tell
+/// whether this call removed it.
 async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) -> Result<Evicted, Error> {
     let timeout = context.settings.command_timeout;
     let sent = context.now();

@@ -39,6 +39,7 @@ impl Join {
         if earlier_calls.is_none() && releases.is_none() && connection.is_none() {
             return join;
         }
+        // The call registers only after it has read `earlier_calls`, or it would wait for itself.
         join.place = Some(context.delayed_calls.register(&spec.keys));
         join.follows_another_call = earlier_calls.is_some();
         if let Some(connection) = connection {
@@ -57,6 +58,7 @@ impl Join {
         let mut request = pin!(acquisition.send_if_ready(purpose, self.ready));
         poll_fn(|task| {
             let reply = request.as_mut().poll(task);
+            // The first poll has passed the request to the backend. The next call need not wait for the reply.
             drop(place.take());
             reply
         })
@@ -75,14 +77,16 @@ impl Join {
             // Later calls must not join the queue while this one is still trying.
             self.place.get_or_insert_with(|| context.delayed_calls.register(&spec.keys));
             if acquisition.with_pending(|pending| pending.needs_tombstone())? {
-                // The previous attempt is still being undone, and its tombstones would hide the real error.
+                // The quorum is still undoing this owner's failed attempt, which leaves tombstones. A retry by the same
+                // owner would report those instead of the error that made the attempt fail.
                 acquisition.restart()?;
             }
             acquisition.send_if_ready(Purpose::Try, self.ready.clone()).await;
             if !matches!(acquisition.stage()?, Stage::Waiting) || acquisition.limit.has_passed() {
                 return Ok(());
             }
-            // Servers outside the majority may have tombstoned this owner, so its hold would have no redundancy.
+            // The failed try may have left tombstones for this owner on some servers. They would never vote for it, so
+            // a later hold would depend on the remaining servers alone.
             acquisition.restart()?;
         }
         self.send(acquisition, Purpose::WaitUnsubscribed).await;

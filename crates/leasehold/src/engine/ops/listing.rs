@@ -38,6 +38,7 @@ pub(crate) async fn scan(context: &Context, step: ScanStep<'_>) -> Result<(Page,
     Ok((page, denied))
 }
 
+/// Converts the error of a read that concerns no single lock, and adds the server's address and the elapsed time.
 fn annotate(context: &Context, error: BackendError, address: &str, started: Moment) -> Error {
     Error::from(error.without_effect()).at(Phase::Inspect, address, context.now().since(started))
 }

@@ -64,6 +64,8 @@ pub(crate) async fn try_acquire_all(
         match result {
             Ok(AcquireAllReply::Held(leases)) => match accept_all(context, &mut all, sent, leases)? {
                 Ok(records) => return Ok(Acquired::Held(records)),
+                // The reply came too late, and the holds that had started are being released. An owner is never reused
+                // after its release, so the retry needs new owners.
                 Err(_) if may_retry(retry) => all.iter_mut().try_for_each(Acquisition::restart)?,
                 Err(too_late) => return Err(too_late),
             },
@@ -78,6 +80,7 @@ pub(crate) async fn try_acquire_all(
             Ok(AcquireAllReply::Refused(index, error)) => {
                 return Err(all.get(index).unwrap_or(&all[0]).error(error));
             }
+            // One of the owners has a tombstone. The reply does not say which, so all are replaced.
             Ok(AcquireAllReply::OwnerEnded) => {
                 all.iter_mut().try_for_each(Acquisition::restart)?;
                 continue;

@@ -45,7 +45,8 @@ pub(crate) async fn pass(
     acquisition.result_of_limited_call(result)
 }
 
-/// Asks with one request whether the caller may pass. At a barrier, it counts as an arrival until its reply is read.
+/// Asks with one request whether the caller may pass. At a barrier, the caller counts as an arrived party until it has
+/// read the reply and left.
 async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Error> {
     let Acquisition { context, spec, .. } = *acquisition;
     let purpose = if spec.keys.kind() == Kind::Lock { Purpose::Try } else { Purpose::Wait };

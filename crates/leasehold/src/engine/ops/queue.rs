@@ -56,6 +56,7 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
     acquisition.phase = Phase::Acquire;
     while !is_out_of_time(acquisition)? {
         let join = Join::after_earlier_calls(acquisition).await;
+        // `None` means that there is no subscription to wait for, so one request is enough.
         if subscribe().is_none() {
             acquisition.become_waiter();
             join.send(acquisition, Purpose::Wait).await;
@@ -89,7 +90,8 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether the call must not queue again: its time limit has passed, and it has a result for the caller.
+/// Returns `true` if the call must not queue again: its time limit has passed, and it has a holder or an error to
+/// report. A call that has neither sends a request even after its limit.
 fn is_out_of_time(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
     Ok(acquisition.limit.has_passed()
         && acquisition.with_pending(|pending| pending.sighting.is_some() || pending.error.is_some())?)
@@ -103,8 +105,9 @@ async fn withdraw_at_limit(
     if acquisition.limit.run(next_stage(acquisition, progress)).await.is_some() {
         return Ok(());
     }
-    // A withdrawal cannot tell whether a waiter without a hold has passed. Its message may have been lost, and a party
-    // that a barrier has counted must pass.
+    // The reply to a withdrawal does not show whether a waiter that wants no hold has passed, and the push message that
+    // says so may have been lost. A party that a barrier has counted must not report a timeout, so the waiter repeats
+    // its acquire request first.
     if !acquisition.spec.share.is_hold() && acquisition.last_error().is_none() {
         acquisition.send(Purpose::Wait).await;
         // Nothing was sent if a recheck is in flight.
@@ -118,6 +121,7 @@ async fn withdraw_at_limit(
     Ok(())
 }
 
+/// Sleeps until the owner's request in flight has ended, or the owner has left `Stage::Waiting`.
 async fn until_no_request_is_in_flight(acquisition: &Acquisition<'_>) -> Result<(), Error> {
     poll_fn(|task| {
         let is_in_flight = acquisition.with_pending(|pending| {
@@ -145,6 +149,7 @@ fn next_stage(
             Stage::Won(Win::Granted(_)) if pending.in_flight.is_some() => {}
             _ => return Poll::Ready(Ok(pending.stage.clone())),
         }
+        // The table has stayed locked since the stage was read, so a grant cannot arrive unnoticed in between.
         pending.waker = Some(task.waker().clone());
         if let Some(progress) = &mut progress
             && let Some(busy) = pending.busy().cloned()
@@ -166,6 +171,7 @@ pub(super) async fn recover(
     fail_if_forgotten(acquisition, &stage)?;
     match stage {
         Stage::Failed(error) => {
+            // The owner holds the lock on the primary, but a failover could lose that hold. Restarting releases it.
             if error.kind == BackendErrorKind::Unacknowledged {
                 acquisition.restart()?;
             }
@@ -178,6 +184,7 @@ pub(super) async fn recover(
             let message = acquisition.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
             Err(acquisition.annotate(Error::new(ErrorKind::QueueFull, message)))
         }
+        // The owner has a tombstone, so only a new owner can acquire the lock.
         _ => acquisition.restart(),
     }
 }
@@ -209,6 +216,7 @@ async fn back_off_or_fail(
     }
     acquisition.limit.run(acquisition.context.back_off(*retry)).await;
     *retry += 1;
+    // This fails if the client was closed during the sleep.
     acquisition.with_pending(|_| ())
 }
 
@@ -224,6 +232,7 @@ impl<'a> Progress<'a> {
         Self { callback, reported: None }
     }
 
+    /// Calls the callback, unless `busy` has the same holder and place as the previous report.
     fn report(&mut self, busy: &Busy) {
         let token = busy.holder().and_then(Holder::client).map(ClientHolder::token);
         let current = (busy.holder().is_some(), token, busy.place());

@@ -17,14 +17,17 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
     if let HoldState::Lost(reason) = loss::hold_state(context, record) {
         return Ok(Outcome::Lost(reason));
     }
+    // Another task may have ended the hold since the check above.
     let Some(mut guard) = ReleaseGuard::begin(context, record) else {
         return Ok(record.lost_reason().map_or(Outcome::Unknown, Outcome::Lost));
     };
+    // Set before the first await, because the future may be dropped after the request has left.
     guard.progress = Progress::Sent;
     let job = &ReleaseJob::for_hold(record);
     let request = |attempt| async move { Ok(outcome(&send_release(context, job).await?, attempt > 0)) };
     let outcome = match retry(context, &record.keys, request).await {
         Ok(outcome) => outcome,
+        // An attempt may have released the lock. Dropping `guard` makes the cleanup task keep trying.
         Err(error) if error.is_temporary() => return Ok(Outcome::Unknown),
         Err(error) => return Err(context.annotate(error.into(), &record.keys, Phase::Release, started)),
     };
@@ -62,6 +65,8 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     }
 }
 
+/// Ends a hold without a release, and logs a warning. The runtime has dropped its spawned work, whose threads and
+/// requests may still have effects.
 fn leave_after_shutdown(context: &Context, record: &Record) {
     if work::leave_to_expire(context, record) {
         warn!(
@@ -81,6 +86,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
     let sent = context.now();
     let reply = context.backend.release(request, context.settings.command_timeout).await?;
     if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal) {
+        // The reply to an earlier request may still report a grant for this owner. This time identifies it as outdated.
         lock.released_at = context.now();
     }
     match &reply.body {
@@ -128,6 +134,7 @@ struct ReleaseGuard<'a> {
     progress: Progress,
 }
 
+/// How far the caller's own release request has got.
 #[derive(PartialEq, Eq)]
 enum Progress {
     NotSent,
@@ -159,6 +166,8 @@ impl Drop for ReleaseGuard<'_> {
                 (self.progress == Progress::NotSent).then(|| (record.class.clone(), record.deadline()));
             context.queue_release(ReleaseJob { report_loss, ..ReleaseJob::for_hold(record) });
         }
+        // This comes after `queue_release`. Otherwise the count could reach zero in between, and `close` would stop the
+        // cleanup task before it has the job.
         context.cleanup.release_finished();
     }
 }

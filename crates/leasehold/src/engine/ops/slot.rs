@@ -26,7 +26,9 @@ pub(crate) async fn slot_request(
     }
 }
 
-/// Marks the attempt that `owner` is running as stopped, if there is one. The owner may be killed before it reports that.
+/// Marks the attempt that `owner` is running as stopped, if there is one. The client that asks for the stop records
+/// this itself, because the owner's process may be killed before it can. The attempt would then look like a crash, and
+/// could be retried.
 pub(crate) async fn stop_attempt(context: &Context, keys: &Keys, owner: &str) -> Result<(), Error> {
     if matches!(keys.kind(), Kind::Lock | Kind::RwLock)
         && context.backend.require_extended().is_ok()
@@ -73,6 +75,7 @@ pub(crate) async fn slot_request_while_held(
     Err(context.annotate(error.with_may_have_run(may_have_run), &record.keys, phase(op), started))
 }
 
+/// Returns the phase that the errors of `op` report.
 fn phase(op: SlotOp<'_>) -> Phase {
     if matches!(op, SlotOp::Read(_) | SlotOp::Start { .. }) { Phase::Inspect } else { Phase::Record }
 }

@@ -49,12 +49,14 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),
                 Accepted::Unconfirmed if may_retry(retry) => {}
                 Accepted::Unusable if may_retry(retry) => {
+                    // Restarting queues the release of the unusable hold. The backoff lets it reach the server first.
                     acquisition.restart()?;
                     context.back_off(retry).await;
                 }
                 _ => return Err(acquisition.too_late_error()),
             },
-            // The replicas have had their time already.
+            // The request has already waited for the replicas for the whole acknowledgement timeout, so a call that
+            // does not wait gives up.
             Stage::Failed(error) if error.kind == BackendErrorKind::Unacknowledged => {
                 return Err(acquisition.error(error));
             }

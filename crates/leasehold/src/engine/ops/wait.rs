@@ -35,6 +35,8 @@ pub(crate) async fn wait(
     record.map(Acquired::Held).ok_or_else(|| acquisition.no_reply_error())
 }
 
+/// Waits for the lock until the time limit. If no reply from about that time shows a holder, the call tries the lock
+/// once more, so that it never reports a free lock as busy.
 async fn wait_within_limit(
     acquisition: &mut Acquisition<'_>,
     progress: Option<&mut Progress<'_>>,
@@ -61,7 +63,8 @@ async fn wait_within_limit(
     acquisition.result_of_limited_call(result)
 }
 
-/// Returns `None` if the time limit is reached first.
+/// Waits for the owner's turn and starts the hold. Queues again if the lease or grant turns out to be unusable. Returns
+/// `None` if the time limit is reached first.
 async fn wait_for_hold(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
@@ -73,12 +76,14 @@ async fn wait_for_hold(
         };
         match Box::pin(accept_win(acquisition, win)).await? {
             Accepted::Held(record) => return Ok(Some(record)),
-            // An abandoned owner cannot queue again, because its withdrawal may still arrive.
+            // The same owner repeats its request, unless it was taken over from a dropped call. The withdrawal of that
+            // call may still arrive, and would remove the owner from the queue.
             Accepted::Unconfirmed if !acquisition.with_pending(|pending| pending.has_offered_grant)? => {
                 acquisition.resume_waiting();
             }
             Accepted::Unconfirmed | Accepted::Unusable => {
                 acquisition.restart()?;
+                // Without a pause, the next request could overtake the old owner's release.
                 Box::pin(acquisition.context.back_off(retry)).await;
                 retry += 1;
             }

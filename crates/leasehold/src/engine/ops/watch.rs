@@ -40,6 +40,7 @@ impl Watcher {
         let (first_read, results) = self.results.as_mut().filter(|_| !self.context.is_forked())?;
         loop {
             results.changed().await.ok()?;
+            // A read that began before this watcher was created may miss a change that its caller has already made.
             if let Some((number, result)) = &*results.borrow_and_update()
                 && number >= first_read
             {

@@ -12,6 +12,7 @@ use crate::base::{Class, Keys, LostReason, Moment, OwnerId};
 pub(crate) struct ReleaseJob {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
+    /// The release leaves a tombstone, because a request of this owner may still arrive.
     pub(crate) tombstone: bool,
     /// Only a queue entry is removed, and a grant is reported instead of released. It is attempted once.
     pub(crate) is_withdrawal: bool,
@@ -21,8 +22,10 @@ pub(crate) struct ReleaseJob {
     /// The class and deadline of a hold whose guard was dropped. If the release finds the hold missing before that
     /// deadline, the cleanup task reports the loss.
     pub(crate) report_loss: Option<(Class, Moment)>,
+    /// The release is not sent before this time.
     pub(crate) not_before: Option<Moment>,
-    /// Kept until the release is answered or has failed twice.
+    /// Makes new requests for the lock wait for this release. It is kept until the release is answered or has failed
+    /// twice.
     pub(crate) pending: Option<PendingRequest>,
 }
 
@@ -44,6 +47,7 @@ impl ReleaseJob {
         }
     }
 
+    /// Removes a waiter from the queue, unless it has a grant.
     pub(crate) fn withdrawal(keys: &Keys, owner: OwnerId) -> Self {
         Self { is_withdrawal: true, ..Self::for_owner(keys, owner, false) }
     }
@@ -76,12 +80,14 @@ impl CleanupQueue {
     /// Queues a job, without blocking or needing a runtime. If the cleanup task has ended, the job is dropped and
     /// the lease expires.
     pub(crate) fn push(&self, job: ReleaseJob) {
+        // Counted before it is sent, because the cleanup task may finish the job before `send` returns.
         self.release_started();
         if self.jobs.send(job).is_err() {
             self.release_finished();
         }
     }
 
+    /// Counts a release that `idle` must wait for. Each call needs a matching `release_finished`.
     pub(crate) fn release_started(&self) {
         self.update_unfinished(|count| count + 1);
     }

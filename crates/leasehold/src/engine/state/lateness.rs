@@ -15,16 +15,19 @@ pub(crate) struct Lateness {
 }
 
 impl Lateness {
+    /// Records that a timer that was set for `due` has fired at `now`.
     pub(crate) fn record(&mut self, due: Moment, now: Moment) {
         self.advance(now);
         self.current = self.current.max(now.since(due));
     }
 
+    /// Returns the greatest recent delay.
     pub(crate) fn max(&mut self, now: Moment) -> Duration {
         self.advance(now);
         self.current.max(self.previous)
     }
 
+    /// Starts a new window if the current one has ended.
     fn advance(&mut self, now: Moment) {
         let age = now.since(self.window_start);
         if age >= WINDOW {

@@ -1,13 +1,15 @@
 //! Detects that a waiter keeps losing a lock to another library's clients.
 //!
-//! A Redisson thread that locks again right after its unlock leaves the lock free for one round trip. A waiter that
-//! reacts to the unlock can be too late every time, but a request that is already on its way is not.
+//! A Redisson thread that locks again right after its unlock leaves the lock free for only one round trip. A waiter
+//! that sends its request when it learns of the unlock can be too late every time. After a series of quick changes, the
+//! waiter therefore sends a *burst* of requests without a pause, so that one of them arrives while the lock is free.
 
 use std::time::Duration;
 
 use crate::base::Moment;
 
-/// Changes that are further apart are renewals or long holds, whose end a burst would rarely meet.
+/// The longest time between two changes of one series. Changes that are further apart are renewals or long holds, and a
+/// burst would rarely coincide with the end of such a hold.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 /// How long the lock must keep changing before each burst.
@@ -23,7 +25,7 @@ const LATER_WAITER_PERIOD: u32 = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct LostRaces {
-    /// When the current series of changes began, or the last burst ended.
+    /// When the current series of changes began, or when its latest burst ends. During a burst, this is in the future.
     since: Moment,
     last_change: Option<Moment>,
     requests_left: u32,
@@ -32,7 +34,7 @@ pub(crate) struct LostRaces {
 }
 
 impl LostRaces {
-    /// Records that another library has changed the lock.
+    /// Records that another library has changed the lock, and starts a burst if the series has lasted long enough.
     pub(crate) fn record_change(&mut self, now: Moment) {
         if self.last_change.replace(now).is_none_or(|last| now.since(last) > MAX_PAUSE) {
             self.since = now;

@@ -44,6 +44,7 @@ pub(crate) struct PendingRequest {
 }
 
 impl PendingRequests {
+    /// Adds a request for this name. It is pending until the result is dropped.
     pub(crate) fn register(self: &Arc<Self>, keys: &Keys) -> PendingRequest {
         self.push(keys, None)
     }
@@ -98,12 +99,15 @@ impl Drop for PendingRequest {
         unfinished.remove(&self.id);
         let mut removed = Vec::new();
         if let Some(entries) = by_name.get_mut(&self.name) {
+            // Requests can finish out of order. A task waits only on the newest entry that concerns it, so an entry
+            // must stay until all earlier ones have finished.
             let finished = entries.iter().take_while(|entry| !unfinished.contains(&entry.id)).count();
             removed.extend(entries.drain(..finished).filter_map(|entry| entry.removed));
             if entries.is_empty() {
                 by_name.remove(&self.name);
             }
         }
+        // Cancelling a token wakes tasks, so the mutex is unlocked first.
         drop(state);
         removed.iter().for_each(CancellationToken::cancel);
         self.all.finished.notify_all();

@@ -100,12 +100,14 @@ impl Record {
         })
     }
 
+    /// Returns the hold's current fencing token.
     pub(crate) fn token(&self) -> Token {
         let resource =
             self.number().map_or_else(|| self.keys.resource(), |number| self.keys.numbered_resource(number));
         Token::known(resource, self.sequence(), self.owner.holder())
     }
 
+    /// Returns the number of a numbered permit, or `None` for any other hold.
     pub(crate) fn number(&self) -> Option<u16> {
         self.number.map(|number| number.get() - 1)
     }
@@ -131,6 +133,7 @@ impl Record {
         self.min_hold.store(micros(minimum), Ordering::Relaxed);
     }
 
+    /// Returns the sequence number of the hold's fencing token.
     pub(crate) fn sequence(&self) -> u64 {
         self.status.lock().sequence
     }
@@ -161,11 +164,13 @@ impl Record {
         (now >= end).then_some(reason)
     }
 
+    /// Records that the work has made progress, which postpones the `stall_after` limit.
     pub(crate) fn progress(&self, now: Moment) {
         self.status.lock().limit.progress(now);
     }
 
-    /// Must be called within `Table::update_hold`, because the limit determines when the hold is due.
+    /// Replaces the hold's limits. Must be called within `Table::update_hold`, because the limits determine the hold's
+    /// place in the renewal queue.
     pub(crate) fn set_limit(&self, limit: Limit) {
         self.status.lock().limit = limit;
     }
@@ -176,6 +181,7 @@ impl Record {
         status.deadline.min(status.limit.end().0).since(now)
     }
 
+    /// Returns the share that the hold is certain to have on the server.
     pub(crate) fn share(&self) -> u64 {
         self.status.lock().share
     }
@@ -216,6 +222,7 @@ impl Record {
         self.status.lock().phase.is_live()
     }
 
+    /// Returns how the hold has ended for its users, if it has.
     fn end(&self) -> Option<HoldEnd> {
         self.status.lock().phase.end()
     }
@@ -308,6 +315,7 @@ impl Record {
         status.guards > 0
     }
 
+    /// Returns the number of guards, which is more than one after re-entry.
     pub(crate) fn guards(&self) -> u32 {
         self.status.lock().guards
     }
@@ -322,7 +330,7 @@ impl Record {
 
     fn observers(&self) -> &Observers {
         self.observers.get_or_init(|| {
-            // `states` publishes the current state before it subscribes.
+            // No receiver sees this initial value, because `Record::states` publishes the real state first.
             let states = watch::Sender::new(HoldState::Safe);
             Box::new(Observers {
                 ended: Notify::new(),
@@ -334,6 +342,7 @@ impl Record {
         })
     }
 
+    /// Returns the state of the request to stop, which exists even if no request has arrived.
     pub(crate) fn stop(&self) -> &Stop {
         self.observers().stop.get_or_init(Stop::default)
     }
@@ -343,6 +352,7 @@ impl Record {
         self.observers.get()?.usage.lock().abandoned
     }
 
+    /// Locks the record of the work that executes under this hold.
     pub(crate) fn usage(&self) -> MutexGuard<'_, Usage> {
         self.observers().usage.lock()
     }
@@ -361,14 +371,17 @@ impl Record {
         }
     }
 
+    /// Returns a receiver of the hold's state, which starts with the current state.
     pub(crate) fn states(&self, now: Moment) -> watch::Receiver<HoldState> {
         let observers = self.observers();
         self.publish(now);
         observers.states.subscribe()
     }
 
+    /// Returns the token that tells the hold's work to stop. It is cancelled when the hold is lost.
     pub(crate) fn cancellation_token(&self) -> CancellationToken {
         let token = &self.observers().cancellation;
+        // The hold may have been lost before the observers existed, when there was no token to cancel.
         if self.lost_reason().is_some() {
             token.cancel();
         }

@@ -46,6 +46,7 @@ impl RenewalQueue {
         }
     }
 
+    /// Moves an owner's wake-up from `old` to `new`.
     pub(super) fn reschedule(&mut self, old: Moment, new: Moment, owner: u64) {
         if bucket_end(old) != bucket_end(new) {
             self.remove(old, owner);
@@ -53,6 +54,7 @@ impl RenewalQueue {
         self.insert(new, owner);
     }
 
+    /// Returns a time that is no later than the earliest wake-up.
     pub(super) fn next_due(&self) -> Option<Moment> {
         self.buckets.values().next().map(|bucket| bucket.earliest)
     }

@@ -45,6 +45,7 @@ impl Stop {
         self.token.child_token()
     }
 
+    /// Waits for a request to stop, and returns its reason.
     pub(crate) async fn requested(&self) -> &str {
         self.token.cancelled().await;
         self.reason().unwrap_or_default()

@@ -42,6 +42,7 @@ pub(crate) struct Hold {
 }
 
 impl Hold {
+    /// Returns when the renewal task must next look at this hold, for its lease or for its limits.
     fn wake_at(&self) -> Moment {
         self.schedule.wake_at().min(self.record.limit_check_at())
     }
@@ -67,6 +68,7 @@ pub(crate) struct Table {
     pub(crate) holders: Holders,
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
+    /// `close` has been called, so no owner may be added and no hold may start.
     pub(crate) closing: bool,
     /// Only used for metrics.
     clock: Clock,
@@ -125,6 +127,7 @@ impl Table {
 
     // Pending owners.
 
+    /// Adds a pending owner, and registers it with its lock if it is a waiter.
     pub(crate) fn insert_pending(&mut self, owner: u64, pending: PendingAcquire) {
         let is_waiter = pending.is_waiter;
         self.owners.insert(owner, OwnerState::Pending(Box::new(pending)));
@@ -133,6 +136,7 @@ impl Table {
         }
     }
 
+    /// Adds an owner whose call has ended, but whose grant another waiter could use.
     pub(crate) fn abandon(&mut self, owner: u64, abandoned: Abandoned) {
         self.owners.insert(owner, OwnerState::Abandoned(Box::new(abandoned)));
     }
@@ -185,6 +189,7 @@ impl Table {
         self.waiters.get(keys).is_some_and(|lock| lock.waiting.range(..position(None, 0)).next().is_some())
     }
 
+    /// Sets the stage of a pending owner, without waking its caller. Does nothing for any other owner.
     pub(crate) fn set_stage(&mut self, owner: u64, stage: Stage) {
         self.update_pending(owner, |pending| pending.stage = stage);
     }
@@ -324,6 +329,7 @@ impl Table {
         self.owners.insert(owner, OwnerState::Releasing);
     }
 
+    /// Removes an owner whose release has ended. An owner in any other state stays in the table.
     pub(crate) fn end_release(&mut self, owner: u64) {
         if matches!(self.get(owner), Some(OwnerState::Releasing)) {
             self.owners.remove(&owner);
@@ -387,6 +393,7 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
     }
     match schedule.step(now) {
         Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
+        // The hold only shares its bucket with one that is due, or is waiting for a reply.
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
         Step::Renew | Step::Wait(_) => {
             let keys = &record.keys;

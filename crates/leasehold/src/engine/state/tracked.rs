@@ -72,6 +72,7 @@ impl Tracked {
         Group { name_hash: self.hasher.hash_one(keys.name()), is_shared: keys.kind() != Kind::Lock }
     }
 
+    /// Returns the owners of the tracked holds in `group`.
     fn members(&self, group: Group) -> impl Iterator<Item = u64> {
         self.owners.range((group, 0)..=(group, u64::MAX)).map(|(_, owner)| *owner)
     }

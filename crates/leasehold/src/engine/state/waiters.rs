@@ -25,8 +25,8 @@ pub(crate) struct AwaitedLock {
     pub(super) waiting: BTreeSet<Position>,
     /// Waiters that must rejoin the queue because the server has lost it. The oldest is last.
     pub(super) requeue: Vec<u64>,
-    /// A reply that may have shown a lost queue was itself lost, or a requeue was interrupted. The next reply
-    /// starts a full requeue.
+    /// The server may have lost some of the waiters: a reply that could have shown this was lost, or a requeue was
+    /// interrupted. After the next reply that queues a waiter, all other waiters rejoin the queue.
     pub(crate) queue_uncertain: bool,
     /// Whether another library held the lock at the last reply.
     pub(crate) is_foreign: bool,
@@ -34,7 +34,9 @@ pub(crate) struct AwaitedLock {
     recheck_at: Option<Moment>,
     /// When this client's latest release of the lock was answered.
     pub(crate) released_at: Moment,
+    /// The latest time at which the client learned that it may have missed a push message for the lock.
     missed_push_at: Moment,
+    /// Replies that relate the server's clock to the client's, so that a hold can start before its grant is claimed.
     pub(crate) anchors: Anchors,
     /// The highest ticket with which a caller that waits until the lock is free is known to have passed.
     pub(crate) passed: Option<Ticket>,
@@ -51,6 +53,7 @@ impl AwaitedLock {
         self.waiting.range(..=position(Some(last), u64::MAX)).map(|(_, owner)| *owner)
     }
 
+    /// Returns the shortest claim time of the lock's waiters. A client that polls must find a grant within that time.
     pub(crate) fn shortest_claim_time(&self) -> Option<Duration> {
         self.claim_times.first().map(|(claim_time, _)| *claim_time)
     }
@@ -102,12 +105,14 @@ impl Waiters {
         self.locks.keys().collect::<BTreeSet<_>>().into_iter()
     }
 
+    /// Adds a waiter. The first waiter for a lock creates the lock's entry.
     pub(super) fn insert(&mut self, keys: &Keys, position: Position, claim_time: Duration) {
         let lock = self.locks.entry(keys.clone()).or_default();
         lock.claim_times.insert((claim_time, position.1));
         lock.waiting.insert(position);
     }
 
+    /// Removes a waiter. With the last waiter, the lock's entry and its timer are removed too.
     pub(super) fn remove(&mut self, keys: &Keys, position: Position, claim_time: Duration) {
         let Some(lock) = self.locks.get_mut(keys) else { return };
         lock.claim_times.remove(&(claim_time, position.1));

@@ -1,9 +1,10 @@
 //! The watched locks: when each is read next, and the latest result for its watchers.
 //!
 //! The server reports a renewal like any other change, and only a read tells them apart. A change that is reported
-//! within a thirtieth of the lease of an expected renewal therefore waits briefly, to share its read with those of
-//! other locks. Any other change is read at once. A lock that cannot share its reads costs three reads per lease,
-//! whereas a waiter sends 1 to 1.5 rechecks.
+//! within a thirtieth of the lease of an expected renewal is probably that renewal. Its read is delayed briefly, so
+//! that one request can read several locks. Any other change is read at once.
+//!
+//! A lock that cannot share its reads costs three reads per lease, whereas a waiter sends 1 to 1.5 rechecks.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -19,7 +20,8 @@ use crate::types::{Error, Remaining};
 /// Earlier than every reading of the clock.
 const AT_ONCE: Moment = Moment::from_micros(0);
 
-/// The longest wait of a probable renewal grows by this much per watched lock, so that one lock hardly waits at all.
+/// The longest delay of the read after a probable renewal grows by this much per watched lock. With a single lock,
+/// there is hardly any delay.
 const WAIT_PER_LOCK: Duration = Duration::from_micros(500);
 const MAX_WAIT: Duration = Duration::from_millis(250);
 
@@ -51,7 +53,7 @@ struct Watched {
     /// When the holder is expected to renew.
     renewal: Option<Range<Moment>>,
     failures: u32,
-    /// The last read had the key tracked and found the lock free, or failed and may have done so.
+    /// The server may be tracking the key of a free lock: the last read found it so, or failed with an unknown result.
     tracked_while_free: bool,
 }
 
@@ -114,7 +116,8 @@ impl Watches {
     pub(crate) fn remove(&mut self, keys: &Keys) -> bool {
         let Some(lock) = self.locks.get_mut(keys.name()) else { return false };
         lock.watchers -= 1;
-        // A read in flight may have the key tracked again, so its end decides.
+        // A read in flight could make the server track the key again after it was untracked. In that case, `end_read`
+        // decides whether to untrack it.
         let must_untrack = lock.watchers == 0 && lock.reading.is_none() && lock.tracked_while_free;
         if lock.watchers == 0 {
             self.schedule.remove(&(lock.due, keys.shared_name()));
@@ -124,6 +127,7 @@ impl Watches {
         must_untrack
     }
 
+    /// Returns the locks that the server should stop tracking, and clears that list.
     pub(crate) fn take_unwatched(&mut self) -> Vec<Keys> {
         std::mem::take(&mut self.unwatched)
     }
@@ -140,15 +144,18 @@ impl Watches {
         if lock.reading.is_none() && lock.renewal.as_ref().is_some_and(|renewal| renewal.contains(&now)) {
             let count = u32::try_from(self.locks.len()).unwrap_or(u32::MAX);
             let step = clock::micros((WAIT_PER_LOCK * count).min(MAX_WAIT));
+            // Rounding up gives the same time to the locks that change close together, so they share a request.
             due = Moment::from_micros(now.as_micros().next_multiple_of(step));
         }
         self.read_by(key, due);
         true
     }
 
+    /// Makes sure that the lock is read no later than `due`.
     fn read_by(&mut self, key: &str, due: Moment) {
         let Some(lock) = self.locks.get_mut(key) else { return };
         let due = lock.due.min(due);
+        // A read in flight may predate the change. `end_read` then schedules another one from `lock.due`.
         if lock.reading.is_none() {
             self.schedule.remove(&(lock.due, lock.keys.shared_name()));
             self.schedule.insert((due, lock.keys.shared_name()));
@@ -205,6 +212,8 @@ impl Watches {
         if tracked_while_free && !self.locks.contains_key(read.keys.name()) {
             self.unwatched.push(read.keys.clone());
         }
+        // During the read, the last watcher may have left and a new one may have added the lock again. The new entry
+        // has its own read, so the numbers differ.
         let lock = self.locks.get_mut(read.keys.name()).filter(|lock| lock.reading == Some(read.number))?;
         lock.reading = None;
         lock.tracked_while_free = tracked_while_free;

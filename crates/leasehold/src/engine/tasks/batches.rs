@@ -10,6 +10,7 @@ use crate::engine::state::MAX_BATCH;
 /// The shortest time after which a reply is overdue.
 pub(super) const MIN_TIMEOUT: Duration = Duration::from_millis(50);
 
+/// Splits `holds` into batches that each fit one script call on this client's backend.
 pub(super) fn batches(context: &Context, holds: Vec<Renew>) -> Vec<Vec<Renew>> {
     let mix_hash_tags = holds.first().is_some_and(|one| context.backend.status(&one.keys).can_mix_hash_tags);
     split(holds, context.settings.command_timeout, mix_hash_tags)

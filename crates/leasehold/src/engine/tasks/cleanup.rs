@@ -40,6 +40,8 @@ pub(crate) async fn run(
     let mut in_flight = FuturesUnordered::new();
     let mut stopping = false;
     loop {
+        // New jobs start before retries. Once half of the capacity is in use, a job whose server is unreachable waits
+        // with the retries.
         while in_flight.len() < MAX_IN_FLIGHT {
             let has_room = in_flight.len() < MAX_WITH_FAILING;
             match backlog.pop_front().or_else(|| has_room.then(|| failing.pop_front())?) {
@@ -65,6 +67,7 @@ pub(crate) async fn run(
                 }
             }
             () = stop.cancelled(), if !stopping => {
+                // The releases of abandoned owners are not queued yet, and must be before the channel closes.
                 withdrawal::release_all(context);
                 // Jobs that are already queued are still received. Later ones are left to expire.
                 jobs.close();
@@ -95,16 +98,19 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
         return Next::Done;
     }
     let result = send_release(context, job).await;
+    // A withdrawal is not retried. If it has failed, a release removes the owner from the queue later.
     if job.is_withdrawal {
         active.left_queue = matches!(result, Ok(ReleaseReply::NotHeld { queued: true, .. }));
         return Next::Done;
     }
-    // The first attempt may have used a dead connection, so waiting callers go ahead only after the second.
+    // Dropping `pending` lets the requests that wait for this release continue. The first attempt may have used a dead
+    // connection, so they wait for the second attempt too.
     if attempt > 0 {
         job.pending = None;
     }
     let error = match result {
         Ok(reply) => {
+            // After the deadline, the lease may simply have expired while the release was waiting, which is not a loss.
             if let Some((class, deadline)) = &job.report_loss
                 && context.now() < *deadline
                 && let Outcome::Lost(reason) = outcome(&reply, attempt > 0)
@@ -138,6 +144,7 @@ struct ActiveJob<'a> {
 }
 
 impl ActiveJob<'_> {
+    /// Returns `true` if the client currently has no connection to the server of this job's lock.
     fn is_unreachable(&self) -> bool {
         self.context.backend.ready(&self.job.keys, self.context.settings.command_timeout).is_some()
     }

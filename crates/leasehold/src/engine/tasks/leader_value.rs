@@ -38,7 +38,8 @@ pub(crate) async fn run(context: Arc<Context>, record: Arc<Record>, value: Leade
     }
 }
 
-/// Reads first, because a write would notify every observer and end the tracking of the key.
+/// Publishes the leader's value again if the server has a different one. It reads first, because a write would notify
+/// every observer and end the tracking of the key.
 async fn restore(context: &Context, record: &Record, value: &LeaderValue) -> Result<(), Error> {
     let published = observe(context, &record.keys).await?.value;
     let value = value.lock().await;

@@ -18,7 +18,10 @@ const MAX_IN_FLIGHT: usize = 1_024;
 /// When a due lock is visited again if no reply resets its timer first, as when none of its waiters is idle.
 const FALLBACK_DELAY: Duration = Duration::from_secs(1);
 
+/// Sends rechecks as they become due, until `stop` is cancelled.
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
+    // After a panic, this function starts again. The requests of the previous run were dropped, and their owners could
+    // never send another one while those count as in flight.
     let wakers = context.table().abandon_rechecks();
     wakers.into_iter().for_each(Waker::wake);
     let mut in_flight = FuturesUnordered::new();
@@ -35,6 +38,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         while in_flight.len() < MAX_IN_FLIGHT
             && let Some(owner) = next_owner(context, &mut requeueing)
         {
+            // The table was unlocked after the owner was chosen, so it may have left, won or sent its own request.
             if let Some(call) = AcquireCall::begin(context, context.owner_id(owner), Purpose::Recheck) {
                 in_flight.push(async move { call.finish(context, call.send(context).await) });
             }

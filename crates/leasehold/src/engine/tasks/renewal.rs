@@ -27,7 +27,10 @@ const MAX_CLAIM_TIMEOUT: Duration = Duration::from_millis(500);
 /// The longest time for which an overdue reply is still awaited.
 const MAX_GRACE: Duration = Duration::from_secs(60);
 
+/// Renews, claims and expires holds as they become due, until `stop` is cancelled.
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
+    // After a panic, this function starts again. The requests of the previous run were dropped, so their holds must
+    // stop waiting for replies.
     context.table().abandon_renewals(context.now());
     let mut in_flight = FuturesUnordered::new();
     let mut share_checks = pin!(share_check::run(context));

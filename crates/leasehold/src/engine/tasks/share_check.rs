@@ -16,6 +16,7 @@ use crate::engine::context::Context;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
+/// Checks the shared holds whose records have changed, until the renewal task drops this future.
 pub(super) async fn run(context: &Context) -> Infallible {
     let mut was_failing = false;
     loop {
@@ -35,7 +36,9 @@ pub(super) async fn run(context: &Context) -> Infallible {
     }
 }
 
-/// Returns an error that a retry would not fix.
+/// Reads the state of these holds, and schedules a renewal of each one that is gone or has a new request to stop. After
+/// a temporary failure, the holds are checked again in the next round. Returns any other error, unless the client is
+/// closed.
 async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
     let result = context.backend.extended()?.check_shares(batch, context.settings.command_timeout).await;
     let now = context.now();

@@ -34,7 +34,10 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// The time between two reads of an untracked lock that has no holder.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Reads the watched locks as they become due, and untracks those without watchers, until `stop` is cancelled.
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
+    // After a panic, this function starts again. The reads of the previous run were dropped, and a lock is not read
+    // again while one counts as in flight.
     context.watches.lock().abandon_reads();
     let mut in_flight = FuturesUnordered::new();
     let mut untracking = FuturesUnordered::new();
@@ -61,7 +64,8 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     }
 }
 
-/// A failure only leaves an entry in the server's tracking table, whose size the server limits.
+/// Makes the server stop tracking the key of a lock that has no watchers. A failure is only logged, because it just
+/// leaves an entry in the server's tracking table, whose size the server limits.
 async fn untrack(context: &Context, keys: Keys) {
     let send = || context.backend.untrack(&keys, context.settings.command_timeout);
     if let Err(error) = send_with_retries(context, &keys, Phase::Inspect, send).await {
@@ -85,6 +89,7 @@ fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
     full
 }
 
+/// Reads these locks, schedules their next reads, and delivers the results to their watchers.
 async fn read_batch(context: &Context, batch: Vec<Read>) {
     let started = context.now();
     let timeout = context.settings.command_timeout;
@@ -107,6 +112,7 @@ async fn read_batch(context: &Context, batch: Vec<Read>) {
             Err(_) => context.retry_delay(read.failures).max(MIN_INTERVAL),
         };
         let delivery = context.watches.lock().end_read(read, result.as_ref().ok(), context.now(), delay);
+        // Watchers see a temporary error only when several reads in a row have failed.
         let is_retried = result.as_ref().is_err_and(|error| error.is_temporary() && may_retry(read.failures));
         if let Some(delivery) = delivery.filter(|_| !is_retried) {
             delivery.send(result.map_err(|error| {

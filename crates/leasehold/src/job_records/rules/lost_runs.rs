@@ -19,13 +19,14 @@ use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::SlotId;
 
 impl JobStatus {
-    /// Counts the job's failure in the first two cases. `slot` is the one that is starting or ending, if any.
+    /// Counts the job's current failure as a lost run if case 1 or 2 of the module's list applies, at most once per
+    /// slot. `slot` is the slot that is starting or ending, if any.
     pub(crate) fn count_failure(&mut self, slot: Option<&SlotId>, now: ServerTime) {
         let Some(failed) = self.attempts.failed() else { return };
         let was_last_attempt = matches!(failed.retry, Retry::Exhausted | Retry::Stopped);
         let is_later = |slot: &SlotId| *slot != failed.slot && !self.attempts.keeps_failure(slot, now);
         let has_moved_on = failed.scheduled_at().is_some() && slot.is_some_and(is_later);
-        // An attempt to make up for a missed occurrence has failed.
+        // A missed occurrence has been counted already. A failed attempt to make up for it must not count again.
         let was_missed = self
             .missed
             .zip(failed.scheduled_at())
@@ -37,8 +38,8 @@ impl JobStatus {
         }
     }
 
-    /// Counts the slots of the third case, if the job was `due` earlier than the slot that is starting. For a schedule, the
-    /// caller has found them as `missed`, because the server cannot evaluate it.
+    /// Counts the slots that had no attempt between `due` and the slot that is `starting` (case 3 of the module's
+    /// list). For a schedule, the caller passes them as `missed`, because the server cannot evaluate a schedule.
     #[cfg(feature = "memory")]
     pub(super) fn count_missed(
         &mut self,

@@ -21,7 +21,7 @@ use crate::job_records::{JobStatus, Missed};
 
 const MAX_USES: usize = 4;
 
-/// How long a use that is no loop's lasts after its job would be overdue.
+/// For a caller that is not a loop, how long its schedule counts as in use after the job would be overdue.
 const CALL_LINGER: Duration = Duration::from_secs(600);
 
 /// How long a loop counts as alive after its run.
@@ -38,11 +38,14 @@ pub(crate) struct Registration<'a> {
     pub(crate) is_loop_running: bool,
 }
 
+/// Applies a registration: stores the caller's next run if the module's rules allow it, and records the use of its
+/// schedule.
 pub(crate) fn register(job: &mut JobStatus, request: &Registration<'_>, now: ServerTime) {
     let Some(next) = &request.slot.next_run else { return };
     let loop_time = request.slot.rules.loop_time;
     let is_stored = match &job.next_run {
-        // A caller with another schedule may have started the slot that is due.
+        // The record has this schedule, but a caller with another one may have started the slot that is due. That start
+        // did not advance the due time, so the job would otherwise become overdue.
         Some(known) if known.fingerprint == next.fingerprint => {
             known.due == next.start && request.has_started
         }
@@ -80,6 +83,8 @@ pub(crate) fn end_run_of_loop(job: &mut JobStatus, now: ServerTime) {
     }
 }
 
+/// Records that the schedule of `next` is in use now, and removes the uses that have ended. `loop_time` is how long a
+/// loop counts as alive, or `None` for any other caller.
 fn note_use(job: &mut JobStatus, next: &NextRun, loop_time: Option<Duration>, now: ServerTime) {
     let is_own =
         |other: &ScheduleUse| other.fingerprint == next.fingerprint && other.by_loop == loop_time.is_some();
