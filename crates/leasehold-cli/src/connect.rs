@@ -1,6 +1,7 @@
 //! Connections: a library client for lock operations, and raw connections for commands that the library does not
 //! offer, such as `SCAN` and `INFO`. A raw connection goes to one server and follows no redirections.
 
+use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -19,11 +20,12 @@ pub(crate) async fn client(settings: &Settings) -> Result<Client, Failure> {
     settings.builder().connect().await.map_err(failure)
 }
 
-/// Converts an error from connecting. Every invalid setting other than a timeout comes from the URL.
+/// Converts an error from connecting.
 pub(crate) fn failure(error: leasehold::Error) -> Failure {
-    match Failure::from(error) {
-        Failure { code: exit::USAGE, text } if !text.contains("timeout") => Failure::new(exit::CONFIG, text),
-        failure => failure,
+    match error.kind() {
+        // `Settings` has checked the timeout, and every other setting that can be invalid comes from the URL.
+        leasehold::ErrorKind::Invalid => Failure { code: exit::CONFIG, ..Failure::from(error) },
+        _ => Failure::from(error),
     }
 }
 
@@ -36,25 +38,36 @@ pub(crate) fn raw_timeout(settings: &Settings) -> Duration {
 /// Returns the topology and the current primaries.
 ///
 /// If the library refuses the server that the URL names, such as a replica, that server is returned: a raw
-/// connection may still work. A Sentinel accepts one too, but has no locks.
+/// connection may still work.
 pub(crate) async fn discover(settings: &Settings) -> Result<(Topology, Vec<ConnectionInfo>), Failure> {
+    let error = match settings.builder_for_reading().connect().await {
+        Ok(client) => return Ok((client.topology(), client.primaries().await?)),
+        Err(error) => error,
+    };
     let url = settings.url();
-    match settings.builder_for_reading().connect().await {
-        Ok(client) => Ok((client.topology(), client.primaries().await?)),
-        Err(error)
-            if error.kind() == leasehold::ErrorKind::TimedOut
-                || error.phase().is_none()
-                || error.to_string().contains("is a Sentinel")
-                || matches!(url.topology(), Topology::Sentinel | Topology::Cluster) =>
-        {
-            Err(failure(error))
-        }
-        Err(error) => match raw(settings, url).await {
-            Ok(_) => Ok((url.topology(), vec![url.clone()])),
-            // The library explains I/O and TLS errors better.
-            Err(_) => Err(failure(error)),
-        },
+    let timed_out = error.kind() == leasehold::ErrorKind::TimedOut;
+    let sent_nothing = error.phase().is_none();
+    let names_one_server = !matches!(url.topology(), Topology::Sentinel | Topology::Cluster);
+    if timed_out || sent_nothing || !names_one_server {
+        return Err(failure(error));
     }
+    let Ok(connection) = raw(settings, url).await else {
+        // The library explains I/O and TLS errors better.
+        return Err(failure(error));
+    };
+    // A Sentinel accepts a raw connection, but has no locks. The library reports it with the same kind as a server that
+    // is too old, which `doctor` can still check.
+    if error.kind() == leasehold::ErrorKind::Invalid && is_sentinel(&connection).await {
+        return Err(failure(error));
+    }
+    Ok((url.topology(), vec![url.clone()]))
+}
+
+/// Returns whether the server says that it is a Sentinel. Redis and Valkey use different names for the field.
+async fn is_sentinel(connection: &RawConnection) -> bool {
+    let reply = connection.call(&["INFO", "server"]).await;
+    let info = reply.ok().and_then(Value::into_string).unwrap_or_default();
+    info.lines().any(|line| matches!(line, "redis_mode:sentinel" | "server_mode:sentinel"))
 }
 
 /// Opens a raw connection to `server`.
@@ -62,8 +75,7 @@ pub(crate) async fn raw(settings: &Settings, server: &ConnectionInfo) -> Result<
     RawConnection::connect(settings.config(server)?, raw_timeout(settings)).await.map_err(|error| {
         let cause = match error.kind() {
             ErrorKind::Timeout => "timed out",
-            // fred describes these errors with `Debug` text.
-            ErrorKind::IO if error.details().contains("ConnectionRefused") => "connection refused",
+            ErrorKind::IO if has_io_kind(&error, io::ErrorKind::ConnectionRefused) => "connection refused",
             ErrorKind::IO | ErrorKind::Canceled | ErrorKind::Tls => "the connection failed",
             _ => return error.into(),
         };
@@ -72,6 +84,16 @@ pub(crate) async fn raw(settings: &Settings, server: &ConnectionInfo) -> Result<
             format!("cannot connect to {}: {cause}{}", server.address(), announcer(settings, server)),
         )
     })
+}
+
+/// Returns whether an I/O error has this kind. fred discards the [`io::Error`], and keeps only its `Debug` text.
+fn has_io_kind(error: &fred::error::Error, kind: io::ErrorKind) -> bool {
+    error.details().contains(&format!("{kind:?}"))
+}
+
+/// Returns the code of an error reply, which the protocol defines as its first word. fred has no kind for most codes.
+fn reply_code(error: &fred::error::Error) -> Option<&str> {
+    error.details().trim_start_matches('-').split_whitespace().next()
 }
 
 /// Returns who announced an address that the URL does not contain, and the remedy, as the end of an error.
@@ -102,7 +124,7 @@ impl RawConnection {
         match Self::open(config.clone(), timeout).await {
             // Without a password, fred starts with `PING`, which a server that cannot save refuses. With RESP3, it
             // starts with `HELLO` instead.
-            Err(error) if error.details().contains("MISCONF") => {
+            Err(error) if reply_code(&error) == Some("MISCONF") => {
                 Self::open(Config { version: RespVersion::RESP3, ..config }, timeout).await
             }
             result => result,

@@ -8,6 +8,7 @@ mod input;
 mod password;
 
 use std::convert::Infallible;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::Duration;
 
@@ -24,6 +25,9 @@ use crate::args;
 use crate::exit::{self, Failure};
 
 const DEFAULT_URL: &str = "redis://127.0.0.1";
+
+/// The library's limits for the timeouts of a client.
+const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(60);
 
 /// The resolved settings.
 pub(crate) struct Settings {
@@ -118,6 +122,15 @@ impl Settings {
             let message = "--replicas 0 contradicts `replicas` in the URL; remove one of them";
             return Err(Failure::new(exit::CONFIG, message));
         }
+        let timeout = server.timeout.or(file.timeout);
+        if timeout.is_some_and(|timeout| !TIMEOUTS.contains(&timeout)) {
+            return Err(Failure::usage(format!(
+                "the timeout must be from {:?} to {:?}; correct --timeout, LEASEHOLD_TIMEOUT or `timeout` in the \
+                 configuration file",
+                TIMEOUTS.start(),
+                TIMEOUTS.end()
+            )));
+        }
         let user = server.user.clone().or_else(|| file.user.clone()).or(url_user);
         let user = user.filter(|user| !user.is_empty());
         // Without a password there would be no login. A `nopass` user accepts an empty one.
@@ -133,7 +146,7 @@ impl Settings {
             },
             address,
             prefix: server.prefix.clone().or_else(|| file.prefix.clone()).unwrap_or_default(),
-            timeout: server.timeout.or(file.timeout),
+            timeout,
             file,
         })
     }

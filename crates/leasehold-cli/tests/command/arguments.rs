@@ -59,6 +59,17 @@ async fn the_timeout_of_flock_causes_a_warning_if_the_wait_has_no_limit() {
 }
 
 #[tokio::test]
+async fn a_timeout_outside_the_limits_of_the_library_is_a_usage_error() {
+    let server = Server::start().await;
+    for timeout in ["9ms", "60001ms"] {
+        let output = call(&server, &format!("show job --timeout {timeout}")).await;
+        assert!(output.code == Some(64) && output.err.contains("from 10ms to 60s"), "{timeout}: {output:?}");
+    }
+    let longest = call(&server, "show job --timeout 60s").await;
+    assert_eq!(longest.code, Some(1), "{longest:?}");
+}
+
+#[tokio::test]
 async fn the_other_options_of_flock_are_refused() {
     let server = Server::start().await;
     for line in ["run -s job true", "run -sn job true"] {
