@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::CommandFactory as _;
 use clap_complete::Shell;
 
-use crate::args::Cli;
+use crate::args::{Cli, help};
 use crate::exit::{self, ExitResult, Failure};
 
 pub(crate) fn completions(shell: Shell) -> ExitResult {
@@ -23,7 +23,7 @@ pub(crate) fn completions(shell: Shell) -> ExitResult {
 /// Writes one manual page for the command and one for each subcommand. Creates `dir` if it is missing.
 pub(crate) fn man(dir: &Path) -> ExitResult {
     std::fs::create_dir_all(dir)
-        .and_then(|()| clap_mangen::generate_to(Cli::command(), dir))
+        .and_then(|()| clap_mangen::generate_to(help::for_manual(Cli::command()), dir))
         .map_err(|error| Failure::usage(format!("cannot write to {}: {error}", dir.display())))?;
     Ok(exit::OK)
 }

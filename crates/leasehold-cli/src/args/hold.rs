@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use super::help::examples;
 use super::value;
 use crate::text::parse_duration;
 
 /// The options that `run` and `acquire` share.
 #[derive(clap::Args)]
 pub(crate) struct LockOptions {
-    /// Wait up to TIME for the lock, as in -w 10m, and keep retrying if the server is unreachable. A bare
-    /// --wait does the same without a time limit [default: wait for the lock without a limit, but fail at once
-    /// if the server is unreachable, is a replica or lacks replicas]
+    /// Wait up to TIME for the lock, as in -w 10m, and keep retrying if the server is unreachable. Without TIME, --wait
+    /// does the same without a limit [default: wait for the lock without a limit, but fail at once if the server is
+    /// unreachable, is a replica or has too few replicas]
     ///
-    /// The next argument is the limit if it looks like a time, so `run job -w make` waits without a limit. Retries
-    /// count towards the limit, but the connection attempt that succeeds does not.
+    /// The next argument is taken as the limit only if it looks like a time, so `run job -w make` waits without a
+    /// limit. Failed attempts to connect count towards the limit, but the attempt that succeeds does not.
     #[arg(
         short, long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "",
         value_parser = parse_wait,
@@ -65,10 +66,16 @@ impl LockOptions {
 
 /// Acquire a lock and exit, leaving it held.
 ///
-/// Prints a hand-off string, which identifies this acquisition. Pass it to `renew` and `release`. The part of the
-/// string before the first + is the fencing token. Nothing renews the lock in the background, so it is freed
-/// after --ttl unless you run `renew`.
+/// Prints a hand-off string, which identifies this hold. Pass it to `renew` and `release`. The part of the string
+/// before the first + is the fencing token. Nothing renews the lock in the background, so the server frees it after
+/// --ttl unless you run `renew`.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    (
+        "Take the lock for 10 minutes, and keep the hand-off string",
+        "LOCK_HOLD=$(leasehold acquire migration --ttl 10m) || exit",
+    ),
+]))]
 pub(crate) struct Acquire {
     /// The lock's name
     pub(crate) name: String,
@@ -82,6 +89,9 @@ pub(crate) struct Acquire {
 /// The old string becomes invalid, and the new one has a larger fencing token. Exits with 74 if the lock was
 /// lost.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("Renew the lock, and keep the new hand-off string", r#"LOCK_HOLD=$(leasehold renew "$LOCK_HOLD") || exit"#),
+]))]
 pub(crate) struct Renew {
     /// The hand-off string printed by `acquire` or `renew` [default: $LOCK_HOLD]
     #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true)]
@@ -96,6 +106,9 @@ pub(crate) struct Renew {
 ///
 /// Exits with 74 if the lock was already lost.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("Release the lock, given the latest hand-off string", r#"leasehold release "$LOCK_HOLD""#),
+]))]
 pub(crate) struct Release {
     /// The hand-off string printed by `acquire` or `renew` [default: $LOCK_HOLD]
     #[arg(value_parser = value::word(), env = "LOCK_HOLD", hide_env = true)]

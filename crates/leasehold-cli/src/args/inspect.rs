@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use super::help::examples;
 use super::value::{self, TokenArg};
 use crate::text::parse_duration;
 
 #[derive(clap::Args)]
 pub(crate) struct Values {
-    /// Print the start of values that are not leasehold or Redisson locks, and in `show` the value of an election's
-    /// leader. They may be application data
+    /// Print the start of each value that is not a leasehold or Redisson lock. With `show`, also print the value of an
+    /// election's leader. These values are hidden by default, because they may be application data
     #[arg(long = "values")]
     pub(crate) show: bool,
 }
@@ -28,33 +29,49 @@ pub(crate) struct Show {
 
 /// List locks.
 ///
-/// Without a pattern, lists the locks of leasehold and Redisson, and string keys with "lock" in their name, other than
-/// in a word that starts with "block", "clock" or "unlock". Locks are shown even under names that leasehold cannot
-/// lock.
+/// Without a pattern, lists the locks of leasehold and Redisson, and other keys that look like locks.
 ///
-/// Keys are scanned in small batches, and only the size of a large foreign value is read, so the server is not blocked.
-/// A proxy must support SCAN. In a cluster, every primary is scanned and the locks are merged by name. If a shard is
-/// unavailable, or migrates hash slots during the scan, it is named on standard error, the locks that were found are
-/// printed and the exit code is 69. If some keys may not be read, it is 77.
+/// Which keys are listed:
 ///
-/// In JSON, read-write locks, semaphores, numbered permits and latches have these fields. `mode` is read or write.
-/// `count` is the number of readers or writers, the permits in use, or a latch's remaining count. `size` is a
-/// semaphore's size: the one set by Semaphore::resize, or else its latest holder's. `holders` has all holds,
-/// oldest first, each with the holder fields of a lock, `permits` and `number`.
+/// A string key looks like a lock if its name contains "lock", other than in a word that starts with "block", "clock"
+/// or "unlock". A lock is listed even if leasehold itself could not lock that name.
+///
+/// The command scans keys in small batches, so that it does not block the server. For the same reason, it reads only
+/// the size of a large value that is not a lock. A proxy must support SCAN. In a cluster, the command scans every
+/// primary and merges the locks by name.
+///
+/// Incomplete results:
+///
+/// If a shard is unavailable, or migrates hash slots during the scan, the command names that shard on standard error.
+/// It prints the locks that it found, and exits with 69. If the ACL does not allow it to read some keys, it exits with
+/// 77.
+///
+/// JSON fields:
+///
+/// Read-write locks, semaphores, numbered permits and latches have the fields `mode`, `count`, `size` and `holders`.
+/// `mode` is read or write. `count` is the number of readers or writers, the number of permits in use, or a latch's
+/// remaining count. `size` is the size that Semaphore::resize has set, or else the size that the semaphore's latest
+/// holder used. `holders` lists all holds, oldest first. Each has the fields that describe the holder of a lock, and
+/// also `permits` and `number`.
 ///
 /// A read-write lock of Redisson has the state `redisson` and the same fields, but only the `owner` of each holder is
-/// known. Above about 2,000 readers it counts as a foreign value.
+/// known. If it has more than about 2,000 readers, it is treated as a value that is not a lock.
 ///
-/// `waiters` includes Redisson's waiters, which `redisson_waiters` counts separately. A Redisson client counts once,
-/// however many of its threads wait. For a fair lock, each entry of its queue counts, if the ACL allows reading it.
-/// Waiters of a spin lock, and subscribers on another node of a cluster, are not counted.
+/// `waiters` includes Redisson's waiters, and `redisson_waiters` counts only those. A Redisson client counts once,
+/// however many of its threads wait. For a fair lock of Redisson, each entry of the queue counts, if the ACL allows
+/// reading the queue. The counts omit the waiters of a spin lock, and waiters that have subscribed on another node of a
+/// cluster.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("List all locks", "leasehold list"),
+    ("List the locks whose names start with import:, as JSON", "leasehold list 'import:*' --json"),
+]))]
 pub(crate) struct List {
-    /// A lock's name, which needs no scan, or a glob pattern with *, ? and [..]. Every matching key is listed,
-    /// even if it is not a lock [default: all keys that look like locks]
+    /// A lock's name, or a glob pattern with *, ? and [..]. Every matching key is listed, even if it is not a lock
+    /// [default: all keys that look like locks]
     ///
-    /// The side keys of leasehold and Redisson are left out. In a name, put a backslash before `*`, `?`, `[` and a
-    /// backslash.
+    /// A name needs no scan of the server's keys. In a name, put a backslash before `*`, `?`, `[` and a backslash. The
+    /// additional keys that leasehold and Redisson store for a lock, such as its queue, are not listed.
     pub(crate) pattern: Option<String>,
 
     /// Print one line of JSON per lock
@@ -78,15 +95,22 @@ pub(crate) struct Wait {
 
 /// Print a line of JSON whenever a lock is acquired, is released, expires or changes its holders.
 ///
-/// The server is polled, so a hold that begins and ends between two polls is missed. With a single name, a change also
-/// starts a poll if the server can report it, up to ten times a second. If such a watch ends while the lock is free, it
-/// may write and delete the absent key to end the server's tracking of it. This affects no holder, and a refusal is
-/// ignored.
+/// The command polls the server, so it misses a hold that begins and ends between two polls.
 ///
-/// A change of `mode`, `count`, `size` or `holders` is reported as `changed`. An unavailable shard is reported, and its
-/// last known locks are kept until it returns. If some keys may not be read, the other locks are printed and the exit
-/// code is 77.
+/// Details:
+///
+/// If you watch a single name and the server can report changes to its key, each change also starts a poll, up to ten
+/// times a second. If such a watch ends while the lock is free, the command may write the key and delete it again, so
+/// that the server stops tracking it. This affects no holder. If the server refuses the write, the command ignores
+/// that.
+///
+/// A change of `mode`, `count`, `size` or `holders` is reported as the event `changed`. If a shard is unavailable, the
+/// command reports that, and keeps the shard's last known locks until it returns. If the ACL does not allow reading
+/// some keys, the command prints the other locks, and the exit code is 77.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("Follow the lock import until you press Ctrl-C", "leasehold watch import"),
+]))]
 pub(crate) struct Watch {
     /// A lock's name, or a glob pattern as for `list`
     pub(crate) name: String,
@@ -101,12 +125,19 @@ pub(crate) struct Watch {
 
 /// Show a live table of locks.
 ///
-/// Locks appear as the scan finds them. A narrow terminal shows the name and holder first, and a column that does not
-/// fit appears when you sort by it. An unavailable shard is reported, and its last known locks are kept until it
-/// returns. An error is shown if some keys may not be read.
-///
 /// Keys: s sorts by the next column, r reverses the order, / filters, arrows scroll, q quits.
+///
+/// Details:
+///
+/// Locks appear as the scan finds them. In a narrow terminal, the name and the holder take priority. To see a column
+/// that does not fit, sort by it.
+///
+/// If a shard is unavailable, the table reports that, and keeps the shard's last known locks until it returns. It shows
+/// an error if the ACL does not allow reading some keys.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("Show the locks whose names start with import:", "leasehold top 'import:*'"),
+]))]
 pub(crate) struct Top {
     /// Glob pattern, as for `list` [default: all keys that look like locks]
     pub(crate) pattern: Option<String>,
@@ -121,18 +152,29 @@ pub(crate) struct Top {
 
 /// Ask the holder of a lock to finish.
 ///
-/// `run` and `cron` send their job its --signal, and keep the lock until the job has exited, so the next job never
-/// overlaps with it. The request affects only the current hold. If a lock has several holders, select one with
-/// --if-token or --if-holder, or a numbered permit as NAME#NUMBER.
+/// If the holder is `run` or `cron`, it sends the job its --signal. It keeps the lock until the job has exited, so the
+/// next job never overlaps with this one.
 ///
-/// A scheduled run that was stopped is not retried in its slot, except by `run --force`. Later occurrences still run.
+/// Details:
 ///
-/// On Redis 6 and behind a proxy, the request arrives with the holder's next renewal, so give --wait a third of the
-/// lease more than the job needs to finish.
+/// The request affects only the current hold. If a lock has several holders, select one with --if-token or --if-holder.
+/// To select a numbered permit, give NAME#NUMBER as the name.
 ///
-/// Exits with 1 if the lock is free or has another holder, with 73 if the holder is another library or a version that
-/// cannot be asked, and with 75 if it still holds the lock after --wait.
+/// If you stop a scheduled run, it is not retried in its slot, except by `run --force`. Later occurrences still run.
+///
+/// On Redis 6 and behind a proxy, the holder learns of the request only at its next renewal. In that case, set --wait
+/// to the time that the job needs to finish plus a third of the lease.
+///
+/// Exits with 1 if the lock is free, or if its holder is not the one that you selected. Exits with 73 if the holder
+/// cannot be asked, because it uses another library or an old version of leasehold. Exits with 75 if the holder still
+/// has the lock after --wait.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    (
+        "Ask the holder of import to finish, and wait up to a minute for it",
+        "leasehold stop import --reason 'wrong input file' --wait 1m",
+    ),
+]))]
 pub(crate) struct Stop {
     /// The lock's name
     pub(crate) name: String,
@@ -157,12 +199,20 @@ pub(crate) struct Stop {
 
 /// Release a lock that another client holds.
 ///
-/// The lock passes to the next waiter. The previous holder may keep running and writing, unless your data store
-/// checks fencing tokens, so try `stop` first. One of --if-holder, --if-token and --seen is required. Of several
-/// readers or permits, only the selected one is released.
+/// The lock passes to the next waiter. The previous holder may keep running, and may keep writing unless your data
+/// store checks fencing tokens. Try `stop` first. One of --if-holder, --if-token and --seen is required.
 ///
-/// A read-write lock of Redisson is treated as a foreign value.
+/// Details:
+///
+/// If the lock has several readers or permits, only the selected one is released. A read-write lock of Redisson is
+/// treated as a value that is not a lock.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    (
+        "Release import if its holder still has the token 42, as printed by `leasehold show`",
+        "leasehold force-release import --if-token 42",
+    ),
+]))]
 #[command(group = clap::ArgGroup::new("which").required(true))]
 pub(crate) struct ForceRelease {
     /// The lock's name
@@ -176,8 +226,8 @@ pub(crate) struct ForceRelease {
     #[arg(long, value_name = "TOKEN", value_parser = value::token, group = "which")]
     pub(crate) if_token: Option<TokenArg>,
 
-    /// Release the lock regardless of its holder, unless it has several. If the key contains something other than a
-    /// lock, delete that
+    /// Release the lock whoever holds it, unless it has several holders. If the key contains a value that is not a
+    /// lock, delete that value
     #[arg(long, group = "which")]
     pub(crate) seen: bool,
 
@@ -196,17 +246,29 @@ pub(crate) struct Fence {
 pub(crate) enum FenceCommand {
     /// Print the lock's latest fencing token, or exit with 1 if the server no longer has it.
     ///
-    /// Prints the token counter or, once that has expired, the token of the current holder. The server has neither for
-    /// a lock that has been unused for over a minute.
+    /// Details:
+    ///
+    /// The token comes from the lock's token counter. If the counter has expired, the command prints the token of the
+    /// current holder. If the lock has been unused for over a minute, the server has neither.
+    #[command(before_help = examples(&[
+        ("Print the latest token of the lock import", "leasehold fence show import"),
+    ]))]
     Show {
         /// The lock's name
         name: String,
     },
     /// Raise the token counter, for example when a data store rejects new tokens as too old.
     ///
-    /// The raised counter is kept for a day, or until the next token is issued. Numbered permits share the counter of
-    /// their name. If NAME could be a token's resource, because it starts with the prefix or ends with #NUMBER, the
-    /// counter behind that resource is raised too.
+    /// Details:
+    ///
+    /// The server keeps the raised counter for a day, or until it issues the next token. The numbered permits of one
+    /// name share a counter.
+    ///
+    /// You can also give the resource that a token names as NAME. If NAME starts with the prefix or ends with #NUMBER,
+    /// it may be such a resource, so the command also raises the counter that this resource uses.
+    #[command(before_help = examples(&[
+        ("Make the next token of the lock import greater than 5000", "leasehold fence raise import --at-least 5000"),
+    ]))]
     Raise {
         /// The lock's name
         name: String,
@@ -219,19 +281,29 @@ pub(crate) enum FenceCommand {
 
 /// Check the server for settings that can break locks, and suggest fixes.
 ///
-/// Names the server and the configuration file in use, even if it cannot connect. Checks the server's version, role,
-/// eviction policy, persistence, failed disk writes (MISCONF), replicas, clocks and Pub/Sub buffer limit, and acquires
-/// a test lock. Redis 6.0 and 6.2 pass with a warning, because their scripts can write despite min-replicas-to-write.
+/// Exits with 1 if a check fails, and with 0 otherwise.
 ///
-/// Reports the topology, and compares the number of replicas with --replicas and the time to detect a failure with
-/// --ttl. With --replicas, it also checks that restarts and replica lag cannot lose a lock, and estimates the pause
-/// after a crash. In a cluster, it checks every shard, also for open slot migrations, and --json gives the shard's
-/// address in `shard`.
+/// Details:
 ///
-/// Without the ACL permissions `+config|get +cluster|nodes`, some results are unknown. Atomic slot migrations also need
-/// `+cluster|info` on Redis, or `+cluster|getslotmigrations` on Valkey. Exits with 1 if a check fails, and with 0
-/// otherwise.
+/// The command names the server and the configuration file in use, even if it cannot connect. It checks the server's
+/// version, role, eviction policy, persistence, failed disk writes (MISCONF), replicas, clocks and Pub/Sub buffer
+/// limit. It also acquires a test lock. Redis 6.0 and 6.2 pass with a warning, because their scripts can write despite
+/// min-replicas-to-write.
+///
+/// The command reports the topology. It compares the number of replicas with --replicas, and the time to detect a
+/// failure with --ttl. With --replicas, it also checks that restarts and replica lag cannot lose a lock, and estimates
+/// the pause after a crash.
+///
+/// In a cluster, the command checks every shard, and also looks for unfinished migrations of hash slots. With --json,
+/// the field `shard` has the shard's address.
+///
+/// Without the ACL permissions `+config|get +cluster|nodes`, some results are unknown. To find atomic slot migrations,
+/// the command also needs `+cluster|info` on Redis, or `+cluster|getslotmigrations` on Valkey.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("Check the configured server", "leasehold doctor"),
+    ("Also check that a job with a lease of 2 minutes survives a failover", "leasehold doctor --ttl 2m"),
+]))]
 pub(crate) struct Doctor {
     /// The lease to compare with the time that a failover takes [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true)]

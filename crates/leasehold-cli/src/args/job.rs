@@ -41,10 +41,11 @@ pub(crate) struct JobOptions {
     )]
     pub(crate) signal: nix::sys::signal::Signal,
 
-    /// How long the job has to exit after it is sent --signal, before it is killed with SIGKILL. Must not exceed
-    /// a quarter of --ttl [default: 5s, or a sixth of --ttl if that is less]
+    /// How long the job has to exit after it is sent --signal, before it is killed with SIGKILL. Must not exceed a
+    /// quarter of --ttl [default: 5s, or a sixth of --ttl if that is less]
     ///
-    /// With a longer time, one failed renewal would terminate the job.
+    /// The job must be dead before the lease expires, so a longer time means an earlier signal. Above the limit, one
+    /// failed renewal would be enough to terminate the job.
     #[arg(
         short, long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_KILL_AFTER",
         hide_env_values = true, help_heading = "Job"
@@ -52,18 +53,19 @@ pub(crate) struct JobOptions {
     pub(crate) kill_after: Option<Duration>,
 
     /// How long processes that outlive the job's main process may keep running under the lock. They are then
-    /// terminated, with a warning. A job that `leasehold stop` has ended has no such limit.
+    /// terminated, with a warning. The limit does not apply if `leasehold stop` has ended the job.
     ///
-    /// The exit code stays that of the main process, and --summary-fd reports `"leftovers_terminated": true`. Ctrl-C
-    /// ends this wait with exit code 130. Use 0s for a job that leaves a helper such as ssh-agent behind.
+    /// If such processes are terminated, the exit code is still that of the main process, and --summary-fd reports
+    /// `"leftovers_terminated": true`. Ctrl-C ends the wait for them with exit code 130. Use 0s for a job that leaves a
+    /// helper such as ssh-agent behind.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]
     pub(crate) linger: Duration,
 
-    /// Forward signals to the job's whole process group instead of its main process. Has no effect on `run`
-    /// in a terminal, where the job has no group of its own.
+    /// Forward signals to the job's whole process group instead of its main process. Has no effect on `run` in a
+    /// terminal, where the job has no group of its own.
     ///
-    /// By default only the main process receives a forwarded signal. If it dies of signal N, or exits with 128 + N,
-    /// each process that it leaves behind receives the signal once.
+    /// By default, only the main process receives a forwarded signal. If that signal N kills the main process, or the
+    /// process exits with 128 + N, each of the job's remaining processes then receives the signal once.
     #[arg(long, help_heading = "Job")]
     pub(crate) signal_group: bool,
 

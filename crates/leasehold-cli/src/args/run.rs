@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::help::examples;
 use super::hold::LockOptions;
 use super::job::JobOptions;
 use super::schedule::SlotOptions;
@@ -10,30 +11,56 @@ use crate::text::parse_duration;
 
 /// Run a job while holding a lock.
 ///
-/// Waits for the lock, renews it while the job runs, and releases it afterwards. If the lease cannot be
-/// renewed, all of the job's processes are killed before the lease expires, even if this program hangs. The job's
-/// environment has LOCK_NAME, LOCK_FENCE_TOKEN and other LOCK_* variables.
+/// Waits for the lock, renews it while the job runs, and releases it afterwards. If the lease cannot be renewed, all of
+/// the job's processes are killed before the lease expires, even if leasehold hangs. The job's environment has
+/// LOCK_NAME, LOCK_FENCE_TOKEN and other LOCK_* variables.
 ///
-/// With --cron, --slot or --once-per, the job succeeds once per slot on all machines together, and learns its
-/// slot from LOCK_SLOT and LOCK_ATTEMPT. The exit code is 0 if the slot has already succeeded, and 76 if all of its
-/// attempts have failed. Any exit code of the job but 0 is a failure. So is a job that loses the lock, reaches
-/// --max-hold or is asked to stop by a signal or by `leasehold stop`, even if it then exits with 0.
-/// A paused job is skipped with a warning, and the exit code is 0, or 75 with --slot.
+/// Running once per slot:
 ///
-/// After `leasehold stop`, the job is sent --signal and may take as long as it needs to exit. If it exits with 0, the
-/// exit code is that of a job which the signal has killed: 143 for TERM.
+/// A slot is an occasion on which the job should succeed once, on one of all the machines. --cron, --slot or --once-per
+/// selects the slot. The job finds its slot in LOCK_SLOT, and the number of the attempt in LOCK_ATTEMPT.
+///
+/// If the slot has already succeeded, `run` skips the job and exits with 0. If all attempts of the slot have failed, it
+/// exits with 76. If the job is paused, `run` skips it with a warning and exits with 0, or with 75 if --slot is given.
+///
+/// An attempt fails if the job exits with any code but 0. It also fails if the job loses the lock, reaches --max-hold,
+/// or is asked to stop by a signal or by `leasehold stop`, even if the job then exits with 0.
+///
+/// If `run` has waited for the lock for so long that the record of a success in its slot may have expired, it exits with
+/// 69.
+///
+/// Stopping and signals:
+///
+/// After `leasehold stop`, the job is sent --signal and may take as long as it needs to exit. If the job then exits
+/// with 0, `run` exits as if the signal had killed the job: with 143 for TERM.
 ///
 /// Signals are forwarded to the job, except TTIN, TTOU and fault signals such as SEGV. Ctrl-C and Ctrl-\ reach the job
-/// once, but a signal sent to both leasehold and the job, as by `kill %1`, arrives twice. If INT ends the job, or the
-/// wait of `run`, `acquire` or `wait`, leasehold cleans up and dies of that signal too, so that a shell loop around it
-/// ends.
+/// once. A signal that is sent to both leasehold and the job, as by `kill %1`, reaches the job twice.
 ///
-/// If the server is unreachable when the job exits, the release is retried for 30s or until the lease ends, and the
-/// record of a failure for 30s or one lease, whichever is shorter. The record of a slot's success is retried while the
-/// lock is held, and a signal ends those retries after the first second. A job that exits with 0 in a slot keeps that
-/// code, with a warning, if the server does not confirm the record or a forwarded signal had asked the job to stop.
-/// `run` exits with 69 if it waits until the slot's record may have expired.
+/// If INT ends the job, or interrupts the wait of `run`, `acquire` or `wait`, leasehold cleans up and then terminates
+/// itself with INT. A shell loop around it therefore ends too.
+///
+/// If the server is unreachable when the job exits:
+///
+/// `run` retries the release for 30s, or until the lease ends. If the job has failed in a slot, `run` tries to record
+/// the failure for 30s or for one lease, whichever is shorter.
+///
+/// If the job has succeeded in a slot, `run` tries to record the success for as long as it holds the lock. A signal
+/// ends these retries, but not during their first second. If the server does not confirm the record, `run` logs a
+/// warning and still exits with 0. It does the same if a job in a slot exits with 0 after a forwarded signal has asked
+/// it to stop.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("Wait for the lock, then run the job", "leasehold run nightly-report -- ./report.sh"),
+    (
+        "Exit with 75 if the lock is still busy after 10 minutes",
+        "leasehold run nightly-report --wait 10m -- ./report.sh",
+    ),
+    (
+        "In the crontab of every machine: run the job of 02:00 on only one of them",
+        "leasehold run backup --cron '0 2 * * *' -- ./backup.sh",
+    ),
+]))]
 pub(crate) struct Run {
     /// The lock's name.
     ///
@@ -46,25 +73,27 @@ pub(crate) struct Run {
 
     /// Take a read lock. Jobs with --shared run together, but never at the same time as a job without it.
     ///
-    /// --shared and --write make a free name a read-write lock. If the name is an exclusive lock, they retry every
-    /// 200ms instead of joining the queue, so a lock that is never free can starve them. On a read-write lock, a plain
-    /// `run` or `cron` queues as a writer, `acquire` and `run --min-hold` retry every 200ms, and `wait` and the
-    /// library's Lock fail.
+    /// If the name is free, --shared or --write makes it a read-write lock. If the name is in use as an exclusive lock,
+    /// such a job cannot join the queue. It retries every 200ms instead, and starves if the lock is never free.
+    ///
+    /// While the name is a read-write lock, `run` and `cron` without these options join its queue as writers. `acquire`
+    /// and `run --min-hold` retry every 200ms. `wait` and the library's Lock fail.
     #[arg(long, conflicts_with_all = ["write", "permits", "min_hold", "exclusive"], help_heading = "Lock")]
     pub(crate) shared: bool,
 
-    /// Take the write side of a read-write lock even if there is no reader, so that readers can join the
-    /// queue behind this job.
+    /// Take the write side of a read-write lock, even if there is no reader. Readers can then join the queue behind
+    /// this job.
     ///
-    /// Give it to every writer to serve all jobs in order of arrival, or to share the name with the library's RwLock.
+    /// If every writer has this option, all jobs run in order of arrival. Also use it to share the name with the
+    /// library's RwLock.
     #[arg(long, conflicts_with_all = ["permits", "min_hold"], help_heading = "Lock")]
     pub(crate) write: bool,
 
-    /// Take one of N permits, so that at most N jobs run at once. All jobs with this name must use --permits
-    /// [default: an exclusive lock]
+    /// Take one of N permits, so that at most N jobs run at once. All jobs with this name must use --permits [default:
+    /// an exclusive lock]
     ///
-    /// Each job applies its own N, so use the same number everywhere. Locks, --permits and --one-of cannot use a name
-    /// at the same time: the later request exits with 73.
+    /// Each job applies its own N, so use the same number everywhere. A name can be in use for only one of a lock,
+    /// --permits and --one-of at a time. A request for another of them exits with 73.
     #[arg(
         long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..),
         conflicts_with_all = ["min_hold", "exclusive"], help_heading = "Lock"
@@ -98,13 +127,15 @@ pub(crate) struct Run {
 
     /// On exit, write a one-line JSON summary to this file descriptor [default: none]
     ///
-    /// For a slot, `slot` and `attempt` are LOCK_SLOT and LOCK_ATTEMPT, or null if no attempt started.
-    /// `success_recorded` is true if the job succeeded and the server confirmed its record. `failure` is the reason why
-    /// the attempt counts as failed, or null. `paused` is true if the job was skipped because of a pause.
+    /// For a job in a slot, `slot` and `attempt` have the values of LOCK_SLOT and LOCK_ATTEMPT, or are null if no
+    /// attempt started. `success_recorded` is true if the job succeeded and the server confirmed its record. `failure`
+    /// is the reason why the attempt counts as failed, or null. `paused` is true if the job was skipped because of a
+    /// pause.
     ///
-    /// `already_done` is the earlier success if the job was skipped, and otherwise null. Like `last_success` in `show
-    /// --json`, it has `finished`, `age_ms`, `held_ms`, `owner`, `label`, `host`, `process`, `token`, `attempt`, and
-    /// either `period_start` and `period_end` or the name in `slot`.
+    /// If the job was skipped because its slot had already succeeded, `already_done` describes that success. Otherwise
+    /// it is null. It has the same fields as `last_success` in `show --json`: `finished`, `age_ms`, `held_ms`, `owner`,
+    /// `label`, `host`, `process`, `token`, `attempt`, and either `period_start` and `period_end` or the name in
+    /// `slot`.
     #[arg(long, value_name = "N", help_heading = "Exit status")]
     pub(crate) summary_fd: Option<i32>,
 
@@ -127,11 +158,20 @@ pub(crate) struct Run {
 
 /// Check from within a job that its lock is still held.
 ///
-/// Does not contact the server. Exits with 0 if the lock is held, 74 if it was lost, and 75 if it is held
-/// but the remaining lease is shorter than --min.
+/// Exits with 0 if the lock is held, and with 74 if it was lost. Exits with 75 if the lock is held but the remaining
+/// lease is shorter than --min.
 ///
-/// It must run as the user who started `leasehold run`, and exits with 125 otherwise.
+/// Details:
+///
+/// The check does not contact the server. It must run as the user who started `leasehold run`, and exits with 125
+/// otherwise.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    (
+        "In the job's script: exit unless the lock is certain to be held for another 10 seconds",
+        "leasehold check --min 10s || exit",
+    ),
+]))]
 pub(crate) struct Check {
     /// Require at least this much time to remain on the lease
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "0s")]

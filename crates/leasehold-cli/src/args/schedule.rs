@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use leasehold::Slot;
 
+use super::help::examples;
 use super::hold::HoldOptions;
 use super::job::JobOptions;
 use super::value;
@@ -20,9 +21,10 @@ const HEADING: &str = "Scheduled jobs";
     mut_arg("retry_after", |arg| arg.requires("occasion"))
 )]
 pub(crate) struct SlotOptions {
-    /// Run the job once for the current occurrence of this schedule, such as '0 2 * * *'. A start up to 30s early
-    /// belongs to the coming occurrence, and any other start to the latest one, by the server's clock [default:
-    /// always run]
+    /// Run the job once for the current occurrence of this schedule, such as '0 2 * * *' [default: always run]
+    ///
+    /// The current occurrence is the latest one by the server's clock. If the next occurrence is at most 30s away, the
+    /// command counts as started early, and runs the job for that one instead.
     #[arg(long, value_name = "EXPRESSION", group = "occasion", help_heading = HEADING)]
     pub(crate) cron: Option<String>,
 
@@ -33,17 +35,17 @@ pub(crate) struct SlotOptions {
     )]
     pub(crate) tz: Option<String>,
 
-    /// Do not warn if the occurrence has succeeded and was over two hours ago. Use this if the timer starts the command
-    /// more often than --cron on purpose
+    /// Do not warn if the current occurrence is over two hours old and has already succeeded. Use this if your timer is
+    /// meant to start the command more often than the schedule of --cron is due
     #[arg(long, requires = "cron", conflicts_with_all = ["named", "once_per"], help_heading = HEADING)]
     pub(crate) polling: bool,
 
-    /// Run the job once for this name of up to 256 bytes, such as a release. The slot is remembered for 7 days
-    /// [default: always run]
+    /// Run the job once for this name of up to 256 bytes, such as the version of a release. The server remembers the
+    /// slot for 7 days [default: always run]
     ///
-    /// A time with a zone selects that occurrence of the job's recorded cron schedule: 2031-05-17T00:00:00Z,
-    /// '2031-05-17 02:00 +02:00', other forms of ISO 8601 and RFC 2822, or @ and a Unix time. If it is not an
-    /// occurrence or has no zone, it is used as a plain name, with a warning.
+    /// If NAME is a time with a zone, it selects that occurrence of the cron schedule in the job's record. Write the
+    /// time as 2031-05-17T00:00:00Z, as '2031-05-17 02:00 +02:00', in another form of ISO 8601 or RFC 2822, or as @ and
+    /// a Unix time. A time that is not an occurrence, or has no zone, is used as a plain name, with a warning.
     #[arg(long = "slot", value_name = "NAME", value_parser = parse_slot, group = "occasion", help_heading = HEADING)]
     pub(crate) named: Option<String>,
 
@@ -55,21 +57,22 @@ pub(crate) struct SlotOptions {
     #[command(flatten)]
     pub(crate) retries: Retries,
 
-    /// Run the job even if it is paused, or its slot has succeeded, has no attempts left or is waiting for
-    /// --retry-after. With --cron, this is always the latest occurrence, never the coming one
+    /// Run the job even if it is paused, or if its slot has succeeded, has no attempts left or is waiting for
+    /// --retry-after. With --cron, the job always runs for the latest occurrence, even if the next one is about to be
+    /// due
     #[arg(long, requires = "occasion", help_heading = HEADING)]
     pub(crate) force: bool,
 }
 
 #[derive(clap::Args)]
 pub(crate) struct Retries {
-    /// How often the job may start in one slot, on all machines together. A crash counts [default: 1 for a cron
-    /// schedule, otherwise no limit]
+    /// How many times the job may start in one slot, on all machines together. An attempt that crashes also counts
+    /// [default: 1 for a cron schedule, otherwise no limit]
     #[arg(long, value_name = "N", value_parser = parse_attempts, help_heading = HEADING)]
     pub(crate) attempts: Option<u32>,
 
-    /// Least time from a failed attempt to the next one. `run` waits for it as it waits for the lock, and exits with
-    /// 75 if it may not wait that long [default: 0s]
+    /// Minimum delay between a failed attempt and the next one. `run` waits for this delay as it waits for the lock,
+    /// and exits with 75 if --wait or --no-wait does not allow that [default: 0s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) retry_after: Option<Duration>,
 }
@@ -84,20 +87,39 @@ pub(crate) struct Period {
 
 /// Run a job on a schedule, until stopped.
 ///
-/// Start this on every machine. One of them runs each occurrence as `run --cron` would, and runs never overlap. A
-/// failed job is logged and recorded, and the schedule continues. So it does through an outage of the server. After
-/// downtime, only the latest occurrence runs, and the others are reported as missed. A job that has no record on the
-/// server first runs at the next occurrence.
+/// Start this command on every machine. For each occurrence of the schedule, one machine runs the job as `run --cron`
+/// would. Runs never overlap.
 ///
-/// Wrong credentials or a missing program end the command only at its start. Later errors are logged and retried.
+/// Failures and downtime:
 ///
-/// TERM, INT, HUP or QUIT lets a running job finish, and then exits with 0. The signal may be sent to this process or
-/// its process group, or come from the terminal. Repeats within a second are ignored. A later one, and any other
-/// signal, is forwarded to the job. The job has no controlling terminal, so it cannot open /dev/tty.
+/// If the job fails, `cron` logs and records the failure, and the schedule continues. The schedule also continues after
+/// an outage of the server. After downtime, only the latest occurrence runs, and the others are reported as missed. If
+/// the server has no record of the job yet, the job first runs at the next occurrence.
+///
+/// Wrong credentials or a missing program make `cron` exit only when it starts. If an error occurs later, `cron` logs
+/// it and tries again.
+///
+/// Signals:
+///
+/// After TERM, INT, HUP or QUIT, `cron` lets a running job finish, and then exits with 0. The signal may be sent to
+/// this process or its process group, or come from the terminal. If the signal is repeated within a second, `cron`
+/// ignores the repetition. It forwards a later repetition, and any other signal, to the job. The job has no controlling
+/// terminal, so it cannot open /dev/tty.
 ///
 /// A signal that is sent to every process, as by systemd without KillMode=mixed, reaches the job at once. The run then
-/// counts as failed, with a warning. It also does after `pkill leasehold`, although the job may finish.
+/// counts as failed, and `cron` logs a warning. The run also counts as failed after `pkill leasehold`, although the job
+/// may finish.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    (
+        "Run the job at 02:00 in Berlin every day",
+        "leasehold cron backup '0 2 * * *' --tz Europe/Berlin -- ./backup.sh",
+    ),
+    (
+        "Try each hourly run up to three times, five minutes apart",
+        "leasehold cron sync @hourly --attempts 3 --retry-after 5m -- ./sync.sh",
+    ),
+]))]
 pub(crate) struct Cron {
     /// The lock's name
     pub(crate) name: String,
@@ -116,8 +138,8 @@ pub(crate) struct Cron {
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1h", help_heading = HEADING)]
     pub(crate) max_lateness: Duration,
 
-    /// After a signal has ended the schedule, send --signal to a job that is still running this much later. Choose
-    /// less than the time after which the container is killed [default: let the job finish]
+    /// How long a running job may continue after a signal has told `cron` to exit. The job is then sent --signal. In a
+    /// container, choose less than the time after which the container is killed [default: let the job finish]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) shutdown_grace: Option<Duration>,
 
@@ -130,18 +152,30 @@ pub(crate) struct Cron {
 
 /// List scheduled jobs, and whether they are running, paused, failed or overdue.
 ///
-/// A job is whatever has run with --cron, --slot, --once-per, `cron` or the library's slots. It is failed from a
-/// failure until the next success. If an occurrence or a period has failed, runs for earlier or future slots do not
-/// count, nor do slots whose name is not a time. A job is overdue if it has not started a minute after an occurrence,
-/// or in a whole period of --once-per. Its record is kept for 30 days after that.
+/// Exits with 1 if a job that is not paused is failed or overdue, or if a NAME has no record.
 ///
-/// A second schedule that has been in use under the same name for over ten minutes is shown as a conflict.
+/// Details:
 ///
-/// Exits with 1 if a job that is not paused is failed or overdue, or if a NAME has no record. If a shard is unavailable,
-/// or migrates hash slots during the scan, the jobs that were found are printed and the exit code is 69.
+/// The list has every job that has run with `run --cron`, `run --slot`, `run --once-per`, `cron` or the library's
+/// slots.
+///
+/// A job is failed from a failure until the next success. If the failed run was for an occurrence or a period, a run
+/// for an earlier or a future slot does not change that state. Neither does a run for a slot whose name is not a time.
+///
+/// A job is overdue if it has not started within a minute after an occurrence, or during a whole period of --once-per.
+/// The server keeps the job's record for 30 days after that.
+///
+/// If a second schedule has been in use under the same name for over ten minutes, the list shows a conflict.
+///
+/// If a shard is unavailable, or migrates hash slots during the scan, the command prints the jobs that it found, and
+/// exits with 69.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("List all scheduled jobs", "leasehold jobs"),
+    ("Print the state of one job as JSON", "leasehold jobs backup --json"),
+]))]
 pub(crate) struct Jobs {
-    /// The jobs to show, which needs no scan [default: all jobs]
+    /// The jobs to show. With names, the command does not need to scan the keys [default: all jobs]
     #[arg(value_name = "NAME", value_parser = value::name)]
     pub(crate) names: Vec<String>,
 
@@ -157,24 +191,34 @@ pub(crate) struct Jobs {
     #[arg(long, conflicts_with = "json")]
     pub(crate) prometheus: bool,
 
-    /// Report a job as overdue only if it is also this late, for a timer that has a random delay
+    /// Report a job as overdue only if it is also at least this late. Use this if your timer adds a random delay
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "0s")]
     pub(crate) overdue_after: Duration,
 
-    /// Delete the records of these retired jobs. Their slots stay closed. A paused job must be resumed first
+    /// Delete the records of the named jobs, which you no longer run. Their finished slots still do not run again. A
+    /// paused job must be resumed first
     #[arg(long, requires = "names", conflicts_with_all = ["json", "prometheus"])]
     pub(crate) forget: bool,
 }
 
 /// Pause a scheduled job on all machines.
 ///
-/// The job skips its occurrences, is not overdue, and does not catch up afterwards. A run in progress continues, and
-/// `run --force` still runs the job. Clients of release 0.3.0 or earlier ignore the pause. Exits with 1 if the job has
-/// no record.
+/// A paused job skips its occurrences, and does not catch up on them afterwards. A run that is in progress continues.
 ///
-/// Pausing a paused job can extend its pause, but never shortens it. `leasehold resume` ends the whole pause, so a script
-/// should use --for instead.
+/// Details:
+///
+/// A paused job is not reported as overdue. `run --force` still runs it, and clients of release 0.3.0 or earlier ignore
+/// the pause. Exits with 1 if the job has no record.
+///
+/// Pausing a paused job can extend its pause, but never shortens it. `leasehold resume` ends the whole pause, even if
+/// someone else has extended it. A script should therefore use --for instead of `resume`.
 #[derive(clap::Args)]
+#[command(before_help = examples(&[
+    (
+        "Skip the runs of the job backup for the next two hours",
+        "leasehold pause backup --for 2h --reason 'database upgrade'",
+    ),
+]))]
 pub(crate) struct Pause {
     /// The job's name
     pub(crate) name: String,

@@ -26,7 +26,7 @@ pub(crate) struct Server {
     #[arg(long, short, global = true, value_name = "URL", env = "LEASEHOLD_URL", hide_env_values = true)]
     pub(crate) url: Option<OsString>,
 
-    /// User name. Without a password, the user must be `nopass` [default: the user in the URL]
+    /// User name. If no password is given, the server must know the user as `nopass` [default: the user in the URL]
     #[arg(
         long, global = true, value_name = "NAME", value_parser = value::word(),
         env = "LEASEHOLD_USER", hide_env_values = true
@@ -54,11 +54,11 @@ pub(crate) struct Server {
     )]
     pub(crate) sentinel_password_file: Option<PathBuf>,
 
-    /// Number of replicas that must acknowledge each acquisition and renewal. A lock is certain to survive a
-    /// failover only if N counts every replica of its primary [default: replicas in the URL, or 0]
+    /// Number of replicas that must acknowledge each acquisition and renewal. A lock is certain to survive a failover
+    /// only if N is the number of all replicas of its primary [default: replicas in the URL, or 0]
     ///
-    /// While a replica is missing, as it is after every failover, no job starts and running jobs are terminated when
-    /// their lease ends. The URL's replicas parameter overrides the configuration file.
+    /// While fewer than N replicas are available, no job starts, and running jobs are terminated when their lease ends.
+    /// A replica is missing after every failover. The URL's replicas parameter overrides the configuration file.
     #[arg(
         long, global = true, value_name = "N", value_parser = value::count, env = "LEASEHOLD_REPLICAS",
         hide_env_values = true
@@ -99,18 +99,19 @@ pub(crate) struct Server {
 
     /// Prefix of all lock keys [default: none]
     ///
-    /// A prefix in literal quotes is refused. Only in the configuration file may it begin or end with a space.
+    /// A prefix is refused if quotes around it are part of the value. It may begin or end with a space only if it comes
+    /// from the configuration file.
     #[arg(
         long, global = true, value_name = "TEXT", value_parser = value::prefix,
         env = "LEASEHOLD_PREFIX", hide_env_values = true
     )]
     pub(crate) prefix: Option<String>,
 
-    /// Timeout for connecting and for each command [default: 10s to connect, and 1s plus two network round
-    /// trips for a lock operation]
+    /// Timeout for connecting and for each request to the server, from 10ms to 1m [default: 10s to connect, and 1s plus
+    /// two network round trips for a lock operation]
     ///
-    /// Unlike flock's --timeout, it does not limit the wait for a lock. `run`, `acquire` and `wait` warn of that, even
-    /// with --quiet, if it is on the command line without --wait or --no-wait.
+    /// Unlike flock's --timeout, this option does not limit the wait for a lock. Use --wait for that. If --timeout is
+    /// on the command line without --wait or --no-wait, `run`, `acquire` and `wait` log a warning, even with --quiet.
     #[arg(
         long, global = true, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TIMEOUT",
         hide_env_values = true
@@ -122,10 +123,12 @@ pub(crate) struct Server {
     /// A default file is skipped if it is missing or the user may not enter its directory. Any other file that cannot
     /// be read is an error.
     ///
-    /// Its keys are url, user, password, password-file, sentinel-password-file, ca, cert, key, replicas, redisson,
-    /// prefix, timeout, ttl, kill-after and label, and can be written with _ in place of -. A relative path starts at
-    /// the file's directory, unless it exists only in the working directory. The file's credentials and certificates
-    /// apply only to its own url, or to redis://127.0.0.1 if it has none.
+    /// The file's keys are url, user, password, password-file, sentinel-password-file, ca, cert, key, replicas,
+    /// redisson, prefix, timeout, ttl, kill-after and label. They can be written with _ in place of -.
+    ///
+    /// A relative path in the file starts at the file's directory, unless the path exists only in the working
+    /// directory. The file's credentials and certificates apply only to the url in that file, or to redis://127.0.0.1
+    /// if it has no url.
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_CONFIG", hide_env_values = true
