@@ -1,0 +1,76 @@
+//! Checks that code written for a released version still compiles.
+//!
+//! `released.rs` is a generated program that uses all public items of all releases. Nothing calls it, so it is only
+//! type-checked. See `tests/system/compat/README.md`.
+//!
+//! Each release appends a module with the lines that are new. The modules keep the imports of a release away from
+//! earlier lines. Otherwise a method of a later trait could take the place of an inherent method that was removed.
+//!
+//! The program has one line for each property, so a compiler error shows what broke. It pins paths, feature names, the
+//! types of parameters, results and fields, generic bounds, `const`, trait impls, auto traits, `Send` futures, the
+//! variants of exhaustive enums, and the ability to implement a trait. Additions and deprecations pass. Items with
+//! `#[doc(hidden)]` and the supertraits that seal `Dialect` are not pinned. The paths of hidden re-exports, such as those
+//! at the root of `leasehold`, are pinned.
+//!
+//! `cargo-semver-checks` is not used, because it does not compare types and needs its own build of the dependencies.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+#[allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code cannot follow deprecations or lints")]
+#[rustfmt::skip]
+mod released;
+
+/// Each release, the SHA-1 of its module, and its features, oldest first. Entries are only ever added.
+const RELEASES: &[(&str, &str, &[&str])] = &[
+    ("0.1.0", "f465afc803fcae02fa0f96949540f19db083a0e6", released::v0_1_0::FEATURES),
+    ("0.2.0", "c73a342cdb2e609e5ce1756005061e71deb27039", released::v0_2_0::FEATURES),
+    ("0.3.0", "6f28966b3b1bd1c14445807becded2d2a6a8a540", released::v0_3_0::FEATURES),
+    ("0.4.0", "741851b109807080028681a4c773de15a99baf3a", released::v0_4_0::FEATURES),
+];
+
+#[test]
+fn the_module_of_every_release_is_intact() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("system/frozen_api/released.rs");
+    let program = fs::read_to_string(path).unwrap();
+    let (header, modules) = program.split_once('\n').unwrap();
+    assert!(header.starts_with("//"), "no digest covers the first line, so it must be a comment");
+    let mut modules = modules.split_inclusive("\n}\n");
+    for (version, digest, _) in RELEASES {
+        let found = sha1_smol::Sha1::from(modules.next().unwrap_or_default()).digest().to_string();
+        assert_eq!(found, *digest, "the module of {version} is missing or has changed");
+    }
+    assert!(modules.next().is_none(), "the program has lines after the last release in RELEASES");
+}
+
+#[test]
+fn every_release_with_frozen_scripts_has_a_module() {
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("system/compat")).unwrap() {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        if name.starts_with(|first: char| first.is_ascii_digit()) {
+            assert!(
+                RELEASES.iter().any(|(version, ..)| *version == name),
+                "add {name} to the frozen program"
+            );
+        }
+    }
+}
+
+#[test]
+fn every_released_feature_exists() {
+    let args = ["metadata", "--format-version=1", "--no-deps", "--offline"];
+    let output = Command::new(env!("CARGO")).args(args).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let packages = metadata["packages"].as_array().unwrap();
+    for (version, _, features) in RELEASES {
+        for feature in *features {
+            let (name, key) = feature.split_once('/').unwrap();
+            let package = packages.iter().find(|package| package["name"] == name).unwrap();
+            assert!(package["features"].get(key).is_some(), "the feature {feature} of {version} is missing");
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! The tests that are not repeated on each topology.
+//!
+//! They share a binary so that their waits overlap.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests report failures by panicking")]
+
+mod blocking;
+mod cluster;
+mod compat;
+mod fencing;
+mod frozen_api;
+mod hand_over;
+mod layers;
+mod metrics;
+mod multi_lock;
+mod replication;
+mod runtimes;
+mod sentinel;
+mod smoke;
+mod spans;
+mod support;
+mod topology;
+mod work;

@@ -1,0 +1,170 @@
+//! Checks that each metric changes when its event occurs, and that docs/operations.md lists all metrics.
+//!
+//! The test has its own process, because only a global recorder receives the metrics of the background thread.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use leasehold::{LostReason, Outcome};
+use leasehold_fencing::Reissue;
+use leasehold_testkit::{Server, eventually};
+use leasehold_tests::inspector::Inspector;
+use leasehold_tests::{Limited, acquire_free, client, own_process, until_push_works};
+use metrics_util::debugging::{DebugValue, DebuggingRecorder, Snapshotter};
+
+/// Long enough to survive a stall on a busy machine. The test waits for a third of it.
+const LEASE: Duration = Duration::from_secs(12);
+/// Reached only if the test fails.
+const SOON: Duration = Duration::from_secs(40);
+
+/// Running totals of all metrics. They are needed because each snapshot resets the recorder's values.
+struct Totals {
+    snapshotter: Snapshotter,
+    sums: BTreeMap<String, f64>,
+}
+
+impl Totals {
+    /// Returns the value of a counter or a gauge, or the number of samples in a histogram.
+    fn get(&mut self, metric: &str) -> f64 {
+        for (key, _, _, value) in self.snapshotter.snapshot().into_vec() {
+            let key = key.key();
+            let labels: Vec<_> =
+                key.labels().map(|label| format!("{}={}", label.key(), label.value())).collect();
+            let sum = self.sums.entry(format!("{}{{{}}}", key.name(), labels.join(","))).or_default();
+            *sum += match value {
+                DebugValue::Counter(count) => f64::from(u32::try_from(count).unwrap()),
+                DebugValue::Gauge(level) => level.into_inner(),
+                DebugValue::Histogram(samples) => f64::from(u32::try_from(samples.len()).unwrap()),
+            };
+        }
+        self.sums.get(metric).copied().unwrap_or_default()
+    }
+
+    async fn wait_for(&mut self, metric: &str, count: f64) {
+        let description = format!("{metric} is at {count}");
+        eventually(&description, SOON, async || (self.get(metric) - count).abs() < 0.5).await;
+    }
+
+    async fn wait_for_nonzero(&mut self, metric: &str) {
+        eventually(&format!("{metric} is above zero"), SOON, async || self.get(metric) > 0.5).await;
+    }
+
+    fn names(&self) -> BTreeSet<&str> {
+        self.sums.keys().filter_map(|metric| metric.split('{').next()).collect()
+    }
+}
+
+#[tokio::test]
+async fn each_metric_changes_and_is_documented() {
+    own_process!();
+    let recorder = DebuggingRecorder::new();
+    let mut totals = Totals { snapshotter: recorder.snapshotter(), sums: BTreeMap::new() };
+    recorder.install().unwrap();
+    trigger_every_metric(&mut totals).await;
+
+    let page = include_str!("../../docs/operations.md");
+    let rows = page.lines().filter_map(|line| line.strip_prefix("| `leasehold_")?.split('`').next());
+    let listed: BTreeSet<String> = rows.map(|name| format!("leasehold_{name}")).collect();
+    assert_eq!(totals.names(), listed.iter().map(String::as_str).collect());
+
+    // The command's tests check the metrics of jobs.
+    let words =
+        include_str!("../../docs/prometheus/alerts.yml").split(|c: char| !c.is_ascii_lowercase() && c != '_');
+    for name in words.filter(|word| word.starts_with("leasehold_") && !word.starts_with("leasehold_job")) {
+        assert!(listed.contains(name), "the alerts use the unknown metric {name}");
+    }
+}
+
+async fn trigger_every_metric(totals: &mut Totals) {
+    let server = Server::dedicated().await;
+    let mut admin = server.admin().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    let lock = client.lock("a").unwrap().renewed(LEASE).unwrap().metrics_class("orders");
+    let guard = acquire_free(&lock).await;
+    totals.wait_for("leasehold_acquisitions_total{class=orders,outcome=acquired}", 1.0).await;
+    totals.wait_for("leasehold_wait_seconds{class=orders}", 1.0).await;
+    totals.wait_for("leasehold_holds{class=orders}", 1.0).await;
+    totals.wait_for_nonzero("leasehold_script_calls_total{script=take,outcome=answered}").await;
+
+    assert!(lock.no_wait().acquire().await.is_busy());
+    totals.wait_for("leasehold_acquisitions_total{class=orders,outcome=busy}", 1.0).await;
+    let waiter = tokio::spawn({
+        let lock = lock.clone();
+        async move { lock.acquire().await.map(drop) }
+    });
+    totals.wait_for("leasehold_waiters{class=orders}", 1.0).await;
+    inspector.wait_for_queue_len("a", 1).await;
+    waiter.abort();
+    totals.wait_for("leasehold_waiters{class=orders}", 0.0).await;
+    totals.wait_for("leasehold_acquisitions_total{class=orders,outcome=cancelled}", 1.0).await;
+
+    let free = client.lock("free").unwrap().metrics_class("free");
+    free.wait_until_free().await.unwrap();
+    drop(free.acquire().await.unwrap());
+    totals.wait_for("leasehold_wait_seconds{class=free}", 1.0).await;
+    assert!(
+        !totals.sums.contains_key("leasehold_waiters{class=free}"),
+        "a call that did not wait must not count as a waiter"
+    );
+    tokio::select! {
+        freed = lock.wait_until_free() => panic!("{freed:?}"),
+        () = totals.wait_for("leasehold_waiters{class=orders}", 1.0) => {}
+    }
+    totals.wait_for("leasehold_waiters{class=orders}", 0.0).await;
+
+    let dropped = client.lock("dropped").unwrap().metrics_class("dropped").acquire().await.unwrap();
+    assert!(dropped.run(|_| std::future::pending::<()>()).now_or_never().is_none());
+    totals.wait_for("leasehold_abandoned_work_total{class=dropped}", 1.0).await;
+
+    admin.call(&["SET", &inspector.key("text"), "x"]).await;
+    client.lock("text").unwrap().no_wait().acquire().await.unwrap_err();
+    totals.wait_for("leasehold_acquisitions_total{outcome=failed}", 1.0).await;
+
+    let newer = guard.reissue(&guard.token(), guard.token().mark()).await.unwrap();
+    assert_eq!(newer, guard.token());
+    totals.wait_for("leasehold_tokens_reissued_total{class=orders}", 1.0).await;
+
+    until_push_works(&client).await;
+    admin.call(&["CLIENT", "KILL", "TYPE", "normal"]).await;
+    admin.call(&["CLIENT", "KILL", "TYPE", "pubsub"]).await;
+    totals.wait_for_nonzero("leasehold_reconnects_total{connection=commands}").await;
+    totals.wait_for_nonzero("leasehold_reconnects_total{connection=pushes}").await;
+
+    let gone = acquire_free(&client.lock("b").unwrap().renewed(LEASE).unwrap()).await;
+    admin.call(&["DEL", &inspector.key("b")]).await;
+    totals.wait_for("leasehold_losses_total{reason=gone}", 1.0).await;
+    totals.wait_for("leasehold_renewals_total{outcome=lost}", 1.0).await;
+    totals.wait_for_nonzero("leasehold_renewals_total{outcome=renewed}").await;
+    totals.wait_for_nonzero("leasehold_renewal_lateness_seconds{}").await;
+    totals.wait_for_nonzero("leasehold_acquisitions_total{outcome=acquired}").await;
+    drop(gone);
+    // A hold is not tracked during its first second, so here the release detects the loss.
+    for (n, dropped) in [(2.0, false), (3.0, true)] {
+        let gone = acquire_free(&client.lock("b").unwrap()).await;
+        admin.call(&["DEL", &inspector.key("b")]).await;
+        if dropped {
+            drop(gone);
+        } else {
+            assert_eq!(gone.release().await.unwrap(), Outcome::Lost(LostReason::Gone));
+        }
+        totals.wait_for("leasehold_losses_total{reason=gone}", n).await;
+    }
+
+    for script in ["take", "pass"] {
+        totals
+            .wait_for_nonzero(&format!("leasehold_script_calls_total{{script={script},outcome=answered}}"))
+            .await;
+    }
+
+    server.pause().await;
+    totals.wait_for("leasehold_holds_at_risk{class=orders}", 1.0).await;
+    totals.wait_for_nonzero("leasehold_renewals_total{outcome=failed}").await;
+    totals.wait_for_nonzero("leasehold_script_calls_total{script=renew,outcome=failed}").await;
+    server.resume().await;
+    totals.wait_for("leasehold_holds_at_risk{class=orders}", 0.0).await;
+    let _ = guard.release().await;
+    totals.wait_for("leasehold_hold_seconds{class=orders}", 1.0).await;
+    totals.wait_for("leasehold_holds{class=orders}", 0.0).await;
+}

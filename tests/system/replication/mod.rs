@@ -1,0 +1,4 @@
+//! Tests against real primaries and their replicas.
+
+mod acknowledgement;
+mod refusals;
