@@ -30,22 +30,19 @@ fn expand(name: &str, sections: &[Results]) -> Option<String> {
     }
 }
 
-/// Describes when and where the benchmarks ran, and what they could not measure.
+/// Describes where the benchmarks ran, and what they could not measure.
 fn run(sections: &[Results]) -> Option<String> {
     let distinct = |field: fn(&Results) -> &str| {
         let values: BTreeSet<_> = sections.iter().map(field).filter(|value| !value.is_empty()).collect();
         Vec::from_iter(values)
     };
-    let runs = match &distinct(|results| &results.started)[..] {
-        [] => return None,
-        [one] => format!("one run, which began at {one} UTC"),
-        several => format!("runs that began at {} UTC", several.join(" and ")),
-    };
-    let minutes = sections.iter().map(|results| results.seconds).sum::<u64>().div_ceil(60);
     let machine = distinct(|results| &results.machine);
     let server = distinct(|results| &results.server);
+    if machine.is_empty() {
+        return None;
+    }
     let mut lines = vec![format!(
-        "The figures are from {runs} and measured for {minutes} minutes, on {} with {}.",
+        "The figures were measured on {} with {}.",
         machine.join(" and "),
         server.join(" and ")
     )];
