@@ -48,6 +48,14 @@ mod unix {
     pub(crate) fn write_at(file: &fs::File, bytes: &[u8], position: u64) -> io::Result<()> {
         file.write_all_at(bytes, position)
     }
+
+    /// Reads a clock that all processes of this machine share.
+    #[cfg(feature = "history")]
+    pub(crate) fn monotonic_micros() -> u64 {
+        let at = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
+        let part = |count: i64| u64::try_from(count).unwrap_or(0);
+        part(at.tv_sec) * 1_000_000 + part(at.tv_nsec) / 1_000
+    }
 }
 
 #[cfg(not(unix))]
@@ -82,5 +90,13 @@ mod other {
 
     pub(crate) fn write_at(_: &fs::File, _: &[u8], _: u64) -> io::Result<()> {
         unsupported()
+    }
+
+    /// Counts from the first call, so the histories of different processes cannot be merged.
+    #[cfg(feature = "history")]
+    pub(crate) fn monotonic_micros() -> u64 {
+        static START: std::sync::LazyLock<std::time::Instant> =
+            std::sync::LazyLock::new(std::time::Instant::now);
+        u64::try_from(START.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 }

@@ -31,9 +31,7 @@ impl Recorder {
     /// Returns the machine's monotonic clock in microseconds.
     #[must_use]
     pub fn now() -> u64 {
-        let at = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-        let part = |count: i64| u64::try_from(count).unwrap_or(0);
-        part(at.tv_sec) * 1_000_000 + part(at.tv_nsec) / 1_000
+        crate::os::monotonic_micros()
     }
 
     /// Returns a unique ID for a new acquisition.

@@ -1,0 +1,61 @@
+# A short check of each change. `.ci/run` is the complete one; see docs/contributing.md.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  # An advisory can appear without a change to the code.
+  schedule:
+    - cron: "17 5 * * 1"
+
+permissions:
+  contents: read
+
+env:
+  CARGO_INCREMENTAL: "0"
+  CARGO_PROFILE_DEV_DEBUG: "false"
+
+jobs:
+  test:
+    name: Tests on Linux
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install stable --profile minimal && rustup default stable
+      # The command from the README. The tests download a server.
+      - run: cargo test --workspace
+
+  library:
+    name: Library on ${{ matrix.os }}
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    defaults:
+      run:
+        shell: bash
+    steps:
+      # The crate's guide.md is a symbolic link, which Git for Windows may otherwise check out as a plain file.
+      - run: git config --global core.symlinks true
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install stable --profile minimal && rustup default stable
+      # The skipped tests start a Redis server. The simulation needs none.
+      - run: >-
+          cargo test -p leasehold --lib --features blocking,memory,metrics,schedule,serde,tls --
+          --skip backend::redis::tests::
+          --skip only_other_nodes_can_report_that_a_working_primary_was_replaced
+          --skip random_patterns_match_as_on_a_server
+
+  advisories:
+    name: Security advisories
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v5
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          command: check advisories
