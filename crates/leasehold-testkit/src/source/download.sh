@@ -1,6 +1,7 @@
 #!/bin/sh
 # Downloads a server into the current directory, which must be empty, and provides it as ./server. It needs no root,
-# and uses each package manager's own configuration. The last line on stderr gives the reason for a failure.
+# and uses each package manager's own configuration. The caller stores the output in a log, and shows its
+# end after a failure.
 #
 #   download.sh conda
 #   download.sh debian
@@ -15,7 +16,8 @@ fail() {
 from_conda() {
     client=$(command -v micromamba || command -v mamba || command -v conda) ||
         fail "micromamba, mamba and conda are not on the PATH"
-    "$client" create --quiet --yes --prefix "$PWD/root" --override-channels --channel conda-forge valkey-server=9
+    # With --quiet, micromamba does not even print its errors.
+    "$client" create --yes --prefix "$PWD/root" --override-channels --channel conda-forge valkey-server=9
     ln -s root/bin/valkey-server server
 }
 
@@ -37,6 +39,8 @@ CONF
     apt-get -qq -c apt/conf update || true
     apt-get -qq -c apt/conf install --download-only --reinstall --no-install-recommends redis-tools
     for package in apt/archives/*.deb; do
+        # apt succeeds without a download if the package is installed and no repository is reachable.
+        [ -f "$package" ] || fail "apt-get downloaded no package"
         dpkg-deb --extract "$package" root
     done
     rm -r apt

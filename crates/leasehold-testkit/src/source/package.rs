@@ -18,6 +18,10 @@ const SCRIPT: &str = include_str!("download.sh");
 /// The pinned wheel. `pip` rejects a download that matches none of its hashes.
 const REQUIREMENTS: &str = include_str!("requirements.txt");
 
+/// How many lines of its log a failed download quotes. The last line is not enough, because a package manager reports
+/// a network error first and a missing package afterwards.
+const QUOTED_LOG_LINES: usize = 12;
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Package {
     Conda,
@@ -70,19 +74,33 @@ impl Package {
         Ok(dir.join("server"))
     }
 
+    /// Downloads the server into `dir`. The output of the package manager is kept in a log next to `dir`.
     async fn download(self, dir: &Path) -> Result<(), Error> {
+        let log_path = dir.with_extension("log");
+        let io_error = |error| Error::io(&log_path, &error);
+        let log = File::create(&log_path).map_err(io_error)?;
+
         let mut command = Command::new("sh");
         command.args(["-c", SCRIPT, "download.sh", self.name(), REQUIREMENTS]);
         command.current_dir(dir).stdin(Stdio::null()).kill_on_drop(true);
-        let output = tokio::time::timeout(scale_timeout(Duration::from_secs(300)), command.output()).await;
-        let output = output.map_err(|_| Error::new("the download timed out"))?;
-        let output = output.map_err(|error| Error::new(format!("cannot run sh: {error}")))?;
-        if output.status.success() {
-            return Ok(());
+        command.stdout(log.try_clone().map_err(io_error)?).stderr(log);
+        match tokio::time::timeout(scale_timeout(Duration::from_secs(300)), command.status()).await {
+            Ok(Ok(status)) if status.success() => Ok(()),
+            Ok(Ok(_)) => Err(error_with_log("the download failed", &log_path)),
+            Ok(Err(error)) => Err(Error::new(format!("cannot run sh: {error}"))),
+            Err(_) => Err(error_with_log("the download timed out", &log_path)),
         }
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        Err(Error::new(stderr.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("the download failed")))
     }
+}
+
+/// Returns an error with `summary`, the end of the log and the path of the log.
+fn error_with_log(summary: &str, log_path: &Path) -> Error {
+    let log = fs::read(log_path).unwrap_or_default();
+    let log = String::from_utf8_lossy(&log);
+    let lines: Vec<_> = log.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let last_lines = &lines[lines.len().saturating_sub(QUOTED_LOG_LINES)..];
+    let location = format!("the full log is in {}", log_path.display());
+    Error::new([&[summary], last_lines, &[location.as_str()]].concat().join("\n    "))
 }
 
 /// Returns the target directory that contains the current program, so that `cargo clean` also removes the server.

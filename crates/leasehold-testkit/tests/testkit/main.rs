@@ -1,6 +1,7 @@
 //! Tests of the testkit against real servers.
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod downloads;
 mod process;
 mod proxy;
 mod relay;
