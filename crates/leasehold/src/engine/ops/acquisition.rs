@@ -1,4 +1,9 @@
 //! One call that acquires a lock, and its cleanup if the call fails or is cancelled.
+//!
+//! The *table* is the client's record of its owners, indexed by `OwnerId::count`. An owner is *pending* until it has a
+//! hold. It is *abandoned* if its call has ended while it has a grant or may still get one. The client then *offers*
+//! that grant to another of its waiters. An owner *needs a tombstone* if one of its requests is in flight or has an
+//! unknown outcome, and could therefore reach the server after its release.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,6 +63,7 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn new(context: &'a Context, spec: &'a Arc<Spec>) -> Result<Self, Error> {
         context.ensure_not_forked()?;
         if spec.lease_kind == lease::LeaseKind::Renewed {
+            // The backend warns if a failover would outlast this lease.
             context.backend.note_renewed_lease(spec.lease);
         }
         let mut acquisition = Self {
@@ -102,7 +108,9 @@ impl<'a> Acquisition<'a> {
         }
         let mut table = self.context.table();
         let OwnerState::Pending(pending) = table.remove(self.owner.count)? else { return None };
+        // Queues the owner's release if it needs one, or keeps the owner as abandoned if its grant can be offered.
         withdrawal::abandon(self.context, table, self.owner, &pending, may_offer);
+        // `cleanup` returns a release only if the owner may have left something on the server.
         self.changed_server |= pending.cleanup(self.owner).is_some();
         // The call has ended before it could take over a grant that was offered to it. A grant is offered only once, so
         // it must be released.
@@ -124,6 +132,7 @@ impl<'a> Acquisition<'a> {
     /// Continues as the abandoned owner whose grant was offered, and abandons the current one.
     pub(crate) fn take_over(&mut self, owner: u64, grant: GrantedLease) -> Result<(), Error> {
         let mut table = self.context.table();
+        // These are the former table entries of the two owners. There are none if the client is closing.
         let (current, abandoned) =
             table.take_over(self.owner.count, owner, grant).ok_or_else(|| self.closed_error())?;
         let previous = std::mem::replace(&mut self.owner, self.context.owner_id(owner));
@@ -146,6 +155,8 @@ impl<'a> Acquisition<'a> {
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
         let previous = self.unregister(false);
         self.owner = self.context.new_owner();
+        // A successor keeps the ticket and the latest holder and error. `previous` is `None` if the owner had already
+        // left the table.
         self.register(previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.successor()))
     }
 
@@ -160,6 +171,7 @@ impl<'a> Acquisition<'a> {
         if !std::mem::replace(&mut self.is_blocked, true) {
             self.become_waiter();
             metrics::waiters_changed(&self.spec.class, 1);
+            // True if the current task has acquired this lock and still holds it. The warning is rate-limited.
             if self.context.table().holders.should_warn(&self.spec.keys, self.context.now()) {
                 warn!(
                     lock = self.spec.keys.name(),
@@ -185,6 +197,7 @@ impl<'a> Acquisition<'a> {
                 Ok(()) => call.send(self.context).await,
                 Err(error) => Err(error),
             };
+            // Updates the owner's stage and ticket from the result, and delivers any grants to other waiters.
             call.finish(self.context, result);
         }
     }
@@ -231,6 +244,8 @@ impl<'a> Acquisition<'a> {
         let context = self.context;
         let spec = self.spec;
         let now = self.context.now();
+        // The margin allows for late timers. `lease::deadline` subtracts it, and an allowance for clock drift, from the
+        // `remaining` lease that the server reported.
         let margin = context.margin(now);
         let deadline = lease::deadline(sent, remaining, margin);
         if deadline.since(now) < spec.lease / 2 {
@@ -240,6 +255,8 @@ impl<'a> Acquisition<'a> {
             let best_case = lease::deadline(now, remaining, margin).since(now);
             return Ok(if best_case < spec.lease / 2 { Accepted::Unusable } else { Accepted::Unconfirmed });
         }
+        // Tracking starts with the first renewal, so that renewal comes early if the server supports tracking and the
+        // client is below its limit of tracked holds.
         let will_be_tracked =
             context.backend.status(&spec.keys).tracks_changes && context.table().tracked.has_room();
         let delay = if will_be_tracked { TRACKING_DELAY.min(spec.lease / 3) } else { spec.lease / 3 };
@@ -258,8 +275,10 @@ impl<'a> Acquisition<'a> {
         let context = self.context;
         let spec = self.spec;
         let now = self.context.now();
+        // This fails only if the server's token is out of range.
         let mut record = Record::new(spec, self.owner, token, now, deadline)
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
+        // Only a numbered permit has a number.
         record.set_number(number);
         // Logged before the hold is in the table. If a subscriber panicked later, the hold would have no guard and
         // be renewed indefinitely.
@@ -273,11 +292,14 @@ impl<'a> Acquisition<'a> {
         record.needs_tombstone =
             table.pending(self.owner.count).is_some_and(|pending| pending.needs_tombstone());
         let record = Arc::new(record);
+        // True if the hold needs attention before the renewal task plans to wake.
         let wake_renewal = table.insert_hold(Hold {
             record: record.clone(),
             schedule: Schedule::new(spec.lease_kind, spec.lease, first_renewal, deadline),
             unclaimed: unclaimed.then(|| spec.clone()),
+            // The renewal task sets this when it starts tracking the hold.
             tracked: false,
+            // Identifies the current task, so that `mark_blocked` can warn if it waits for its own lock.
             holder: HolderKey::current(&spec.keys),
         });
         drop(table);
@@ -287,12 +309,14 @@ impl<'a> Acquisition<'a> {
             context.wake_renewal.notify_one();
         }
         // The guard may be dropped outside this runtime, just before the runtime shuts down.
+        // The hook makes that shutdown wait briefly for pending releases.
         context.hooks.install();
         Ok(record)
     }
 
     /// Converts a backend error, taking into account that earlier requests may have run.
     pub(crate) fn error(&self, mut error: BackendError) -> Error {
+        // The fallback applies if the owner is no longer pending in the table.
         let outcome_unknown = self.with_pending(|pending| pending.needs_tombstone()).unwrap_or(false);
         error.may_have_run |= outcome_unknown || self.changed_server;
         self.annotate(error.into())

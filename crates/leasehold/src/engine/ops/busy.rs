@@ -2,6 +2,10 @@
 //!
 //! A lock is busy only if a reply from about the time of the limit shows that. An earlier reply proves nothing, because
 //! the holder may have left while the network was silent.
+//!
+//! A *sighting* is what a reply showed of the holder, with the time at which its request was sent. The *grace period*
+//! is the time after the limit in which the client still waits for replies. An owner *needs a tombstone* if one of its
+//! requests may still reach the server.
 
 use std::time::Duration;
 
@@ -35,6 +39,8 @@ impl Acquisition<'_> {
             // Leave the queue first. A grant that arrived during the probe would block the lock without being used.
             self.leave();
             let timeout = self.context.settings.command_timeout;
+            // The probe tests whether the server could give a hold now, and stores nothing. Only missing replicas cast
+            // doubt on `busy`, so other errors are ignored.
             if let Err(error) = self.context.backend.probe(&self.spec.keys, timeout).await
                 && error.kind == BackendErrorKind::Unacknowledged
             {
@@ -46,6 +52,8 @@ impl Acquisition<'_> {
 
     /// Returns `true` if `confirm_busy` must check that the replicas acknowledge writes.
     fn needs_confirmation(&self) -> bool {
+        // Callers only wait for a latch or barrier to open, and never hold it. `ack_timeout` is set if a hold counts
+        // only once the replicas have it.
         let has_holders = !matches!(self.spec.keys.kind(), Kind::Latch | Kind::Barrier);
         has_holders && self.context.backend.capabilities().ack_timeout.is_some()
     }
@@ -87,8 +95,10 @@ impl Acquisition<'_> {
         let needs_new_owner = self.context.backend.capabilities().failed_attempts_end_owner
             || self.with_pending(|pending| pending.needs_tombstone())?;
         if needs_new_owner {
+            // Releases the current owner and continues as a new one.
             self.restart()?;
         }
+        // The owner gets no further grants or rechecks.
         self.context.table().stop_waiting(self.owner.count);
         Ok(())
     }

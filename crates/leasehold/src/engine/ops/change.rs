@@ -31,11 +31,13 @@ pub(crate) fn change_share(
         loss::ensure_held(context, record)?;
         match change(context, &record.keys, record.owner, ChangeOp::Share(share, number)).await? {
             ChangeReply::Applied(_) => {
+                // A larger share takes effect locally only now. This does nothing if a later change has been requested.
                 record.confirm_share(share.count, number);
                 Ok(true)
             }
             ChangeReply::Busy => Ok(false),
             ChangeReply::NotHeld => {
+                // Marks the hold as lost, notifies its observers and queues its release.
                 loss::lose(context, record, LostReason::Gone);
                 Err(loss::ended_error(record))
             }
@@ -50,6 +52,7 @@ pub(crate) async fn change(
     owner: OwnerId,
     op: ChangeOp,
 ) -> Result<ChangeReply, Error> {
+    // Fails on a quorum, because one server must decide a change atomically.
     let backend = context.backend.require_extended()?;
     let unanswered = UnansweredRequests { context, keys, count: AtomicU32::new(0) };
     let (sent, reply) = send_with_retries(context, keys, Phase::Change, || {
@@ -62,6 +65,7 @@ pub(crate) async fn change(
     // Only the last attempt was answered. Earlier attempts stay counted, because they may have made grants.
     unanswered.count.fetch_sub(1, Ordering::Relaxed);
     debug!(lock = keys.name(), what = ?op, body = ?reply.body, "changed");
+    // The change may have made room for this client's waiters, whose grants are in the reply.
     grant::handle_reply_grants(context, keys, &reply, sent);
     Ok(reply.body)
 }

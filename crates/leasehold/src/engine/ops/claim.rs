@@ -1,4 +1,7 @@
 //! Turns a grant into a hold. The hold starts at once if its deadline is certain, and otherwise after a claim.
+//!
+//! An *anchor* is an earlier reply that named a previous holder. It relates the server's clock to the client's, so that
+//! the client can compute the deadline of a pushed grant without another request.
 
 use tracing::debug;
 
@@ -12,12 +15,16 @@ use crate::types::{Error, Phase};
 /// Starts the hold for an owner that the server has made the holder.
 pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> Result<Accepted, Error> {
     match win {
+        // The reply gave a full lease, which needs no claim.
         Win::Acquired { sent, token, remaining, number } => {
             acquisition.accept(sent, token, remaining, number)
         }
+        // Only a caller that asks for no hold, such as a waiter at a latch, can get this result.
         Win::Passed => Err(acquisition.error(BackendError::unexpected_reply("acquire"))),
         Win::Granted(grant) => match early_start(acquisition, &grant) {
             Some(EarlyStart { deadline, claim_at }) => {
+                // An exclusive lock has no permit number (`None`). The hold is unclaimed (`true`), so the renewal task
+                // sends the claim at `claim_at`.
                 acquisition.start_hold(grant.token, None, claim_at, deadline, true).map(Accepted::Held)
             }
             None => claim(acquisition, grant.expires()).await,
@@ -29,6 +36,8 @@ pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> R
 /// holder to use as an anchor. A fixed hold may not, because its end must be known when it starts.
 fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
     let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.lease_kind == lease::LeaseKind::Renewed;
+    // `confirm_first` asks for the claim before the guard. `run_id` identifies the server process, and thus its clock.
+    // It is `None` if that process is unknown, if there are several, or if replicas must acknowledge holds.
     is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
 }
 
@@ -44,6 +53,7 @@ fn early_start(
     let now = context.now();
     let claim_time = lease::claim_time(spec.lease);
     let margin = context.margin(now);
+    // `None` if the anchors give no safe deadline, or if less than half of the claim time is left.
     let start =
         context.table().waiters.get_mut(&spec.keys)?.anchors.early_start(grant, claim_time, now, margin)?;
     // The claim's reply must have time to arrive, or the work would start only to be stopped.
@@ -61,6 +71,7 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
         let result = context.backend.claim(spec.claim(owner), context.settings.command_timeout.into()).await;
         let error = match result.map(|reply| reply.body) {
             Ok(Ownership::Held { token, remaining, number }) => {
+                // Starts the hold, unless less than half of the lease is left.
                 return acquisition.accept(sent, token, remaining, number);
             }
             Ok(Ownership::NotHeld(found)) => {

@@ -1,4 +1,8 @@
 //! Requests that a holder sends about its own hold: confirm it, extend it, get a higher token, or attach a value.
+//!
+//! `Record::verify` treats a reply with another permit number as `NotHeld`, because it describes another hold of the
+//! same owner. `loss::lose` marks a hold as lost, notifies its observers and queues its release.
+//! `Record::expiry_reason` is `Unreachable` if the latest renewal of a renewed lease failed, and otherwise `Expired`.
 
 use std::time::Duration;
 
@@ -38,6 +42,7 @@ pub(crate) async fn reissue(context: &Context, record: &Record, above: u64) -> R
 pub(crate) async fn proclaim(context: &Context, record: &Record, value: &str) -> Result<(), Error> {
     let request = Proclaim { keys: &record.keys, owner: record.owner, value };
     let send = || async {
+        // Fails on a quorum, which cannot store a leader's value.
         let backend = context.backend.require_extended()?;
         Ok(match backend.proclaim(request, context.settings.command_timeout).await?.body {
             Ownership::Held { .. } => Ok(()),
@@ -74,11 +79,14 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
     let owner = record.owner;
     let sent = context.now();
     let request = context.table().hold(owner.count).map(|hold| {
+        // By default, a renewed hold requests its full lease. A fixed hold requests only its remaining time, which
+        // extends nothing.
         let lease = extend_to.unwrap_or_else(|| hold.schedule.lease_to_request(sent));
         [Renew { keys: record.keys.clone(), owner, lease, track: hold.tracked }]
     });
     // If the hold has ended meanwhile, the caller reports the original reason instead of this one.
     let Some(request) = request else { return Ok(Err(record.expiry_reason())) };
+    // The backend renews in batches, and returns one result for each hold.
     let mut results = context.backend.renew(&request, context.settings.command_timeout.into()).await?;
     let ownership = results.pop().ok_or_else(|| BackendError::unexpected_reply("renew"))??;
     let (token, remaining) = match record.verify(ownership) {
@@ -90,12 +98,15 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
     let changed = context.table().update_hold(owner.count, |hold| {
         // A reply that arrives after the old deadline does not revive the hold.
         (now < hold.schedule.deadline()).then(|| {
+            // Tells the renewal task's schedule about the new deadline. This never postpones a renewal.
             hold.schedule.extended(sent, extend_to.unwrap_or(hold.schedule.lease()), deadline);
+            // Returns `true` if the hold's state has changed, from at risk to safe.
             record.renewed(token, deadline)
         })
     });
     let Some(changed) = changed.flatten() else { return Ok(Err(record.expiry_reason())) };
     if changed {
+        // Observers may call into the client, so they are notified only after the table is unlocked.
         record.publish(now);
     }
     context.wake_renewal.notify_one();

@@ -21,6 +21,7 @@ use crate::types::{Error, HandOff, Phase};
 pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Error> {
     loss::ensure_held(context, record)?;
     let refuse = |message: &str| Err(Error::invalid(message).with_lock(record.keys.full_name()));
+    // Adoption is one of the `extended` operations, which every backend except a quorum has.
     if record.keys.kind() != Kind::Lock || context.backend.extended().is_none() {
         return refuse("only an exclusive lock on a single server can be handed off");
     }
@@ -33,6 +34,7 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
             "less than a third of the lease is left; call `confirm` to renew it before the hand-off",
         );
     }
+    // This fails if the hold has other guards, has ended, or is being ended by `close`.
     if !record.mark_handed_off() {
         // `ensure_held` locks the table if it finds the hold expired.
         drop(table);
@@ -40,8 +42,10 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
         loss::ensure_held(context, record)?;
         return refuse("the hold has other guards from re-entry; drop them before the hand-off");
     }
+    // Stops the renewals, and schedules a release for the deadline in case no client adopts the hold.
     table.hand_off(record.owner.count);
     drop(table);
+    // Wakes the tasks that wait for the end of the hold.
     record.publish_end();
     debug!(lock = record.keys.name(), owner = %record.owner, token = record.sequence(), ?remaining, "handed off");
     Ok(HandOff::new(record.keys.clone(), record.token(), record.owner, remaining))
@@ -54,6 +58,7 @@ pub(crate) async fn adopt(
     spec: &Arc<Spec>,
     hand_off: &HandOff,
 ) -> Result<Arc<Record>, Error> {
+    // Fails on a quorum, because one server must change the owner atomically.
     let backend = context.backend.require_extended()?;
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.phase = Phase::Claim;
@@ -61,6 +66,8 @@ pub(crate) async fn adopt(
     let mut retry = 0;
     let mut stale_replies = 0;
     loop {
+        // Records the request as in flight, so that a dropped call releases the owner. After an attempt with an unknown
+        // outcome, `sent` remains the time of that attempt.
         let sent = acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?;
         let request = Adopt {
             keys: &spec.keys,
@@ -78,6 +85,7 @@ pub(crate) async fn adopt(
         let may_hold = acquisition.with_pending(|pending| pending.needs_tombstone())?;
         match result.map(|reply| reply.body) {
             Ok(Ownership::Held { token, remaining, .. }) => {
+                // Starts the hold, unless less than half of the lease is left. An exclusive lock has no permit number.
                 match acquisition.accept(sent, token, remaining, None)? {
                     Accepted::Held(record) => return Ok(record),
                     // A new request gives a later deadline.
@@ -86,6 +94,7 @@ pub(crate) async fn adopt(
                 }
             }
             Ok(Ownership::NotHeld(found)) => {
+                // The owner then needs no release, unless an earlier attempt may have taken effect.
                 acquisition.with_pending(PendingAcquire::wrote_nothing)?;
                 return Err(acquisition.annotate(Error::lost(loss::reason_for(found))));
             }

@@ -1,4 +1,7 @@
 //! Checks whether the servers reply, can push and accept writes, and counts the holds at risk.
+//!
+//! A *shard* is a server that stores a part of the names, such as one primary of a cluster. A standalone server is a
+//! single shard. A hold is *at risk* if its latest renewal has failed.
 
 use std::time::Duration;
 
@@ -17,6 +20,8 @@ const MAX_PROBE_NAMES: usize = 1_000;
 pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
     let (reachable, push, error) = match read_shards(context, prefix).await {
         Ok((names, push)) => {
+            // A probe fails if the shard could not give a hold now: it refuses writes, is full, or lacks the required
+            // replicas. It stores nothing.
             let probes =
                 names.iter().map(|keys| context.backend.probe(keys, context.settings.command_timeout));
             (true, push, try_join_all(probes).await.err().map(Error::from))
@@ -56,6 +61,7 @@ async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool
     // Slightly longer than the calls' own timeout, because their errors name the cause.
     let overall = limit + limit / 10 + backend.status(&first).round_trip * 4;
     let timed_out = |_| Err(BackendError::timed_out(backend.address()));
+    // These requests write nothing, so `without_effect` clears the error's `may_have_run`.
     Ok(timeout(overall, probes).await.unwrap_or_else(timed_out).map_err(BackendError::without_effect)?)
 }
 
@@ -63,6 +69,7 @@ async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool
 /// messages.
 async fn read(backend: &dyn Backend, keys: &Keys, limit: Duration) -> Result<bool, BackendError> {
     let subscribe = async {
+        // `None` means that the client is already subscribed or has to poll. `delivery` below tells which.
         let Some(subscribe) = backend.subscribe(keys, limit) else { return true };
         matches!(timeout(limit / 2, subscribe).await, Ok(Ok(())))
     };

@@ -18,12 +18,14 @@ use crate::types::Busy;
 /// Gives a new call the ticket of an earlier one, if there is one for it. Returns whether it did.
 pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
     let Acquisition { context, spec, owner, .. } = *acquisition;
+    // A reader and an exclusive lock have a count of one. A writer's count is the whole capacity.
     let is_large = spec.share.count > 1;
     // The server does not apply `max_waiters` to a request with a ticket.
     if !is_large || spec.max_waiters > 0 {
         return false;
     }
     let mut table = context.table();
+    // `vacated` keeps one ticket for each lock and share, for a limited time.
     let Some(ticket) = table.vacated.take(spec, context.now()) else { return false };
     table.set_ticket(owner.count, ticket);
     true
@@ -32,6 +34,8 @@ pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
 /// Keeps the ticket of a call that ends with `busy`, if it was at the head of the queue and smaller holds blocked it.
 pub(super) fn leave_ticket(acquisition: &Acquisition<'_>, busy: &Busy) {
     let Acquisition { context, spec, owner, .. } = *acquisition;
+    // Places count from one. `has_smaller_holders` means that the withdrawal found the holds to be smaller, on average,
+    // than this request.
     if busy.place() != Some(1) || !busy.has_smaller_holders {
         return;
     }

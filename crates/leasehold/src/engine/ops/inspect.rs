@@ -1,4 +1,6 @@
 //! Inspects a lock, asks an inspected holder to stop, and releases an inspected hold by force.
+//!
+//! A *foreign* value is one that another library or program has stored under the lock's key.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -20,6 +22,7 @@ pub(crate) async fn inspect(context: &Context, keys: &Keys) -> Result<Seen, Erro
 
 /// Reads the state of a primitive that can have several holders.
 pub(crate) async fn inspect_shared(context: &Context, keys: &Keys) -> Result<SeenShares, Error> {
+    // Fails on a quorum, which does not support this read.
     let backend = context.backend.require_extended()?;
     let timeout = context.settings.command_timeout;
     send_with_retries(context, keys, Phase::Inspect, || backend.inspect_shared(keys, timeout)).await
@@ -32,6 +35,7 @@ pub(crate) async fn request_stop(
     holder: &ClientHolder,
     reason: &str,
 ) -> Result<StopOutcome, Error> {
+    // The format of the owner ID shows whether its client supports requests to stop. Versions up to 0.2.0 do not.
     let Some(owner) = holder.owner().parse().ok().filter(|owner: &OwnerId| owner.accepts_stop_requests())
     else {
         return Ok(StopOutcome::Unsupported);
@@ -39,6 +43,7 @@ pub(crate) async fn request_stop(
     let send = || {
         context.backend.request_stop(RequestStop { keys, owner, reason }, context.settings.command_timeout)
     };
+    // The reply is `false` if the owner no longer has a hold.
     if !send_with_retries(context, keys, Phase::Inspect, send).await? {
         return Ok(StopOutcome::Changed);
     }
@@ -49,9 +54,11 @@ pub(crate) async fn request_stop(
 /// Removes the hold or the foreign value that an inspection has `seen`, unless it has changed since.
 pub(crate) async fn evict(context: &Context, keys: &Keys, seen: &Seen) -> Result<Evicted, Error> {
     let target = match seen {
+        // `Resting` means that the lock was released, but stays reserved until its `min_hold` has passed.
         // Ending a reservation early would defeat the purpose of `min_hold`.
         Seen::Free { .. } | Seen::Resting(_) => return Ok(Evicted::Changed),
         Seen::Held(hold) => return evict_hold(context, keys, hold).await,
+        // The server removes the value only if its type and fingerprint still match the inspection.
         Seen::Foreign(record) => Target::Foreign { kind: &record.kind, fingerprint: &record.fingerprint },
     };
     release_by_force(context, keys, target).await
@@ -79,12 +86,14 @@ async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) ->
         })
     })
     .await?;
+    // The release may have handed the lock to one of this client's waiters, whose grant is in the reply.
     grant::handle_reply_grants(context, keys, &reply, sent);
     match reply.body {
         ReleaseReply::Released { .. } => {
             let (owner, token, kind) = match target {
                 Target::Inspected { owner, token } => (Some(owner), Some(token), None),
                 Target::Foreign { kind, .. } => (None, None, Some(kind)),
+                // The callers in this file never pass these targets.
                 Target::Own(_) | Target::Waiter(_) => (None, None, None),
             };
             warn!(lock = keys.name(), owner, token, kind, "released by force");

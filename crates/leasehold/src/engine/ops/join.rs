@@ -2,6 +2,10 @@
 //!
 //! Nearly every call sends its request when it is first polled, which keeps that order. A call that has to wait first,
 //! for a connection or for a release, takes a place in a line. Later calls for the same lock then line up behind it.
+//!
+//! The line is `Context::delayed_calls`, and `Context::releases` is a similar list of background releases. For either,
+//! `attempted` returns a token that is cancelled once the lock's current entries have been attempted, or `None` if
+//! there are none. `until_attempted` waits for such a token, for about one command timeout at most.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -35,6 +39,7 @@ impl Join {
         }
         let earlier_calls = context.delayed_calls.attempted(&spec.keys);
         let releases = conflicting_releases(context, spec);
+        // `None` if requests can be sent now. Otherwise this completes when there is a connection.
         let connection = context.backend.ready(&spec.keys, context.settings.command_timeout);
         if earlier_calls.is_none() && releases.is_none() && connection.is_none() {
             return join;
@@ -69,6 +74,8 @@ impl Join {
     pub(super) async fn send_unsubscribed(mut self, acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
         let Acquisition { context, spec, .. } = *acquisition;
         // On a quorum, a try acquires a free lock in one round trip, and a request to wait needs two.
+        // Only a quorum sets `failed_attempts_end_owner`. `is_hold` is false for a caller that takes no share, such as
+        // one that only waits until the lock is free.
         let tries_first = context.backend.capabilities().failed_attempts_end_owner
             && spec.share.is_hold()
             && !self.follows_another_call
@@ -76,12 +83,16 @@ impl Join {
         if tries_first {
             // Later calls must not join the queue while this one is still trying.
             self.place.get_or_insert_with(|| context.delayed_calls.register(&spec.keys));
+            // True if an earlier request has an unknown outcome. `restart` releases the owner and continues as a new
+            // one.
             if acquisition.with_pending(|pending| pending.needs_tombstone())? {
                 // The quorum is still undoing this owner's failed attempt, which leaves tombstones. A retry by the same
                 // owner would report those instead of the error that made the attempt fail.
                 acquisition.restart()?;
             }
             acquisition.send_if_ready(Purpose::Try, self.ready.clone()).await;
+            // The stage is still `Waiting` if the try found the lock busy. Any other stage is a result for the caller
+            // to handle.
             if !matches!(acquisition.stage()?, Stage::Waiting) || acquisition.limit.has_passed() {
                 return Ok(());
             }
@@ -110,5 +121,7 @@ fn conflicting_releases(context: &Context, spec: &Spec) -> Option<tokio_util::sy
         return None;
     }
     // The call would queue behind this client's dropped guard, or be refused because of another kind's waiter.
+    // A departure is the release of a call that never got a guard. Only departures from a lock of the same kind are not
+    // awaited.
     context.releases.attempted_except_departures(&spec.keys)
 }

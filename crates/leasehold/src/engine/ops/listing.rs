@@ -12,6 +12,8 @@ pub(crate) async fn describe(context: &Context, request: Describe<'_>) -> Result
     if let Key::Lock(keys) = request.key {
         return send_with_retries(context, keys, Phase::Inspect, send).await;
     }
+    // The key is not one that this library's locks can have, so there are no pending releases to wait for. It is read
+    // once, without retries.
     context.ensure_not_forked()?;
     let started = context.now();
     send().await.map_err(|error| annotate(context, error, context.backend.address(), started))
@@ -34,11 +36,13 @@ pub(crate) async fn scan(context: &Context, step: ScanStep<'_>) -> Result<(Page,
     let started = context.now();
     let annotate = |error| annotate(context, error, step.server, started);
     let mut page = context.backend.scan(step, context.settings.command_timeout).await.map_err(annotate)?;
+    // Set if the user may not read a key that could be a lock. The rest of the page is still valid.
     let denied = page.denied.take().map(annotate);
     Ok((page, denied))
 }
 
 /// Converts the error of a read that concerns no single lock, and adds the server's address and the elapsed time.
 fn annotate(context: &Context, error: BackendError, address: &str, started: Moment) -> Error {
+    // A read changes nothing, so `without_effect` clears `may_have_run`.
     Error::from(error.without_effect()).at(Phase::Inspect, address, context.now().since(started))
 }

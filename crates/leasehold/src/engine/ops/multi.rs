@@ -2,6 +2,9 @@
 //!
 //! Locks that are acquired one by one are renewed meanwhile, even if their lease is fixed. Once all are held, a fixed
 //! lease is renewed for the last time, and `max_hold` starts.
+//!
+//! A hold's *terms* are its lease kind (renewed or fixed), its limits (`max_hold` and `stall_after`) and its
+//! `min_hold`. *Provisional* terms are a renewed lease with no limit and no minimum.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,14 +29,17 @@ pub(crate) async fn try_acquire_all(
     specs: &[Arc<Spec>],
 ) -> Result<Acquired<Vec<Arc<Record>>>, Error> {
     let Some(first) = specs.first() else { return Ok(Acquired::Held(Vec::new())) };
+    // Fails on a quorum, because one server must acquire all locks atomically.
     let backend = context.backend.require_extended()?;
     let mut all = Vec::new();
     for spec in specs {
         all.push(Acquisition::new(context, spec)?);
+        // Waits for this client's background releases of the lock, which would otherwise make it look busy.
         context.earlier_releases(&spec.keys).await;
     }
     let mut retry = 0;
     loop {
+        // During an outage, this waits for a connection, so the retry below needs no backoff.
         match context.ready(&first.keys).await {
             Ok(()) => {}
             Err(error) if error.is_temporary() && may_retry(retry) => {
@@ -46,6 +52,8 @@ pub(crate) async fn try_acquire_all(
         let mut sent = Vec::new();
         for acquisition in &all {
             locks.push((&acquisition.spec.keys, acquisition.owner));
+            // Records the request as in flight, so that a dropped call releases the owner. After an attempt with an
+            // unknown outcome, the returned time is still that of the earlier attempt.
             sent.push(
                 acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?,
             );
@@ -57,6 +65,7 @@ pub(crate) async fn try_acquire_all(
             acquisition.with_pending(|pending| {
                 pending.end_request(result.as_ref().err());
                 if matches!(result, Ok(AcquireAllReply::Busy(..) | AcquireAllReply::Refused(..))) {
+                    // The owner then needs no release, unless an earlier attempt may have taken effect.
                     pending.wrote_nothing();
                 }
             })?;
@@ -70,13 +79,16 @@ pub(crate) async fn try_acquire_all(
                 Err(too_late) => return Err(too_late),
             },
             Ok(AcquireAllReply::Busy(index, contention)) => {
+                // The key holds another program's value that is not a lock or never expires, so waiting is useless.
                 if let Some(message) = foreign_data_error(&contention) {
                     let acquisition = all.get(index).unwrap_or(&all[0]);
                     return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
                 }
                 let lock = specs.get(index).unwrap_or(first).keys.full_name();
+                // Reports the lock as busy, unless the replicas that must acknowledge holds are missing.
                 return all[0].confirm_busy(contention.with_lock(lock)).await;
             }
+            // The name at `index` is in use by another kind of primitive.
             Ok(AcquireAllReply::Refused(index, error)) => {
                 return Err(all.get(index).unwrap_or(&all[0]).error(error));
             }
@@ -118,11 +130,13 @@ fn accept_all(
 ) -> Result<Result<Vec<Arc<Record>>, Error>, Error> {
     let mut started = UnguardedHolds { context, records: Vec::new() };
     for ((acquisition, sent), (token, remaining)) in acquisitions.iter_mut().zip(sent).zip(leases) {
+        // Starts the hold, unless less than half of the lease is left. These locks have no permit number.
         match acquisition.accept(sent, token, remaining, None)? {
             Accepted::Held(record) => started.records.push(record),
             _ => return Ok(Err(acquisition.too_late_error())),
         }
     }
+    // Taking the records leaves nothing for `UnguardedHolds` to release.
     Ok(Ok(std::mem::take(&mut started.records)))
 }
 

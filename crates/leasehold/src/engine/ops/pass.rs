@@ -1,4 +1,8 @@
 //! Waits without taking a hold: until a lock is free, or until a latch or barrier opens.
+//!
+//! A waiter *passes* when the server reports that this has happened. A *party* is a waiter at a barrier. In this file,
+//! `Kind::Lock` means a caller that waits until an exclusive lock is free. The *grace period* is the time after the
+//! limit in which the client still waits for replies.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -23,6 +27,7 @@ pub(crate) async fn pass(
 ) -> Result<Acquired<()>, Error> {
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(patience.time_limit());
+    // Registers the owner before its first request, because a push message can arrive before the reply.
     acquisition.become_waiter();
     let limit = acquisition.limit;
     let mut progress = on_wait.map(Progress::new).map(Box::new);
@@ -33,6 +38,7 @@ pub(crate) async fn pass(
         if let Some(win) = wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut 0).await? {
             return finish(&acquisition, win).await;
         }
+        // The time limit has passed. The call reports `Busy` only if a reply from about that time shows it.
         match acquisition.busy_at_limit()? {
             Some(busy) => Box::pin(acquisition.confirm_busy(busy)).await,
             None => Err(acquisition.no_reply_error()),
@@ -40,6 +46,8 @@ pub(crate) async fn pass(
     };
     let result = limit.run_with_grace(context, &spec.keys, pin!(call)).await;
     if patience == Patience::Unlimited {
+        // `result` is `None` only after a time limit, so the fallback is not expected here. Unlike a limited call, this
+        // one reports a full queue as an error.
         return result.unwrap_or_else(|| Err(acquisition.no_reply_error()));
     }
     acquisition.result_of_limited_call(result)
@@ -49,18 +57,22 @@ pub(crate) async fn pass(
 /// read the reply and left.
 async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Error> {
     let Acquisition { context, spec, .. } = *acquisition;
+    // A try does not join the queue. Latches and barriers use `Wait`, which does.
     let purpose = if spec.keys.kind() == Kind::Lock { Purpose::Try } else { Purpose::Wait };
+    // Waits for this client's background releases, so that the request does not see a hold or a party that has left.
     context.earlier_releases(&spec.keys).await;
     let mut retry = 0;
     loop {
         acquisition.send(purpose).await;
         match acquisition.stage()? {
             Stage::Won(win) => return finish(acquisition, win).await,
+            // The reply did not let the caller pass.
             Stage::Waiting => {
                 let busy = acquisition.busy().ok_or_else(|| acquisition.no_reply_error())?;
                 return acquisition.confirm_busy(busy).await;
             }
             Stage::Failed(error) if !may_retry(retry) => return Err(acquisition.error(error)),
+            // Backs off after a temporary error, replaces an owner that has a tombstone, or fails.
             stage => recover(acquisition, stage, &mut retry).await?,
         }
     }
@@ -72,6 +84,7 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
 /// is released in the caller's task, because the caller may try to acquire the lock next.
 async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>, Error> {
     let Acquisition { context, spec, owner, .. } = *acquisition;
+    // True if one of the owner's requests may still reach the server after the release.
     let needs_tombstone = acquisition.with_pending(|pending| pending.needs_tombstone())?;
     if spec.keys.kind() == Kind::Lock && win.is_hold() {
         let job = ReleaseJob::for_owner(&spec.keys, owner, needs_tombstone);

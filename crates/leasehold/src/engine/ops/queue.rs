@@ -2,6 +2,11 @@
 //!
 //! A client may have 100,000 sleeping waiters, so the steps before and after the sleep are boxed to keep their
 //! futures small.
+//!
+//! An owner's *stage* is `Waiting` or `Withdrawing` while it waits for the server. Any other stage is a result that the
+//! caller must handle. A waiter that wants no hold *passes* when its lock is free, or when its latch or barrier opens.
+//! A *party* is a waiter at a barrier. A *sighting* is what the latest reply showed of the holder. To *restart* is to
+//! release the owner and continue as a new one with the same ticket.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -28,6 +33,7 @@ pub(super) async fn wait_for_turn(
     loop {
         Box::pin(join_queue(acquisition)).await?;
         if !matches!(acquisition.stage()?, Stage::Won(_)) {
+            // Counts the call as a waiter in the metrics, and warns if its own task holds the lock.
             acquisition.mark_blocked();
         }
         if acquisition.limit.is_set() {
@@ -35,6 +41,7 @@ pub(super) async fn wait_for_turn(
         }
         let recovery = match next_stage(acquisition, progress.as_deref_mut()).await? {
             Stage::Won(win) => return Ok(Some(win)),
+            // Another call of this client has ended without using its grant. This call continues as that owner.
             Stage::Offered { owner, grant } => {
                 return acquisition.take_over(owner, *grant).map(|()| Some(Win::Granted(*grant)));
             }
@@ -53,11 +60,13 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
     let Acquisition { context, spec, .. } = *acquisition;
     let subscribe = || context.backend.subscribe(&spec.keys, context.settings.command_timeout);
     let mut retry = 0;
+    // The phase only labels errors.
     acquisition.phase = Phase::Acquire;
     while !is_out_of_time(acquisition)? {
         let join = Join::after_earlier_calls(acquisition).await;
         // `None` means that there is no subscription to wait for, so one request is enough.
         if subscribe().is_none() {
+            // A grant can arrive before the reply, and is ignored unless the owner is registered as a waiter.
             acquisition.become_waiter();
             join.send(acquisition, Purpose::Wait).await;
             break;
@@ -77,6 +86,7 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
                     result = subscription => result,
                 }
             };
+            // `run` returns `None` if the time limit passes first.
             if let Some(Err(error)) = acquisition.limit.run(subscribed_or_served).await {
                 back_off_or_fail(acquisition, error, &mut retry).await?;
             }
@@ -112,11 +122,14 @@ async fn withdraw_at_limit(
         acquisition.send(Purpose::Wait).await;
         // Nothing was sent if a recheck is in flight.
         until_no_request_is_in_flight(acquisition).await?;
+        // `Ok(None)` means that no sighting is recent enough to describe the moment of the limit.
         if matches!(acquisition.busy_at_limit(), Ok(None)) {
             // The recheck was sent too long before the limit.
             acquisition.send(Purpose::Wait).await;
         }
     }
+    // Queues the withdrawal, or sets `Withdrawn` at once if there is none to send. Does nothing if the owner has a
+    // result by now.
     withdrawal::begin(acquisition.context, acquisition.owner);
     Ok(())
 }
@@ -179,6 +192,7 @@ pub(super) async fn recover(
             acquisition.resume_waiting();
             Ok(())
         }
+        // The key holds another program's value that is not a lock or never expires.
         Stage::Foreign(message) => Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message))),
         Stage::QueueFull => {
             let message = acquisition.busy().map_or("the queue is full".to_owned(), |busy| busy.to_string());
@@ -191,6 +205,7 @@ pub(super) async fn recover(
 
 /// Fails for a barrier party that may or may not have passed. If it queued again, it could count towards two groups.
 fn fail_if_forgotten(acquisition: &Acquisition<'_>, stage: &Stage) -> Result<(), Error> {
+    // At a barrier, `Tombstoned` means that the server no longer knows whether the party has passed.
     if !matches!(stage, Stage::Tombstoned) || acquisition.spec.keys.kind() != Kind::Barrier {
         return Ok(());
     }
@@ -234,6 +249,7 @@ impl<'a> Progress<'a> {
 
     /// Calls the callback, unless `busy` has the same holder and place as the previous report.
     fn report(&mut self, busy: &Busy) {
+        // `None` if there is no holder, or if it is not a client of this library.
         let token = busy.holder().and_then(Holder::client).map(ClientHolder::token);
         let current = (busy.holder().is_some(), token, busy.place());
         if self.reported.replace(current) != Some(current) {

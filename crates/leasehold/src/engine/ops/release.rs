@@ -1,4 +1,7 @@
 //! Releases a hold, in the caller's task or in the background.
+//!
+//! `loss::hold_state` returns a hold's state, and first marks the hold as lost if it is past its deadline or a limit.
+//! `panic::contain` catches and logs a panic, which must not escape from a destructor.
 
 use tracing::{debug, trace, warn};
 
@@ -19,6 +22,7 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
     }
     // Another task may have ended the hold since the check above.
     let Some(mut guard) = ReleaseGuard::begin(context, record) else {
+        // There is no reason if another task has released the hold or handed it off.
         return Ok(record.lost_reason().map_or(Outcome::Unknown, Outcome::Lost));
     };
     // Set before the first await, because the future may be dropped after the request has left.
@@ -50,6 +54,8 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
 pub(crate) fn release_in_background(context: &Context, record: &Record) {
     // Report a loss that has not been noticed yet. That logs an event, and the subscriber may panic.
     panic::contain("drop", || loss::hold_state(context, record));
+    // Set if work under this hold was dropped before it completed. `IfAbandoned::Release` needs only the cancellation
+    // below and an ordinary release.
     let abandoned = record.abandoned_work();
     if abandoned.is_some() {
         // The tasks and threads of the work must be told before the next holder can start.
@@ -59,8 +65,10 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
         panic::contain("drop", || leave_after_shutdown(context, record));
         return;
     }
+    // The `ReleaseGuard` is dropped at once, which passes the release to the cleanup task.
     let was_held = ReleaseGuard::begin(context, record).is_some();
     if was_held && abandoned == Some(IfAbandoned::ReleaseAndWarn) {
+        // Counts the abandoned work and logs a warning.
         panic::contain("drop", || work::report_abandoned(context, record));
     }
 }
@@ -68,6 +76,7 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
 /// Ends a hold without a release, and logs a warning. The runtime has dropped its spawned work, whose threads and
 /// requests may still have effects.
 fn leave_after_shutdown(context: &Context, record: &Record) {
+    // Marks the hold as lost. Returns `false` if it had already ended.
     if work::leave_to_expire(context, record) {
         warn!(
             lock = record.keys.name(),
@@ -81,6 +90,7 @@ fn leave_after_shutdown(context: &Context, record: &Record) {
 pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<ReleaseReply, BackendError> {
     let ReleaseJob { ref keys, owner, min_hold, .. } = *job;
     let tombstone = job.tombstone.then_some(TOMBSTONE_TTL);
+    // `Waiter` removes only a queue entry, and keeps a grant. `Own` removes the owner's hold or queue entry.
     let target = if job.is_withdrawal { Target::Waiter(owner) } else { Target::Own(owner) };
     let request = Release { keys, target, tombstone, min_hold };
     let sent = context.now();
@@ -90,6 +100,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         lock.released_at = context.now();
     }
     match &reply.body {
+        // A side key of the wrong type, or a denied channel, has prevented the hand-over.
         ReleaseReply::Released { broken_key: Some(broken), .. } => {
             warn!(lock = keys.name(), %owner, broken, "the lock was released, but its waiters could not be notified");
         }
@@ -104,8 +115,10 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         }
     }
     if job.is_withdrawal {
+        // Stores what blocked the waiter when it withdrew, so that its call can report the lock as busy.
         withdrawal::note_blocker(context, owner, reply.blocker.as_deref(), sent);
     }
+    // Delivers the grants that the reply reports for this client's waiters.
     grant::handle_reply_grants(context, keys, &reply, sent);
     Ok(reply.body)
 }
@@ -115,6 +128,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
 pub(crate) fn outcome(reply: &ReleaseReply, is_retry: bool) -> Outcome {
     match reply {
         ReleaseReply::Released { .. } => Outcome::Released,
+        // The server remembers this owner as the last to release the lock, so an earlier attempt has succeeded.
         ReleaseReply::NotHeld { already_released: true, .. } if is_retry => Outcome::Released,
         ReleaseReply::NotHeld { .. } if is_retry => Outcome::Unknown,
         ReleaseReply::NotHeld { found, .. } => Outcome::Lost(loss::reason_for(*found)),
@@ -148,8 +162,11 @@ impl<'a> ReleaseGuard<'a> {
         if !record.mark_released() {
             return None;
         }
+        // Makes `close` wait for this release.
         context.cleanup.release_started();
+        // Stops the renewals. Messages about this owner are ignored from now on.
         context.table().begin_release(record.owner.count);
+        // Wakes the tasks that wait for the end of the hold.
         record.publish_end();
         Some(Self { context, record, progress: Progress::NotSent })
     }
@@ -162,6 +179,7 @@ impl Drop for ReleaseGuard<'_> {
             context.table().end_release(record.owner.count);
         } else {
             // Once a release has been sent, a missing hold no longer proves a loss.
+            // With `report_loss`, the cleanup task reports a loss if it finds the hold missing before the deadline.
             let report_loss =
                 (self.progress == Progress::NotSent).then(|| (record.class.clone(), record.deadline()));
             context.queue_release(ReleaseJob { report_loss, ..ReleaseJob::for_hold(record) });

@@ -30,6 +30,7 @@ pub(super) async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
             Err(error) => error,
         };
         debug!(lock = keys.name(), fault = %error, attempt, "a request failed");
+        // `may_have_run` is false only if the request certainly had no effect.
         may_have_run |= error.may_have_run;
         if !(error.is_temporary() && may_retry(attempt)) {
             return Err(BackendError { may_have_run, ..error });

@@ -1,4 +1,7 @@
 //! Sends the requests for slots and jobs.
+//!
+//! Slot requests are among the backend's *extended* operations, which need one server to decide atomically.
+//! `require_extended` therefore fails on a quorum, and succeeds on every other backend.
 
 use tracing::debug;
 
@@ -30,6 +33,8 @@ pub(crate) async fn slot_request(
 /// this itself, because the owner's process may be killed before it can. The attempt would then look like a crash, and
 /// could be retried.
 pub(crate) async fn stop_attempt(context: &Context, keys: &Keys, owner: &str) -> Result<(), Error> {
+    // Only the holder of an exclusive lock or the writer of a read-write lock can run a job, and never on a quorum.
+    // `Read(None)` reads the job's record without naming a slot. `job` is `None` if there is no such record.
     if matches!(keys.kind(), Kind::Lock | Kind::RwLock)
         && context.backend.require_extended().is_ok()
         && let Some(job) = slot_request(context, keys, SlotOp::Read(None)).await?.job
@@ -58,12 +63,15 @@ pub(crate) async fn slot_request_while_held(
         match backend.slot(SlotRequest { keys: &record.keys, op }, timeout).await {
             Ok(SlotReply::Records(records)) => return Ok(records),
             Ok(SlotReply::NotHeld(found)) => {
+                // Marks the hold as lost, notifies its observers and queues its release.
                 loss::lose(context, record, loss::reason_for(found));
                 break loss::ended_error(record);
             }
             Err(error) => {
                 debug!(lock = record.keys.name(), fault = %error, attempt, "a request failed");
                 may_have_run |= error.may_have_run;
+                // Besides temporary errors, this retries a refused login, which often lasts only while a password is
+                // being changed.
                 if !error.may_recover() {
                     break error.into();
                 }

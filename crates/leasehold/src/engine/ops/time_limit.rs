@@ -97,12 +97,14 @@ impl TimeLimit {
         }
         // The round trip is read only now, because the call may have opened the first connection.
         let round_trips = context.backend.status(keys).round_trip * GRACE_ROUND_TRIPS;
+        // `ack_timeout` is the time that the replicas may take. It is `None` if they need not acknowledge holds.
         let for_replies = round_trips + context.backend.capabilities().ack_timeout.unwrap_or_default();
         if let Ok(output) = timeout(for_replies, &mut call).await {
             return Some(output);
         }
         // A server that answers other requests is slow, but has no outage. The request then gets its whole timeout.
         let while_server_replies = async {
+            // `next_reply_due` is the time of the server's latest reply, plus the time which that reply took.
             while context
                 .backend
                 .next_reply_due(keys)

@@ -1,4 +1,7 @@
 //! Acquires a lock without waiting for it.
+//!
+//! The *grace period* is the time after a call's limit in which the client still waits for replies. To *restart* is to
+//! release the owner and continue as a new one.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -26,10 +29,12 @@ pub(crate) async fn try_acquire(
     acquisition.limit_to(within);
     let limit = acquisition.limit;
     let call = async {
+        // Waits for this client's background releases of the lock, which would otherwise make it look busy.
         context.earlier_releases(&spec.keys).await;
         try_now(&mut acquisition).await
     };
     let result = limit.run_with_grace(context, &spec.keys, pin!(call)).await;
+    // `result` is `None` if the grace period has ended first, which this reports as an error.
     acquisition.result_of_limited_call(result)
 }
 
@@ -40,6 +45,8 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
     loop {
         acquisition.send(Purpose::Try).await;
         match acquisition.stage()? {
+            // A reply that finds the lock busy records the holder and leaves the stage unchanged. `confirm_busy`
+            // reports that holder, unless the replicas that must acknowledge holds are missing.
             Stage::Waiting => {
                 let malformed = || acquisition.error(BackendError::unexpected_reply("acquire"));
                 let busy = acquisition.busy().ok_or_else(malformed)?;
@@ -47,7 +54,9 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
             }
             Stage::Won(win) => match accept_win(acquisition, win).await? {
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),
+                // The reply was too slow, or a claim did not succeed. The same owner repeats its request.
                 Accepted::Unconfirmed if may_retry(retry) => {}
+                // The server reported less than half of the lease, or the replicas did not acknowledge a claim.
                 Accepted::Unusable if may_retry(retry) => {
                     // Restarting queues the release of the unusable hold. The backoff lets it reach the server first.
                     acquisition.restart()?;
@@ -65,6 +74,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 context.back_off(retry).await;
             }
             Stage::Failed(error) => return Err(acquisition.error(error)),
+            // The key holds another program's value that is not a lock or never expires.
             Stage::Foreign(message) => {
                 return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
             }
@@ -74,6 +84,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 context.back_off(retry).await;
             }
         }
+        // Resets the stage, because `send` sends nothing while the owner has a result to handle.
         acquisition.resume_waiting();
         retry += 1;
     }

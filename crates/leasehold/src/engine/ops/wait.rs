@@ -1,4 +1,7 @@
 //! Waits in a lock's queue for a hold.
+//!
+//! The *grace period* is the time after a call's limit in which the client still waits for replies. To *restart* is to
+//! release the owner and continue as a new one with the same ticket.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -23,7 +26,9 @@ pub(crate) async fn wait(
     let mut acquisition = Acquisition::new(context, spec)?;
     acquisition.limit_to(within);
     acquisition.with_pending(|pending| {
+        // This call may use the grant of a dropped call of this client, and pass on its own if it is dropped.
         pending.sharing = GrantSharing::Allowed;
+        // While queued, the owner stores who holds the lock only if a timeout or the callback may report that.
         pending.wants_busy = within.is_some() || on_wait.is_some();
     })?;
     let mut progress = on_wait.map(Progress::new).map(Box::new);
@@ -32,6 +37,7 @@ pub(crate) async fn wait(
         return Box::pin(wait_within_limit(&mut acquisition, progress.as_deref_mut())).await;
     }
     let record = wait_for_hold(&mut acquisition, progress.as_deref_mut()).await?;
+    // `record` is `None` only after a time limit, so the fallback is not expected here.
     record.map(Acquired::Held).ok_or_else(|| acquisition.no_reply_error())
 }
 
@@ -42,6 +48,8 @@ async fn wait_within_limit(
     progress: Option<&mut Progress<'_>>,
 ) -> Result<Acquired, Error> {
     let Acquisition { context, spec, limit, .. } = *acquisition;
+    // An heir takes the ticket of an earlier request for the same large share (a writer or several permits) that gave
+    // up at the head of the queue. A ticket is inherited only once, so an heir leaves none.
     let is_heir = inherit::take_ticket(acquisition);
     let call = async {
         if let Some(record) = wait_for_hold(acquisition, progress).await? {
@@ -51,6 +59,7 @@ async fn wait_within_limit(
             if !is_heir {
                 inherit::leave_ticket(acquisition, &busy);
             }
+            // Reports the lock as busy, unless the replicas that must acknowledge holds are missing.
             return Box::pin(acquisition.confirm_busy(busy)).await;
         }
         // The withdrawal has failed or has found the lock free, so no reply shows a holder.
@@ -60,6 +69,8 @@ async fn wait_within_limit(
         Box::pin(try_now(acquisition)).await
     };
     let result = limit.run_with_grace(context, &spec.keys, pin!(call)).await;
+    // Reports a full queue as `Busy`. If the grace period has ended first (`None`), the result is `Busy` or an error,
+    // depending on the latest reply.
     acquisition.result_of_limited_call(result)
 }
 
@@ -74,6 +85,9 @@ async fn wait_for_hold(
         let Some(win) = wait_for_turn(acquisition, progress.as_deref_mut(), &mut retry).await? else {
             return Ok(None);
         };
+        // `Unconfirmed` means that only another request can show whether the owner holds the lock. `Unusable` means
+        // that the hold must be released, because too little of its lease is left or the replicas did not acknowledge
+        // it.
         match Box::pin(accept_win(acquisition, win)).await? {
             Accepted::Held(record) => return Ok(Some(record)),
             // The same owner repeats its request, unless it was taken over from a dropped call. The withdrawal of that

@@ -13,6 +13,7 @@ use crate::types::{Error, Phase};
 
 /// Reads a lock once, with its holder's value.
 pub(crate) async fn observe(context: &Context, keys: &Keys) -> Result<Observation, Error> {
+    // A single read needs no notification of later changes, so it does not ask for tracking.
     let request = Observe { locks: std::slice::from_ref(keys), track: false };
     let read = || context.backend.observe(request, context.settings.command_timeout);
     let mut observations = send_with_retries(context, keys, Phase::Inspect, read).await?;
@@ -30,6 +31,7 @@ pub(crate) struct Watcher {
 impl Watcher {
     pub(crate) fn new(context: Arc<Context>, keys: Keys) -> Self {
         let results = if context.is_forked() { None } else { context.watches.lock().add(&keys) };
+        // `add` has scheduled an immediate read, which the watch task sends.
         context.wake_watch.notify_one();
         Self { context, keys, results }
     }
@@ -41,6 +43,7 @@ impl Watcher {
         loop {
             results.changed().await.ok()?;
             // A read that began before this watcher was created may miss a change that its caller has already made.
+            // Reads are numbered in the order in which they begin. The value is `None` until there is a result.
             if let Some((number, result)) = &*results.borrow_and_update()
                 && number >= first_read
             {
@@ -52,6 +55,8 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
+        // True if this was the last watcher and the server still tracks the free lock. The watch task then frees what
+        // the server stores for that.
         let must_untrack = self.context.watches.lock().remove(&self.keys);
         if must_untrack {
             self.context.wake_watch.notify_one();
