@@ -1,4 +1,8 @@
 //! Decides when a loop's next attempt is due, and keeps the loop's schedule in the job's record.
+//!
+//! The `next_run` of a job's record has its schedule's *fingerprint*, which is equal for two spellings of one schedule,
+//! the time at which the job is `due`, and the occurrence before that (`start`). `read_at` is the server's time in a
+//! reply. Hosts with different *zone rules* (time zone data) can compute different instants for one occurrence.
 
 use std::time::{Duration, SystemTime};
 
@@ -64,6 +68,7 @@ impl Planner {
             Some(due) => (self.confirm(due).await?, due),
             None => self.register().await?,
         };
+        // The next `confirm` sends this back, so that a server that has lost its data gets the pause again.
         self.pause.clone_from(&job.pause);
         let now = job.read_at();
         let (occurrence, next) = self.occurrences_around(now)?;
@@ -80,6 +85,7 @@ impl Planner {
                 None
             }
             Err(error) if error.kind() != ErrorKind::Exhausted => return Err(error),
+            // The slot has succeeded or allows no more attempts.
             _ => None,
         };
         // If another instance is running the last allowed attempt, this one could not take over after a failure.
@@ -96,6 +102,7 @@ impl Planner {
                 if let Some(time_left) = self.max_lateness.checked_sub(between(occurrence, now)) {
                     return Ok(Step::Acquire(open, time_left.min(between(now, next))));
                 }
+                // The report starts at the job's recorded due time, if earlier occurrences were missed too.
                 self.report_too_late(
                     self.recorded_due(&job).map_or(occurrence, |first| first.min(occurrence)),
                     next,
@@ -110,8 +117,12 @@ impl Planner {
     /// Records that this loop is alive, and returns the job's state. If the record is lost or has another schedule, the
     /// job becomes due at the first occurrence from `due`.
     async fn confirm(&self, due: SystemTime) -> Result<JobStatus, Error> {
+        // A registration makes the job due at the occurrence after its slot, so `at` selects the last one before `due`.
+        // `fix` resolves that to a slot ID and a next run. It ignores its own argument after `at`.
         let slot = self.slot.clone().at(due - MICROSECOND).fix(due.into())?;
+        // `pause` only restores a pause that the server has lost. `None` does not end one.
         let register = SlotOp::Register { slot: &slot, replaces: true, pause: self.pause.as_ref() };
+        // Registering creates the record if there is none, so the default is not expected to be used.
         Ok(status(*self.lock.slot_request(register).await?).unwrap_or_default())
     }
 
@@ -149,6 +160,7 @@ impl Planner {
     /// Returns the first occurrence without an attempt, by this host's zone rules, if the record has this schedule.
     fn recorded_due(&self, job: &JobStatus) -> Option<SystemTime> {
         let known = job.next_run.as_ref().filter(|known| known.fingerprint == self.schedule.fingerprint())?;
+        // `next_after` excludes its argument, so the microsecond lets `known.due` itself be the result.
         self.schedule.next_after(SystemTime::from(known.due) - MICROSECOND)
     }
 

@@ -1,4 +1,7 @@
 //! Reads and changes the record of a job.
+//!
+//! `SlotOp::Read(None)` reads the job's record and the server's time (`read_at`), without the records of any slot. The
+//! replies to `Pause`, `Resume` and `Forget` have the records as they were before the change.
 
 use std::time::Duration;
 
@@ -58,12 +61,16 @@ impl Lock {
     /// After cancellation the schedule may or may not be recorded. Calling this again is safe.
     pub async fn register_job(&self, slot: &Slot) -> Result<JobStatus, Error> {
         let before = self.slot_request(SlotOp::Read(None)).await?;
+        // `fix` resolves the slot to one period or occurrence. `at` makes that the current one: it replaces any time
+        // that the caller has set, and keeps `fix` from choosing an occurrence that is about to begin.
         let slot = slot.clone().at(before.read_at.into()).fix(before.read_at)?;
         if slot.next_run.is_none() {
             return Err(self.invalid("a named slot has no schedule to register".to_owned()));
         }
         self.warn_of_other_schedule(&slot, before.job.as_ref());
+        // `pause: None` leaves any pause as it is. Only a scheduler passes one, to restore it after a loss of data.
         let register = SlotOp::Register { slot: &slot, replaces: true, pause: None };
+        // Registering creates the record if there is none, so the default is not expected to be used.
         Ok(status(*self.slot_request(register).await?).unwrap_or_default())
     }
 
@@ -111,6 +118,7 @@ impl Lock {
             .map_err(|text| self.invalid(text))?;
         // A pause hides that the job is overdue, so the request tells the server to count that as a lost run.
         let is_overdue = self.job_status().await?.is_some_and(|job| job.is_overdue());
+        // `keep` makes the record outlast the pause by the 30 days for which an overdue job's record is kept.
         let pause = SlotOp::Pause { duration, reason, keep: length + KEEP_JOB, is_overdue };
         let before = self.slot_request(pause).await?;
         let before =

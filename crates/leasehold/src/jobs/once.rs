@@ -1,4 +1,7 @@
 //! Runs work once per slot.
+//!
+//! A call within the work of another call on the same lock re-enters that hold. `Guard::take_turn` makes such a call
+//! wait until concurrent ones leave room for its work. It does nothing for any other guard.
 
 use std::any::type_name;
 use std::sync::Arc;
@@ -74,6 +77,7 @@ impl Lock {
         W: Future<Output = Result<T, E>>,
     {
         match self.enter_slot(slot).await? {
+            // If this future is dropped during the work, the client releases the lock and logs a warning.
             Entry::Started(run) => run.execute(IfAbandoned::ReleaseAndWarn, work).await,
             Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
         }
@@ -88,8 +92,11 @@ impl Lock {
     pub(crate) async fn enter_slot(&self, slot: &Slot) -> Result<Entry, Error> {
         let mut slot = slot.clone();
         let mut retry = 0_u32;
+        // This is the `max_wait` limit for all steps together, not a hold's deadline. `reply` allows a request a grace
+        // period beyond it, `cut_off` returns `None` when it passes, and `apply` gives a handle the time that is left.
         let deadline = Deadline::start(self);
         let open = loop {
+            // `check_and_pin` ties `slot` to one period or occurrence, so that a retry checks the same one.
             match deadline.reply(Box::pin(self.check_and_pin(&mut slot))).await {
                 Ok(SlotState::Open(open)) => break open,
                 Ok(SlotState::Closed(success)) => return Ok(Entry::Closed(success)),
@@ -122,6 +129,7 @@ impl Lock {
             match start? {
                 Start::AlreadyDone(success) => return Ok(Entry::Closed(success)),
                 Start::RetryIn(remaining) => delay = remaining,
+                // This case has returned above.
                 Start::Attempt(_) => {}
             }
         }
@@ -161,6 +169,8 @@ impl SlotRun {
     {
         self.guard.take_turn().await?;
         let held = self.held();
+        // The outer error means that the hold ended and the work was dropped. The inner result is the work's own.
+        // `if_abandoned` says what happens to the lock if this future is dropped during the work.
         match self.guard.run_work(if_abandoned, || work(held.clone())).await {
             Ok(Ok(output)) => {
                 // The result is recorded before the release. Otherwise the next holder would find the slot open, and
@@ -200,6 +210,7 @@ pub(crate) async fn record_completion(
     attempt: &SlotAttempt,
     held: &Held,
 ) -> Result<Success, Error> {
+    // There is a message only if a request to stop has arrived and the work has looked for one.
     let Some(message) = held.stop_message() else { return slot.record_success(held).await };
     slot.record_failure_or_warn(attempt, &message).await;
     Err(Error::new(ErrorKind::Stopped, message).with_lock(held.lock()))
@@ -207,6 +218,7 @@ pub(crate) async fn record_completion(
 
 /// Returns the description of an error that the work with the view `held` has returned.
 pub(crate) fn describe_failure<E>(held: &Held) -> String {
+    // The text is present only if it was set with `Held::describe_failure`. `E` need not implement `Display`.
     let described = held.work.as_ref().and_then(|work| work.error.lock().take());
     described.unwrap_or_else(|| format!("the work returned an error of type {}", type_name::<E>()))
 }

@@ -1,4 +1,13 @@
 //! The steps of running work in a slot: check it, start an attempt, and record the result.
+//!
+//! A `Slot` can mean "the current period or occurrence". `Slot::fix` resolves it at a given time to a `FixedSlot`,
+//! which is one particular slot. Its `next_run` has the schedule and the next due time, and is `None` for a named slot.
+//! A *forced* slot starts an attempt regardless of an earlier success, a pause or its limits.
+//!
+//! In a reply, `success` and `attempts` belong to the slot, `job` is the record that all slots of the lock share, and
+//! `read_at` is the server's time. Hosts with different *zone rules* (time zone data) can compute different instants
+//! for one occurrence. To *reconcile* is to choose the slot that they share, and to find the occurrences missed before
+//! it.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -50,9 +59,11 @@ impl Lock {
         let now = if slot.needs_time() {
             self.slot_request(SlotOp::Read(None)).await?.read_at
         } else {
+            // `fix` ignores the time for a named slot, and for one that is already pinned.
             ServerTime(0)
         };
         let mut fixed = slot.fix(now).map_err(|error| error.with_lock(self.name()))?;
+        // A named slot is not pinned, even if its name is a timestamp.
         let scheduled_at = fixed.next_run.as_ref().and_then(|_| fixed.id.scheduled_at());
         if let Some(time) = scheduled_at {
             *slot = slot.clone().at(time);
@@ -64,8 +75,10 @@ impl Lock {
             return Ok(SlotState::Closed(success));
         }
         #[cfg(feature = "schedule")]
+        // A named slot whose name is the time of an occurrence of the job's schedule counts as that occurrence.
         let schedule =
             slot.schedule().cloned().or_else(|| super::reconcile::recognize_occurrence(&mut fixed, &records));
+        // The owner counter only supplies a number that is unique within this client. No lock is acquired.
         let id = self.driver.context.new_owner().count;
         let open = OpenSlot(Arc::new(Checked {
             lock: self.clone(),
@@ -83,6 +96,7 @@ impl Lock {
             Some(Refusal::Stopped | Refusal::NoAttemptsLeft) if open.running().is_none() => {
                 return Err(open.exhausted(&open.0.records));
             }
+            // `start` decides the remaining cases under the lock.
             _ => {}
         }
         if let Some(time) = scheduled_at {
@@ -160,6 +174,7 @@ impl OpenSlot {
     #[must_use]
     pub fn retry_in(&self) -> Duration {
         match self.refusal(&self.0.records) {
+            // The delay does not apply yet while an attempt is running, because that attempt has not failed.
             Some(Refusal::TooSoon(delay)) if self.running().is_none() => delay,
             _ => Duration::ZERO,
         }
@@ -214,6 +229,7 @@ impl OpenSlot {
         if let Some(mut attempt) = records.attempts.running.take_if(is_own) {
             // The reply may have arrived after the hold's deadline.
             engine::ensure_held(context, record)?;
+            // The job's record is used only for the reports below, and the default has nothing to report.
             let job = records.job.unwrap_or_default();
             // Several instances can find the same missed occurrences. Only the first attempt reports them, and only if
             // the server has recorded them.
@@ -229,6 +245,8 @@ impl OpenSlot {
                 let slot = crash.attempt.slot();
                 warn!(target: SCHEDULE_LOG, lock = lock.name(), "the last run of {name}, for {slot:?}, failed: {crash}");
             }
+            // `resend_failure` skips a failure without an error text, so this one is not sent while the work is
+            // running.
             let failure = FailedAttempt { attempt: attempt.clone(), error: None, exit_code: None };
             *unrecorded.lock() = Some((failure, record.stop().token()));
             return Ok(Start::Attempt(attempt));
@@ -339,6 +357,7 @@ impl OpenSlot {
             FailedAttempt { attempt: attempt.clone(), error: Some(bounded_error(error)), exit_code };
         // The failure is stored before the request, so that a scheduler can resend it if the request fails.
         if let Some((unrecorded, stop)) = &mut *self.0.unrecorded.lock() {
+            // The hold was asked to stop. `Retry::Stopped` makes the slot refuse all but forced attempts.
             if stop.is_cancelled() {
                 failure.attempt.retry = Retry::Stopped;
             }
@@ -389,6 +408,7 @@ impl OpenSlot {
 
     /// Returns the error for a slot that `pause` skips.
     fn paused(&self, pause: &Pause, now: ServerTime) -> Error {
+        // A pause that has ended still skips its occurrences, and earlier ones that had not started.
         let message = if pause.lasts_past(now) {
             format!("the job is {pause}")
         } else {
@@ -418,6 +438,7 @@ impl OpenSlot {
     fn exhausted(&self, records: &SlotRecords) -> Error {
         // The caller holds the lock or has found it free, so no attempt is still running.
         let mut attempts = records.attempts.clone();
+        // This turns an attempt that is recorded as running into a failure. `false` says that it has no hold.
         attempts.settle(|_| false);
         let slot = self.slot().id.to_string();
         let message = match attempts.failure {
@@ -448,6 +469,7 @@ impl OpenSlot {
         let lock = &self.0.lock;
         let keys = &held.record.keys;
         let share = held.record.share();
+        // A read-write lock is exclusive only with the writer's share, which is its whole capacity.
         let is_exclusive =
             keys.kind() == Kind::Lock || (keys.kind() == Kind::RwLock && share == Share::WRITER.count);
         if Arc::ptr_eq(&held.driver, &lock.driver) && keys.name() == lock.spec.keys.name() && is_exclusive {

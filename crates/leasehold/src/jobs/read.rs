@@ -1,4 +1,7 @@
 //! Reads a slot's records, and warns if they show another schedule or an earlier run.
+//!
+//! A `FixedSlot` is a `Slot` that has been resolved to one name, period or occurrence. Its `next_run` has the schedule
+//! and the next due time, and is `None` for a named slot. Two spellings of one schedule have the same *fingerprint*.
 
 use std::time::SystemTime;
 
@@ -26,12 +29,14 @@ impl Lock {
         if self.warn_of_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
             // Record that this schedule is in use. If a host with the other schedule always closes the slots first,
             // this host never starts an attempt, and the job's status would not show the conflict.
+            // `replaces: false` keeps the recorded schedule, and `pause: None` leaves any pause as it is.
             let register = SlotOp::Register { slot: fixed, replaces: false, pause: None };
             if let Err(error) = self.slot_request(register).await {
                 warn!(lock = self.name(), "cannot record that the schedules differ: {error}");
             }
         }
         #[cfg(feature = "schedule")]
+        // `share_occurrence` returns `true` if it has changed `fixed` to another slot, whose records are still unread.
         if slot.schedule().is_some_and(|schedule| self.share_occurrence(schedule, fixed, &records)) {
             return self.slot_request(SlotOp::Read(Some(fixed))).await;
         }
@@ -44,7 +49,9 @@ impl Lock {
         let mut records = engine::slot_request(&self.driver.context, &self.spec.keys, op).await?;
         if let Some(job) = &mut records.job {
             // The server learns of a crash only at the next start.
+            // A failure counts as a lost run if its slot allows no retry. `None` means that no slot is starting.
             job.count_failure(None, job.read_at);
+            // The server cannot evaluate a schedule, so each reader moves the due time past the pause.
             job.skip_pause();
         }
         Ok(records)
@@ -58,6 +65,7 @@ impl Lock {
                 format!("the earlier run for {} by {}", run.slot(), run.holder.name().escape_debug())
             }
             // Clients of release 0.2.0, and holders without a slot, record no attempt.
+            // A run for this slot may start up to `EARLY_START` early, so only an older hold is an earlier run.
             (None, Some(since)) if since + EARLY_START < time.into() => {
                 format!("an earlier run that started at {}", timestamp(since.into()))
             }
@@ -68,6 +76,7 @@ impl Lock {
 
     /// Warns and returns `true` if `slot` is an occurrence of another schedule than the job has on the server.
     pub(super) fn warn_of_other_schedule(&self, slot: &FixedSlot, job: Option<&JobStatus>) -> bool {
+        // Periods and named slots are not compared.
         let own = slot.next_run.as_ref().filter(|_| slot.id.period().is_none());
         let Some((own, known)) = own.zip(job.and_then(|job| job.next_run.as_ref())) else { return false };
         if own.fingerprint != known.fingerprint {

@@ -1,4 +1,9 @@
 //! Compares an occurrence with the job's record, to find its slot and the occurrences that were missed before it.
+//!
+//! A `NextRun` has an occurrence (`start`), the following one (`due`), and a *fingerprint* that identifies the
+//! schedule. In this file, `own` is the one that this host has computed, and `known` is the one in the job's record.
+//! They can disagree if the hosts have different *zone rules* (time zone data). `zone_rules::occurs` tells whether a
+//! time is an occurrence by this host's rules.
 
 use tracing::warn;
 
@@ -26,6 +31,7 @@ impl Lock {
         let before = own.start;
         let is_new = records.success.is_none() && records.attempts.latest().is_none();
         // A slot that already has an attempt or a success is kept, unless the shared slot is the job's latest.
+        // `shared_run` returns `None` if this host's own occurrence is the right one.
         if let Some(shared) = zone_rules::shared_run(schedule, own, known, records.read_at)
             && (is_new || shared.start == known.start)
         {
@@ -53,8 +59,10 @@ impl Lock {
     ) -> Result<(FixedSlot, Option<Missed>), Error> {
         let read = SlotOp::Read(Some(&slot));
         let mut records = engine::slot_request_while_held(&self.driver.context, hold, read).await?;
+        // This moves the recorded due time past a pause, so that paused occurrences do not count as missed.
         records.job.iter_mut().for_each(JobStatus::skip_pause);
         let known = recorded_run(schedule, &records);
+        // The check has already called `share_occurrence` for the record that it read.
         if known != recorded_run(schedule, checked) {
             self.share_occurrence(schedule, &mut slot, &records);
         }
@@ -65,9 +73,11 @@ impl Lock {
 
 /// Makes a named slot an occurrence of the job's recorded schedule if its name is one, and returns that schedule.
 pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) -> Option<Schedule> {
+    // Only a named slot has no `next_run`, and it has a time only if its name is a timestamp.
     let time = slot.id.scheduled_at().filter(|_| slot.next_run.is_none())?;
     let known = records.job.as_ref()?.next_run.as_ref()?;
     let schedule = Schedule::from_record(&known.schedule, &known.zone).ok()?;
+    // This selects the latest occurrence at `time`. `false` rules out one that is shortly after it.
     let own = occurrence::select(&schedule, time.into(), false).ok()?;
     // With other zone rules than the job's hosts, this host would record a wrong due time.
     let has_same_rules = own.fingerprint == known.fingerprint && zone_rules::occurs(&schedule, known.due);

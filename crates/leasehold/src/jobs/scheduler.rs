@@ -50,6 +50,7 @@ impl Lock {
             }
             Some(schedule) => schedule.clone(),
         };
+        // `min_hold` could keep the lock taken past the next occurrence.
         let planner = Planner::new(self.without_min_hold(), slot, schedule);
         Ok(Scheduler { planner, last_run: None, retries_all: false, delay: Duration::ZERO })
     }
@@ -177,6 +178,7 @@ impl Scheduler {
         let mut shutdown = pin!(maybe_done(async { drop(shutdown.await) }));
         while let Some(run) = self.next(&mut shutdown).await? {
             let work = &mut work;
+            // The braces move the reference out of the closure, so that the returned future can keep borrowing it.
             self.execute(run, shutdown.as_mut(), |held, attempt| { work }(held, attempt)).await;
         }
         Ok(())
@@ -192,6 +194,8 @@ impl Scheduler {
         W: Future<Output = Result<(), E>>,
     {
         let attempt = &run.attempt.clone();
+        // Dropping the future is an ordinary way to end a loop, so `Release` frees the lock without the warning that
+        // `once` logs.
         let mut running = pin!(run.execute(IfAbandoned::Release, |held| async move {
             let work = async { work(held.clone(), attempt.clone()).await };
             describe(&held, AssertUnwindSafe(work).catch_unwind().await)
@@ -207,6 +211,7 @@ impl Scheduler {
     pub(crate) fn report(&self, attempt: &SlotAttempt, result: Result<Once<(), String>, Error>) {
         let problem = match result {
             Ok(Once::Failed(error)) => format!("failed: {error:?}"),
+            // The work returned `Ok` after it was asked to stop, which is recorded as a failure.
             Ok(Once::Ran(Ran { record: Err(error), .. })) if error.kind() == ErrorKind::Stopped => {
                 format!("failed: {error}")
             }
@@ -214,6 +219,7 @@ impl Scheduler {
                 format!("succeeded, but is not recorded: {error}")
             }
             Ok(_) => return,
+            // The hold ended before the work completed.
             Err(error) => format!("was stopped: {error}"),
         };
         let name = self.planner.lock.name();
@@ -277,6 +283,7 @@ impl Scheduler {
     /// This method is cancel safe.
     pub async fn flush(&mut self) -> Result<(), Error> {
         while let Some(slot) = &self.last_run {
+            // This sends nothing if the server already has the result.
             match slot.resend_failure().await {
                 // A foreign value at the key of one slot must not block the later ones. The run has logged it.
                 Err(error) if error.kind() != ErrorKind::Foreign => {
@@ -301,6 +308,7 @@ impl Scheduler {
         Ok(())
     }
 
+    /// Resets the retry delay, and logs the recovery if the previous request had failed.
     fn note_recovery(&mut self) {
         if !std::mem::take(&mut self.delay).is_zero() {
             let name = self.planner.lock.name();
@@ -343,6 +351,7 @@ impl Scheduler {
     async fn acquire(&self, limit: Duration) -> Result<Guard, Error> {
         let lock = &self.planner.lock;
         match lock.max_wait(limit).acquire().await {
+            // The server has refused the exclusive lock because a read-write lock uses the name.
             Err(error) if error.other_kind() == Some(Kind::RwLock) => {
                 let keys = lock.spec.keys.clone().of_kind(Kind::RwLock);
                 RwLock::new(&lock.clone().with(|spec| spec.keys = keys)).max_wait(limit).write().await
@@ -382,6 +391,7 @@ async fn start(slot: OpenSlot, guard: Guard) -> Result<Option<SlotRun>, Error> {
         // While this instance waited for the lock, another one may have used the last attempt, or the job may have been
         // paused. Neither is an error of the loop.
         Err(error) if !matches!(error.kind(), ErrorKind::Exhausted | ErrorKind::Paused) => Err(error),
+        // This also covers a slot that has succeeded meanwhile, or whose delay after a failure has not passed.
         _ => Ok(None),
     };
     guard.release_or_warn().await;

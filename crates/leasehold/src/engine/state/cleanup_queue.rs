@@ -55,6 +55,7 @@ impl ReleaseJob {
     /// Releases a hold that has ended.
     pub(crate) fn for_hold(record: &Record) -> Self {
         // `min_hold` does not apply to an expired lease, although the server still has it for a moment.
+        // `Unreachable` also means that the deadline has passed, in that case after a failed renewal.
         let expired = matches!(record.lost_reason(), Some(LostReason::Expired | LostReason::Unreachable));
         let min_hold = if expired { Duration::ZERO } else { record.min_hold() };
         Self {

@@ -31,6 +31,7 @@ impl Lateness {
     fn advance(&mut self, now: Moment) {
         let age = now.since(self.window_start);
         if age >= WINDOW {
+            // After two windows, the delay in `current` is too old to count as recent.
             let previous = if age < WINDOW * 2 { self.current } else { Duration::ZERO };
             *self = Self { window_start: now, current: Duration::ZERO, previous };
         }

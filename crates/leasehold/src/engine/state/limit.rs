@@ -36,6 +36,7 @@ impl Limit {
         match &self.stall {
             Some(stall) if stall.at < stall.max_hold_at => (stall.at, LostReason::Stalled),
             Some(stall) => (stall.max_hold_at, LostReason::MaxHold),
+            // Without `stall_after`, `check_at` is always the end of `max_hold`, or `NEVER` if that is not set either.
             None => (self.check_at, LostReason::MaxHold),
         }
     }

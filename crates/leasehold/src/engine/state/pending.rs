@@ -1,4 +1,7 @@
 //! The state of an owner that does not hold its lock yet.
+//!
+//! A waiter at a latch or barrier, or one that waits until a lock is free, asks for no hold, so `share.is_hold()` is
+//! `false` for it. It *passes* when the server ends its wait.
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -255,6 +258,8 @@ impl PendingAcquire {
         }
     }
 
+    /// Records the result of a withdrawal. If the server has `removed` the queue entry, no release is needed, unless
+    /// another request has an unknown outcome.
     pub(crate) fn end_withdrawal(&mut self, removed: bool) {
         if removed && self.residue == ServerResidue::Known {
             self.residue = ServerResidue::None;
@@ -275,6 +280,8 @@ impl PendingAcquire {
     /// Records that a request was answered or failed.
     pub(crate) fn end_request(&mut self, error: Option<&BackendError>) {
         self.in_flight = None;
+        // After an error such as a timeout, the server may have run the request. `first_sent` is then kept, because a
+        // retry may report a lease that began with the first transmission.
         if error.is_some_and(|error| error.may_have_run) {
             self.residue = ServerResidue::Unknown;
             self.unanswered_since = self.unanswered_since.min(self.first_sent.unwrap_or(Moment::NEVER));
@@ -289,6 +296,7 @@ impl PendingAcquire {
 
     /// Records that the latest request wrote nothing. Unless an earlier one may have, no release is needed.
     pub(crate) fn wrote_nothing(&mut self) {
+        // An owner with a ticket may have a queue entry from an earlier request.
         if self.ticket.is_none() && self.residue == ServerResidue::Known {
             self.residue = ServerResidue::None;
         }
@@ -296,6 +304,8 @@ impl PendingAcquire {
 
     /// Returns since when this owner may have missed its release from a latch or barrier.
     pub(crate) fn last_contact(&self, now: Moment) -> LastContact {
+        // The result is the last server time at which the owner was seen queued or, failing that, the age of an
+        // unanswered request that may have queued it. `unanswered_since` is `NEVER` if there is no such request.
         if self.queued_at > 0 {
             LastContact::QueuedAt(self.queued_at)
         } else if !self.spec.share.is_hold() && self.ticket.is_none() && self.unanswered_since <= now {

@@ -3,6 +3,8 @@
 //! A client has two such lists. One has its background releases. A new acquisition of the same name waits for them, or
 //! it would find the lock held by its own client. A runtime that shuts down does too, or the process would exit before
 //! they are sent. The other list has the waits that could not send their first request at once.
+//!
+//! A *departure* is the release of a call that ended without a guard, such as a cancelled wait.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;

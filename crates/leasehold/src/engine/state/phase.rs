@@ -31,7 +31,10 @@ impl Phase {
     pub(super) fn then(self, next: Self) -> Self {
         match (self, next) {
             (Self::Safe | Self::AtRisk, _) => next,
+            // Users have already seen the reason `Closed`, so it replaces any other.
             (Self::Closing, Self::Ended(HoldEnd::Lost(_))) => Self::Ended(HoldEnd::Lost(LostReason::Closed)),
+            // A release does not end a closing hold: users have already seen it as lost, and work may still execute
+            // under it. The client marks it as lost, and releases it, when the last work ends.
             (Self::Closing | Self::Ended(_), _) => self,
         }
     }

@@ -1,4 +1,8 @@
 //! The state of one hold, shared by its guards and the background tasks.
+//!
+//! A hold is *live* while the client renews it. It is *at risk* from a failed renewal until the next successful one. It
+//! is *closing* while the client closes and work still executes under it: users then see it as lost, but it stays live
+//! until the work has stopped. Its *limits* are `max_hold` and `stall_after`, which end it even if it could be renewed.
 
 use std::num::NonZeroU16;
 use std::sync::OnceLock;
@@ -102,6 +106,7 @@ impl Record {
 
     /// Returns the hold's current fencing token.
     pub(crate) fn token(&self) -> Token {
+        // Each number of a numbered permit is a separate resource for fencing.
         let resource =
             self.number().map_or_else(|| self.keys.resource(), |number| self.keys.numbered_resource(number));
         Token::known(resource, self.sequence(), self.owner.holder())
@@ -286,6 +291,7 @@ impl Record {
     /// or had already ended.
     pub(crate) fn mark_handed_off(&self) -> bool {
         self.transition(|status| {
+            // Users already see a closing hold as lost, so it cannot be handed off.
             (status.guards == 1 && status.phase != Phase::Closing).then(|| {
                 status.guards = 0;
                 Phase::Ended(HoldEnd::HandedOff)
@@ -297,6 +303,7 @@ impl Record {
     fn transition(&self, update: impl FnOnce(&mut Status) -> Option<Phase>) -> bool {
         let mut status = self.status.lock();
         let old = status.phase;
+        // `then` ignores every change to a closing hold except a loss, whose reason becomes `Closed`.
         let new = if old.is_live() { update(&mut status).map_or(old, |next| old.then(next)) } else { old };
         status.phase = new;
         drop(status);
@@ -395,6 +402,7 @@ impl Record {
         observers.states.send_if_modified(|published| {
             // Read under the channel's lock, so that the last publisher sends the latest state.
             let state = self.state(now);
+            // Only the variant is compared, because the remaining time in `AtRisk` changes with every call.
             let changed = std::mem::discriminant(published) != std::mem::discriminant(&state);
             if changed {
                 *published = state;
@@ -405,6 +413,7 @@ impl Record {
 
     /// Notifies the observers that the hold has ended. Repeating this has no effect.
     pub(crate) fn publish_end(&self) {
+        // The time is used only for a hold that is at risk, so any value will do here.
         self.publish(Moment::default());
         let Some(observers) = self.observers.get() else { return };
         if self.lost_reason().is_some() {

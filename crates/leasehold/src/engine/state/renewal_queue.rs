@@ -26,6 +26,7 @@ struct Bucket {
 
 /// Returns the last moment of the bucket that contains `time`.
 pub(super) fn bucket_end(time: Moment) -> Moment {
+    // The width is a power of two, so setting the low bits rounds up to the bucket's last microsecond.
     Moment::from_micros(time.as_micros() | (BUCKET_MICROS - 1))
 }
 

@@ -48,6 +48,7 @@ impl Stop {
     /// Waits for a request to stop, and returns its reason.
     pub(crate) async fn requested(&self) -> &str {
         self.token.cancelled().await;
+        // The default is never used, because `request` sets the reason before it cancels the token.
         self.reason().unwrap_or_default()
     }
 }

@@ -1,4 +1,13 @@
 //! The table of a client's owners, and the indexes that are kept in step with it.
+//!
+//! An owner is *pending* while its call is acquiring the lock. It is *idle* if it has no request in flight and no
+//! result to handle. It is *abandoned* if its call has ended while a grant for it may still arrive.
+//!
+//! A lock's `waiting` set has its waiters in `Stage::Waiting`, ordered by `position`. Waiters without a ticket sort
+//! last, so the range `..position(None, 0)` has exactly those with a ticket.
+//!
+//! The renewal queue groups holds into *buckets* of about 8 ms, and finds a hold by its wake-up time. A change of that
+//! time must therefore also move the hold in the queue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -149,10 +158,13 @@ impl Table {
         owner: u64,
         grant: GrantedLease,
     ) -> Option<(Box<PendingAcquire>, OwnerState)> {
+        // The caller inherits the abandoned owner's need for a tombstone, because a request of that owner may still
+        // arrive.
         let tombstone = self.abandoned(owner)?.release.tombstone;
         let pending = self.pending(waiter)?.with_offered_grant(grant, tombstone);
         let abandoned = (!self.closing).then(|| self.remove(owner))??;
         // The waiter is removed last, so that the lock keeps its timer and its anchors.
+        // Both go with the lock's last waiter. An anchor is a reply that relates the server's clock to the client's.
         self.insert_pending(owner, pending);
         let OwnerState::Pending(previous) = self.remove(waiter)? else { return None };
         Some((previous, abandoned))
@@ -161,6 +173,8 @@ impl Table {
     /// Returns the last idle waiter in the queue that could use a grant for `spec`.
     pub(crate) fn newest_waiter_like(&self, spec: &Spec) -> Option<u64> {
         let with_ticket = self.waiters.get(&spec.keys)?.waiting.range(..position(None, 0));
+        // `GrantSharing::Never` marks a caller that does not wait for a hold. `has_same_hold` compares the share, the
+        // lease and the holder's label, which the server has already stored with the grant.
         with_ticket.rev().take(MAX_CANDIDATES).map(|(_, owner)| *owner).find(|owner| {
             matches!(self.get(*owner), Some(OwnerState::Pending(pending))
                 if pending.sharing != GrantSharing::Never && pending.is_queued() && pending.is_idle() && pending.spec.has_same_hold(spec))
@@ -201,6 +215,8 @@ impl Table {
     /// Records that a barrier party was queued at the server's `time`. Only the client's first party is rechecked, but
     /// parties pass in ticket order, so none of the others has passed either.
     pub(crate) fn confirm_queued(&mut self, keys: &Keys, owner: u64, time: u64) {
+        // A party passes when the barrier releases it. If `owner` is not the client's first party, the reply proves
+        // nothing about the earlier ones, so only `owner` is updated.
         let lock = self.waiters.get(keys).filter(|lock| lock.waiting().next() == Some(owner));
         for owner in lock.into_iter().flat_map(AwaitedLock::waiting).chain([owner]) {
             if let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner)
@@ -230,6 +246,7 @@ impl Table {
     /// `fallback`.
     pub(crate) fn next_recheck(&mut self, now: Moment, fallback: Moment) -> Option<u64> {
         loop {
+            // A lock without a ready waiter is skipped until `fallback`.
             let keys = self.waiters.pop_due(now, fallback)?;
             let is_ready = |owner: &u64| match self.get(*owner) {
                 Some(OwnerState::Pending(pending)) => pending.is_idle() && pending.ticket.is_some(),
@@ -259,8 +276,11 @@ impl Table {
             let OwnerState::Pending(pending) = state else { continue };
             if pending.in_flight == Some(Purpose::Recheck) {
                 pending.in_flight = None;
+                // The recheck may still reach the server, so the owner's release must leave a tombstone.
                 pending.residue = ServerResidue::Unknown;
                 if let Some(lock) = self.waiters.get_mut(&pending.spec.keys) {
+                    // The lost reply may have reported that the server has lost the queue. With this flag, the lock's
+                    // other waiters rejoin it after the next reply that queues a waiter.
                     lock.queue_uncertain = true;
                 }
                 wakers.extend(pending.waker.take());
@@ -306,6 +326,7 @@ impl Table {
     /// Returns the shared holds that were [marked](Tracked::mark_shares_changed) since the last call.
     pub(crate) fn take_changed_shares(&mut self) -> Vec<Renew> {
         let owners = self.tracked.take_changed_shares();
+        // The requests are sent as reads that renew nothing. `track` asks the server to report the next change too.
         let request = |Hold { record, schedule, .. }: &Hold| Renew {
             keys: record.keys.clone(),
             owner: record.owner,
@@ -349,6 +370,7 @@ impl Table {
     /// Collects the work that is due, including renewals due by `horizon`, and marks its requests as in flight.
     /// Holds that are not due are not visited.
     pub(crate) fn take_due(&mut self, now: Moment, horizon: Moment) -> Due {
+        // The queue returns whole buckets, so the horizon is rounded up to let all of their holds renew together.
         let horizon = bucket_end(horizon);
         let mut due = Due::default();
         for owner in self.renewals.take_due(horizon) {
@@ -361,6 +383,7 @@ impl Table {
                     due.expired_hand_offs.push(record.clone());
                     self.begin_release(owner);
                 }
+                // Its bucket was taken before its deadline, so it goes back into the queue.
                 Some(OwnerState::HandedOff(record)) => self.renewals.insert(record.deadline(), owner),
                 _ => {}
             }
@@ -375,6 +398,7 @@ impl Table {
         for (owner, state) in &mut self.owners {
             match state {
                 OwnerState::Held(hold) => {
+                    // If a request was in flight, this makes a new one due at once.
                     hold.schedule.abandon_request(now);
                     self.renewals.insert(hold.wake_at(), *owner);
                 }
@@ -388,6 +412,7 @@ impl Table {
 /// Advances the schedule of a hold whose bucket is due, and adds any resulting work to `due`.
 fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked, due: &mut Due) {
     let Hold { record, schedule, .. } = hold;
+    // `max_hold` and `stall_after` end a hold even if its lease could be renewed.
     if let Some(reason) = record.check_limit(now) {
         return due.expired.push((record.clone(), reason));
     }
@@ -395,10 +420,13 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
         Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
         // The hold only shares its bucket with one that is due, or is waiting for a reply.
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
+        // A hold in `Wait` is due by `horizon`, and renews early to join this batch.
         Step::Renew | Step::Wait(_) => {
             let keys = &record.keys;
             let owner = record.owner;
             let lease = schedule.begin_request(now);
+            // Tracking starts with a hold's first request. If the client already tracks its maximum number of holds,
+            // `insert` returns `false`, and the next renewal tries again.
             if !hold.tracked {
                 hold.tracked = tracked.insert(keys, owner.count);
             }

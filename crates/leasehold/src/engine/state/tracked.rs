@@ -69,6 +69,7 @@ impl Tracked {
     }
 
     fn group_of(&self, keys: &Keys) -> Group {
+        // The kind of primitive decides, not the share, so the writer of a read-write lock counts as shared too.
         Group { name_hash: self.hasher.hash_one(keys.name()), is_shared: keys.kind() != Kind::Lock }
     }
 

@@ -1,4 +1,7 @@
 //! The tickets of large requests that have reached their time limit at the head of a queue.
+//!
+//! A request is *large* if its share is more than one, as for a writer or several permits. The client's next call for
+//! the same lock and share reuses the ticket, so that it does not start again at the back of the queue.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -26,6 +29,7 @@ pub(crate) struct VacatedTickets(VecDeque<Vacated>);
 
 impl VacatedTickets {
     pub(crate) fn insert(&mut self, spec: &Spec, ticket: Ticket, now: Moment) {
+        // Drops the expired tickets, and any earlier one for this lock and share.
         self.take(spec, now);
         if self.0.len() == CAPACITY {
             self.0.pop_front();

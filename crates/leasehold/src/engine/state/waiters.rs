@@ -1,4 +1,8 @@
 //! The locks that this client is waiting for, each with its waiters and one recheck timer.
+//!
+//! In a *requeue*, a lock's waiters repeat their requests with their tickets, because the server has lost its queue. An
+//! *anchor* is a reply that relates the server's clock to the client's, from which the client computes the deadline of
+//! an unclaimed grant. A caller that wants no hold *passes* when the server ends its wait.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -117,6 +121,7 @@ impl Waiters {
         let Some(lock) = self.locks.get_mut(keys) else { return };
         lock.claim_times.remove(&(claim_time, position.1));
         lock.waiting.remove(&position);
+        // `claim_times` has every waiter, whereas `waiting` omits those that have a result or are withdrawing.
         if lock.claim_times.is_empty()
             && let Some(due) = self.locks.remove(keys).and_then(|lock| lock.recheck_at)
         {
@@ -174,6 +179,7 @@ impl Waiters {
     /// Cancels the requeues of the locks that match `filter`, so that each can restart from the beginning.
     pub(crate) fn cancel_requeues(&mut self, filter: impl Fn(&Keys) -> bool) {
         for (_, lock) in self.locks.iter_mut().filter(|(keys, _)| filter(keys)) {
+            // Some waiters have not rejoined yet. The flag restarts the requeue at the next reply that queues a waiter.
             lock.queue_uncertain |= !lock.requeue.is_empty();
             lock.requeue.clear();
         }
@@ -186,6 +192,7 @@ impl Waiters {
         // Only the first waiter is rechecked, but at a barrier any waiter that the server lost blocks all others.
         lock.queue_uncertain |= keys.kind() == Kind::Barrier;
         // The client may now be connected to another server.
+        // The clock readings and the passed ticket of the previous server would not apply to it.
         lock.anchors = Anchors::default();
         lock.passed = None;
     }

@@ -77,7 +77,9 @@ impl Delivery {
     pub(crate) fn send(self, result: Result<Observation, Error>) {
         self.sender.send_if_modified(|latest| {
             let is_new = match (&*latest, &result) {
+                // The newest watcher has not had a result that is recent enough, so it needs even an equal one.
                 (Some((number, _)), _) if *number < self.awaited_read => true,
+                // `differs_from` ignores the remaining lease and the length of the queue.
                 (Some((_, Ok(old))), Ok(new)) => new.differs_from(old),
                 _ => true,
             };
@@ -207,6 +209,7 @@ impl Watches {
         now: Moment,
         delay: Duration,
     ) -> Option<Delivery> {
+        // `observation` is `None` if the read has failed. The server may have run it and begun tracking anyway.
         let tracked_while_free =
             observation.is_none_or(|observation| observation.tracked && observation.seen.is_free());
         if tracked_while_free && !self.locks.contains_key(read.keys.name()) {
@@ -227,6 +230,7 @@ impl Watches {
 
 /// Returns when the holder will probably renew, which it does after a third of its lease or a little earlier.
 fn expected_renewal(observation: &Observation, now: Moment) -> Option<Range<Moment>> {
+    // No renewal is expected if the lock is not held, its lease or expiry is unknown, or the renewal is overdue.
     let hold = observation.seen.held()?;
     let (lease, Remaining::For(remaining)) = (hold.holder().lease()?, hold.remaining()) else { return None };
     let until_renewal = remaining.checked_sub(lease / 3 * 2)?;
