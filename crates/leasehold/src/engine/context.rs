@@ -1,4 +1,7 @@
 //! The settings and state that a client's handles and tasks share.
+//!
+//! A *forked child* is a process that inherited the client through `fork`. The *table* has the state of each of the
+//! client's owners. A *hook* is a task that makes a user's runtime wait for pending releases when it shuts down.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -74,6 +77,7 @@ impl Context {
             releases,
             delayed_calls: Arc::default(),
             client_id,
+            // The random numbers only add jitter to delays. Half of the client's UUID gives each client its own seed.
             rng: Rng::new(client_id.as_u64_pair().1),
             cleanup: CleanupQueue::new(jobs),
             wake_renewal: Notify::new(),
@@ -96,6 +100,7 @@ impl Context {
 
     /// Returns `true` in a forked child, which has no background thread and shares its sockets with the parent.
     pub(crate) fn is_forked(&self) -> bool {
+        // The ID is `None` if the tasks run on the caller's runtime instead of the background thread.
         self.process_id.is_some_and(|id| id != std::process::id())
     }
 
@@ -152,6 +157,8 @@ impl Context {
         // Register the release before it is queued, so that the caller's next request waits for it. Requests do not
         // wait for a delayed release, or for a withdrawal, which never ends a hold.
         if job.pending.is_none() && job.not_before.is_none() && !job.is_withdrawal {
+            // A departure is the release of a call that never got a guard. It is marked so that a request can choose
+            // not to wait for it.
             let pending = if job.is_departure {
                 self.releases.register_departure(&job.keys)
             } else {
@@ -172,6 +179,7 @@ impl Context {
 
     /// Waits for a token from [`PendingRequests`], for about one command timeout at most.
     pub(super) async fn until_attempted(&self, keys: &Keys, attempted: Option<CancellationToken>) {
+        // There is no token if no request is pending. Otherwise it is cancelled once they have been attempted.
         let Some(attempted) = attempted else { return };
         let limit = self.settings.command_timeout + self.backend.status(keys).round_trip * 2;
         // Boxed, because this rare wait would otherwise enlarge every acquisition's future.

@@ -1,4 +1,8 @@
 //! Starts a client's background tasks, and stops them when the client is closed or dropped.
+//!
+//! The client's *table* has the state of each owner. A *pending* owner is still acquiring its lock. An *abandoned*
+//! owner belongs to a call that has ended, and is kept so that another waiter can use its grant. *Work* is the user's
+//! code that the library runs under a hold.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,6 +44,7 @@ impl Driver {
         let (sender, mut jobs) = mpsc::unbounded_channel();
         let context = Arc::new(Context::new(backend, client_id, settings, sender, &background));
         push::register(&context, pushes);
+        // Makes the caller's runtime wait for pending releases when it shuts down.
         context.hooks.install();
         let stop = CancellationToken::new();
         let tasks = vec![
@@ -61,6 +66,7 @@ impl Driver {
             background.spawn({
                 let context = context.clone();
                 let stop = stop.clone();
+                // Dropping this guard tells runtimes that are shutting down that no release is left to wait for.
                 let finished = context.hooks.finished.clone().drop_guard();
                 async move {
                     while panicked("cleanup", cleanup::run(&context, &mut jobs, &stop)).await {}
@@ -128,13 +134,16 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     if context.is_forked() {
         return;
     }
-    // This comes first, so that a concurrent call cannot add an owner or a hold that the steps below would miss.
+    // This comes first, so that a concurrent call cannot add an owner or a hold that the steps below would miss. From
+    // now on, the table accepts neither.
     context.table().closing = true;
+    // This refuses new watchers and returns the existing watches.
     let watches = context.watches.lock().close();
     // Dropping the watches wakes their watchers, so it happens after the mutex is unlocked.
     drop(watches);
     let graceful = async {
         let waiters = cancel_pending(context);
+        // Queues the releases of the abandoned owners. `idle` below waits until all releases have finished.
         withdrawal::release_all(context);
         // Half of the time is reserved for the holds, which matter more.
         let _ = tokio::time::timeout(within / 2, context.cleanup.idle()).await;
@@ -159,6 +168,7 @@ fn cancel_pending(context: &Context) -> usize {
     for &owner in &owners {
         // The table was unlocked after the list was made, so the caller may have left in the meantime.
         let Some(OwnerState::Pending(pending)) = context.table().remove(owner) else { continue };
+        // There is no job if the owner's requests cannot have left a hold or a queue entry on the server.
         if let Some(job) = pending.cleanup(context.owner_id(owner)) {
             context.queue_release(job);
         }
@@ -182,6 +192,7 @@ fn end_holds(context: &Context) -> usize {
 fn leave_unfinished_work(context: &Context) {
     let records = context.table().held_records();
     for record in &records {
+        // This returns `false` if the hold has ended in the meantime.
         if work::leave_to_expire(context, record) {
             warn!(
                 lock = record.keys.name(),

@@ -48,7 +48,9 @@ impl ShutdownHooks {
         Self {
             table,
             releases,
+            // The background runtime needs no hook, because it is the one that sends the releases.
             runtimes: Mutex::new([background.runtime().id()].into()),
+            // Only an in-memory client has a virtual clock.
             enabled: matches!(background.clock(), Clock::System),
             finished: CancellationToken::new(),
         }
@@ -77,9 +79,11 @@ struct Hook {
 
 impl Drop for Hook {
     fn drop(&mut self) {
+        // There is nothing to wait for if the client is gone or its cleanup task has ended.
         let Some(hooks) = self.hooks.upgrade().filter(|hooks| !hooks.finished.is_cancelled()) else { return };
         // A guard that this runtime drops later must be able to install a new hook.
         hooks.runtimes.lock().remove(&self.runtime);
+        // All hooks of one runtime share the time limit, so the time that earlier ones have waited is subtracted.
         let waited = match SHUTTING_DOWN.get() {
             Some((runtime, waited)) if runtime == self.runtime => waited,
             _ => Duration::ZERO,

@@ -1,4 +1,12 @@
 //! Sends an acquire request and applies its reply, for both callers and the recheck task.
+//!
+//! - A *pending* owner is one that is still acquiring. Its `Stage` tells its caller's task what to do next.
+//! - A waiter *passes* if it asked for no hold and its wait is over: the lock is free, or the latch or barrier has
+//!   opened.
+//! - A *clock anchor* pairs the time at which a request was sent with the server's time in its reply. It lets the
+//!   client compute the deadline of a later pushed grant, and so use the lock before claiming it.
+//! - A *foreign* holder is another library or program.
+//! - A *requeue* makes each of the client's waiters for a lock repeat its request, to rejoin the queue at its ticket.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,14 +29,18 @@ pub(crate) struct AcquireCall {
     owner: OwnerId,
     spec: Arc<Spec>,
     mode: Mode,
+    /// The time within which the server may expect this client's next recheck.
     liveness_interval: Duration,
+    /// When this request was sent, or the first of the earlier ones whose outcome is still unknown.
     first_sent: Moment,
     /// The server process that will reply, or an earlier one whose grants have expired.
     run_id: Option<RunId>,
     round_trip: Duration,
     /// The server had reported the owner as queued before this request was sent.
     was_queued: bool,
+    /// Since when a waiter at a latch or barrier may have missed the message that lets it pass.
     last_contact: LastContact,
+    /// The client has not subscribed to push messages yet, so the waiter joins the queue as one that polls.
     is_unsubscribed: bool,
 }
 
@@ -41,6 +53,7 @@ impl AcquireCall {
         let now = context.now();
         let first_sent = pending.begin_request(purpose, now);
         let last_contact = pending.last_contact(now);
+        // `Try` only reports the holder. `Wait` joins the queue at the ticket, or at the end if there is none yet.
         let mode = if purpose == Purpose::Try { Mode::Try } else { Mode::Wait(pending.ticket) };
         let spec = pending.spec.clone();
         let was_queued = pending.is_queued();
@@ -68,6 +81,7 @@ impl AcquireCall {
             share: spec.share,
             owner: self.owner,
             lease: spec.lease,
+            // The length of a grant to this owner. It is longer for a distant server, to leave time for the claim.
             claim_lease: lease::claim_time_at(spec.lease, self.round_trip),
             mode: self.mode,
             max_recheck_delay: self.liveness_interval,
@@ -92,24 +106,29 @@ impl AcquireCall {
             // If the client has reconnected or the lock has changed since the request was sent, the reply may describe
             // an earlier state or another server. It is then not used as a clock anchor.
             is_stale = lock.missed_push_since(self.first_sent);
+            // An anchor is valid for one server process's clock, so none is stored if that process is unknown.
             if !is_stale && let Some((run_id, anchor)) = self.run_id.zip(self.anchor(&result)) {
                 lock.anchors.insert(run_id, anchor);
             }
             // The server may have lost the queue without the client acting on it: either the owner that got the news
             // has left, or the failed request has requeued its owner and the reply was lost. Later replies would look
-            // normal, so remember that the other waiters may have to rejoin.
+            // normal, so remember that the other waiters may have to rejoin. The next `Queued` reply then starts a
+            // requeue.
             lock.queue_uncertain |= (queue_lost && !is_pending) || (self.was_queued && result.is_err());
         }
         // While the request was in flight, the call may have been dropped, or the client may have been closed.
         let Some(pending) = table.pending(owner) else {
+            // An owner that is still in the table is held, abandoned or being released, and is cleaned up from there.
             let is_finished = table.get(owner).is_none();
             drop(table);
             if is_finished && matches!(result, Ok(Reply { body: AcquireReply::Held { .. }, .. })) {
-                // The owner left during the request. It has queued a release already, but another is cheap.
+                // The owner left during the request. It has queued a release already, but another is cheap. `true` asks
+                // for a tombstone.
                 context.queue_release(ReleaseJob::for_owner(keys, self.owner, true));
             }
             return;
         };
+        // Records what the request may have left on the server, which decides whether leaving needs a release.
         pending.end_request(result.as_ref().err());
         match &result {
             Ok(reply) => self.apply_reply(context, &mut table, reply, is_stale),
@@ -125,6 +144,7 @@ impl AcquireCall {
             waker.wake();
         }
         if let Ok(reply) = result {
+            // A reply also lists the grants to this client's other owners, and the ticket up to which waiters pass.
             grant::handle_reply_grants(context, keys, &reply, self.first_sent);
             if let AcquireReply::Free { passed } = reply.body {
                 passing::handle(context, keys, passed);
@@ -150,11 +170,13 @@ impl AcquireCall {
             // Such a call becomes a waiter only now, because it usually finds the lock free.
             table.make_waiter(owner);
         }
+        // The highest ticket that is known to have passed, if any has.
         let passed = table.waiters.get(keys).and_then(|lock| lock.passed);
         let has_passed = |ticket| !self.spec.share.is_hold() && Some(ticket) <= passed;
         let Some(pending) = table.pending(owner) else { return };
         trace!(lock = keys.name(), owner = %self.owner, body = ?reply.body, "acquire reply");
         let stage = match &reply.body {
+            // `unclaimed` means that the owner has only a grant from a hand-over, which it must still claim.
             &AcquireReply::Held { token, remaining, unclaimed, number } => Some(Stage::Won(if unclaimed {
                 Win::Granted(GrantedLease { token, remaining, source: GrantSource::Reply { sent } })
             } else {
@@ -167,17 +189,22 @@ impl AcquireCall {
             AcquireReply::Queued { ticket, position, contention, .. } => {
                 // A grant or a withdrawal may have overtaken this reply. The owner then no longer counts as queued.
                 pending.set_queued(matches!(pending.stage, Stage::Waiting));
+                // Stores the holder and the position for a caller that may report them. `position` counts the waiters
+                // ahead, whereas `place` starts at 1.
                 if pending.wants_busy {
                     pending.note_busy(Busy { place: Some(position + 1), ..contention.clone() }, sent);
                 }
                 table.set_ticket(owner, *ticket);
                 if keys.kind() == Kind::Barrier {
+                    // Stores the server time at which the party was still queued. Later requests send it as
+                    // `last_contact`, so that the server can tell whether the party has passed since.
                     table.confirm_queued(keys, owner, reply.at.0);
                 }
                 // The lease in a stale reply may have ended already, so the lock is rechecked soon.
                 let delay = if is_stale {
                     MIN_INTERVAL
                 } else {
+                    // The recheck is due when the holder's lease ends, or earlier if the client polls.
                     let remaining = timers::time_until_free(keys, contention.remaining);
                     RecheckPolicy::of(context, table, keys).delay(remaining, *position == 0, &context.rng)
                 };
@@ -197,6 +224,8 @@ impl AcquireCall {
                 self.schedule_recheck(context, table, delay);
                 foreign_data_error(contention).map(Stage::Foreign)
             }
+            // In this reply and the next, the owner has not joined the queue. `wrote_nothing` saves its release, and
+            // `note_busy` stores the holder for the caller's result.
             AcquireReply::Busy(contention) => {
                 pending.wrote_nothing();
                 pending.note_busy(contention.clone(), sent);
@@ -209,6 +238,7 @@ impl AcquireCall {
             }
             AcquireReply::OwnerEnded => Some(Stage::Tombstoned),
         };
+        // Without a new stage, the owner stays as it is, which is usually `Waiting`.
         if let Some(stage) = stage {
             table.set_stage(owner, stage);
         }
@@ -229,6 +259,7 @@ impl AcquireCall {
         // replace that stage.
         if keeps_waiting || !matches!(pending.stage, Stage::Waiting) {
             debug!(lock = self.spec.keys.name(), owner = %self.owner, fault = %error, "a recheck failed");
+            // The retry comes after the longest backoff delay.
             self.schedule_recheck(context, table, context.settings.backoff.cap.max(MIN_INTERVAL));
         } else {
             table.set_stage(self.owner.count, Stage::Failed(error.clone()));
@@ -237,6 +268,7 @@ impl AcquireCall {
 
     /// Sets the lock's recheck timer to `delay` from now, and wakes the recheck task if it would sleep past that.
     fn schedule_recheck(&self, context: &Context, table: &mut Table, delay: Duration) {
+        // Only a reply to the client's first waiter can postpone the timer. Any other can only bring it forward.
         if table.waiters.recheck_after_reply(&self.spec.keys, self.owner.count, context.now() + delay) {
             context.wake_recheck.notify_one();
         }
@@ -248,7 +280,8 @@ impl AcquireCall {
         let (AcquireReply::Queued { contention, .. } | AcquireReply::Busy(contention)) = body else {
             return None;
         };
-        // Unreadable metadata yields token 0, which would sort before every holder.
+        // A `Resting` holder has released the lock, which stays reserved for its `min_hold`. Unreadable metadata yields
+        // token 0, which would sort before every holder.
         let (Holder::Client(holder) | Holder::Resting(holder)) = contention.holder()? else { return None };
         (holder.token > 0).then_some(Anchor { sent: self.first_sent, server_time: at.0, token: holder.token })
     }
@@ -261,7 +294,10 @@ impl AcquireCall {
 /// has therefore not received the lock through a grant that is still valid.
 fn shows_lost_queue(reply: &AcquireReply, kind: Kind) -> bool {
     match reply {
+        // `requeued` means that the request had a ticket, but the owner was no longer in the queue.
         AcquireReply::Queued { requeued: true, .. } | AcquireReply::Held { unclaimed: false, .. } => true,
+        // At a barrier, this reply means that the server no longer knows whether the owner has passed. Elsewhere it
+        // only reports the owner's tombstone.
         AcquireReply::OwnerEnded => kind == Kind::Barrier,
         _ => false,
     }

@@ -1,4 +1,8 @@
 //! Handles grants, which arrive in push messages and in replies.
+//!
+//! A *pending* owner is still acquiring, and its `Stage` tells its caller's task what to do next. An *abandoned* owner
+//! belongs to a call that has ended, and is kept so that another waiter can use its grant. A waiter *passes* if it
+//! asked for no hold and its wait is over, as at a latch or barrier.
 
 use tracing::{debug, trace};
 
@@ -16,13 +20,15 @@ pub(crate) fn handle_reply_grants<T>(context: &Context, keys: &Keys, reply: &Rep
     }
     if reply.more_to_grant {
         // One script call makes only a limited number of grants, and more waiters could be served. Releasing an unused
-        // owner ID frees nothing, but makes the server continue the hand-over.
+        // owner ID frees nothing, but makes the server continue the hand-over. That ID has sent no request, so it needs
+        // no tombstone (`false`).
         context.queue_release(ReleaseJob::for_owner(keys, context.new_owner(), false));
     }
 }
 
 /// Handles a grant that has arrived in a push message.
 pub(super) fn handle_pushed(context: &Context, grant: &Grant) {
+    // The stamp is the server's time of the grant. The client needs it to use the lock before the claim.
     handle(context, grant, GrantSource::Push { arrived: context.now(), stamp: grant.stamp });
 }
 
@@ -31,6 +37,7 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
     if grant.owner.client != context.client_id {
         return;
     }
+    // The table identifies this client's owners by the counter in their ID.
     let owner = grant.owner.count;
     let lease = GrantedLease { token: grant.token, remaining: grant.remaining, source };
     let is_for = |keys: &Keys| keys.name() == grant.lock && keys.kind() == grant.kind;
@@ -38,7 +45,8 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
     if let Some(pending) = table.pending(owner) {
         let keys = pending.spec.keys.clone();
         // The same grant can arrive in a push message and in several replies. A late copy must not replace a result
-        // that the caller is handling, or revive a grant whose claim has failed.
+        // that the caller is handling, or revive a grant whose claim has failed. A `Withdrawing` owner has reached its
+        // time limit, but accepts a grant until the server replies.
         let is_new = pending.is_waiter()
             && is_for(&keys)
             && matches!(pending.stage, Stage::Waiting | Stage::Withdrawing)
@@ -54,6 +62,7 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
         timers::recheck_within(context, &mut table, &keys, grant.remaining);
         withdrawal::wake(table, owner, Stage::Won(Win::Granted(lease)));
     } else if table.abandoned(owner).is_some_and(|abandoned| is_for(&abandoned.spec.keys)) {
+        // Gives the grant to another waiter of this client, or releases it if none can use it.
         withdrawal::offer(context, table, owner, lease);
     } else if let Some(keys) = orphaned_lock(&table, grant, source) {
         // Replies keep reporting the grant until it is released, and this state makes the client ignore them.
@@ -67,10 +76,12 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
 /// Returns the lock of a grant that must be released because its owner has finished. If that release is lost, the
 /// grant expires after its claim time.
 fn orphaned_lock(table: &Table, grant: &Grant, source: GrantSource) -> Option<Keys> {
-    // The server stores nothing for a waiter that only passes, and reports the token 0.
+    // The server stores nothing for a waiter that only passes, and reports the token 0. An owner that is still in the
+    // table has not finished, or its release is already under way.
     if table.get(grant.owner.count).is_some() || grant.token == 0 {
         return None;
     }
+    // The grant names only the lock's key, from which the side keys for its kind are derived.
     let keys = Keys::from_key(&grant.lock)?.of_kind(grant.kind);
     // The reply to an earlier request can arrive after the owner's release has finished. The grant in that reply no
     // longer exists, so it needs no second release.

@@ -1,4 +1,7 @@
 //! Detects and reports the loss of a hold.
+//!
+//! A hold's `Record` is the state that its guards share, and its *observers* are the tasks that wait for a change of
+//! that state.
 
 use tracing::warn;
 
@@ -20,9 +23,11 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     if !record.mark_lost(reason) {
         return;
     }
+    // Stops the renewals, and makes the client ignore messages about this owner until the release has ended.
     context.table().begin_release(record.owner.count);
     record.publish_end();
     let mut job = ReleaseJob::for_hold(record);
+    // Only a quorum sets `lost_holds_need_release`. Its release is delayed, so new requests do not wait for it.
     let reported_by_server = matches!(reason, LostReason::Gone | LostReason::Taken);
     if reported_by_server && context.backend.capabilities().lost_holds_need_release {
         // A minority of servers may still have the hold. The holder may not have noticed the loss yet, so they
@@ -42,6 +47,7 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
 /// the copy of a hold in a forked child, which would not learn of its release.
 pub(crate) fn hold_state(context: &Context, record: &Record) -> HoldState {
     let now = context.now();
+    // A live hold is one that is still renewed. `expired` also covers the limits `max_hold` and `stall_after`.
     if record.is_live()
         && let Some(reason) =
             record.expired(now).or_else(|| context.is_forked().then_some(LostReason::Closed))
@@ -55,6 +61,7 @@ pub(crate) fn hold_state(context: &Context, record: &Record) -> HoldState {
 pub(crate) fn ensure_held(context: &Context, record: &Record) -> Result<(), Error> {
     context.ensure_not_forked()?;
     match hold_state(context, record) {
+        // A hold at risk has had a failed renewal, but lasts until its deadline.
         HoldState::Safe | HoldState::AtRisk { .. } => Ok(()),
         HoldState::Lost(_) | HoldState::Released => Err(ended_error(record)),
     }
@@ -69,6 +76,7 @@ pub(crate) fn ended_error(record: &Record) -> Error {
 /// Returns the reason for a loss, given what the server found in place of the owner.
 pub(crate) fn reason_for(found: Found) -> LostReason {
     match found {
+        // `Other` is another owner's hold, and `Foreign` is a value that is not a hold of this library.
         Found::Absent => LostReason::Gone,
         Found::Other | Found::Foreign => LostReason::Taken,
     }

@@ -1,4 +1,6 @@
 //! Wakes the callers that wait until a lock is free, once the server has let them pass.
+//!
+//! Such a waiter asks for no hold. It *passes* when the server finds the lock free on its turn, and its wait then ends.
 
 use std::task::Waker;
 
@@ -10,6 +12,7 @@ use crate::engine::state::{Stage, Win};
 /// Wakes the waiters that want no hold and whose ticket is at most `passed`. The server has let them pass.
 pub(super) fn handle(context: &Context, keys: &Keys, passed: Ticket) {
     let mut table = context.table();
+    // The entry exists only while this client has waiters for the lock.
     let Some(lock) = table.waiters.get_mut(keys) else { return };
     // This message can arrive before the reply that gives a waiter its ticket. The handler of that reply compares the
     // ticket with this value.

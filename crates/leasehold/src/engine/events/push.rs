@@ -1,4 +1,12 @@
 //! Handles push messages, in the backend task that reads them.
+//!
+//! - A *watched* lock is one whose state a caller follows without acquiring it.
+//! - A *tracked* hold is one whose key the server reports changes to.
+//! - A *shared* hold is a hold of any kind but `Kind::Lock`, the exclusive lock. A *check* reads whether it still
+//!   exists. Unlike a renewal, it writes nothing, and so does not notify the other holders.
+//! - `Schedule::invalidate` makes an extra renewal due, to find out whether a hold still exists, but only a few times
+//!   in a row. `Schedule::recheck` does the same regardless of that limit.
+//! - A *requeue* makes each of the client's waiters for a lock repeat its request, to rejoin the queue at its ticket.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +38,7 @@ pub(crate) fn register(context: &Arc<Context>, pushes: &PushHandler) {
 fn handle(context: &Context, push: Push) {
     invalidate_watches(context, &push);
     match push {
+        // The backend reports this client's own writes, because the server does not always do so.
         Push::Written(keys) => {
             if keys.kind() != Kind::Lock {
                 check_shares(context, &keys);
@@ -39,6 +48,7 @@ fn handle(context: &Context, push: Push) {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
             // If the hold has not started yet, its first renewal repeats the request.
             if let Some(record) = record.filter(|record| record.owner == owner && record.keys.name() == lock)
+                // `request` stores the reason and wakes the holder. It returns `false` for a repeated request.
                 && record.stop().request(&reason)
             {
                 info!(
@@ -48,6 +58,7 @@ fn handle(context: &Context, push: Push) {
             }
         }
         Push::Grants(grants) => grants.iter().for_each(|grant| grant::handle_pushed(context, grant)),
+        // The hold was released by force. `sequence` is the number in its fencing token.
         Push::Evicted { lock, owner, token } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
             // The token may be higher than the stored one if the reply that raised it has not arrived yet.
@@ -59,6 +70,7 @@ fn handle(context: &Context, push: Push) {
                 loss::lose(context, &record, LostReason::Taken);
             }
         }
+        // A test has ended this owner's lease on the in-memory server.
         #[cfg(feature = "memory")]
         Push::Expired(owner) => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
@@ -71,11 +83,14 @@ fn handle(context: &Context, push: Push) {
             // The recheck fails with an error that the waiter can return.
             timers::recheck_now(context, |keys| keys.name() == lock);
         }
+        // The callers that only wait until the lock is free may continue, if their ticket is at most `passed`.
         Push::Free { lock, passed } => {
             if let Some(keys) = Keys::from_key(&lock) {
                 passing::handle(context, &keys, passed);
             }
         }
+        // The lock was released but stays reserved for the rest of its `min_hold`. This client has the next waiter,
+        // which can acquire it after `remaining`.
         Push::MinHoldPending { lock, remaining } => {
             if let Some(keys) = Keys::from_key(&lock) {
                 timers::recheck_within(context, &mut context.table(), &keys, remaining);
@@ -85,7 +100,9 @@ fn handle(context: &Context, push: Push) {
         Push::Changed(locks) if locks.is_empty() => {
             renew_in_batches(context, &tracked_owners(context, |_| true), Schedule::invalidate);
         }
+        // Another client or the server has changed these keys.
         Push::Changed(locks) => invalidate(context, &locks),
+        // Messages may have been lost, because a connection was reopened or the push buffer overflowed.
         Push::Missed => recover(context, |_| true),
         Push::MissedFor(locks) => recover(context, |keys| locks.contains(keys)),
         // The new primary may lack any of these holds and waiters, so untracked holds are renewed too.
@@ -104,6 +121,7 @@ fn invalidate_watches(context: &Context, push: &Push) {
     let watches = || context.watches.lock();
     let any_due = match push {
         Push::Changed(locks) if !locks.is_empty() => {
+            // `invalidate` returns whether the lock is watched. `any` would stop before it had scheduled them all.
             locks.iter().filter(|lock| watches().invalidate(lock, context.now())).count() > 0
         }
         Push::Written(keys) => watches().invalidate(keys.name(), context.now()),
@@ -137,6 +155,7 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
 /// Schedules a check of the tracked shared holds of a name. This client's own write has ended the tracking of the key,
 /// and the check starts it again.
 fn check_shares(context: &Context, keys: &Keys) {
+    // `mark_shares_changed` returns `false` if this client has no tracked shared hold of the name.
     if context.backend.status(keys).tracks_changes && context.table().tracked.mark_shares_changed(keys.name())
     {
         context.wake_share_check.notify_one();
@@ -159,6 +178,7 @@ fn invalidate(context: &Context, locks: &[String]) {
         }
     }
     for keys in locks.iter().filter_map(|lock| Keys::from_key(lock)) {
+        // Only waiters behind another library's holder are rechecked, because that holder makes no hand-over.
         timers::recheck_foreign(context, &mut table, &keys);
     }
     drop(table);

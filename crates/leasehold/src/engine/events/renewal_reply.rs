@@ -1,4 +1,8 @@
 //! Applies the results of renewals and background claims.
+//!
+//! A hold's `schedule` decides when it is renewed. Its `record` is the state that its guards see, and its *observers*
+//! are the tasks that wait for a change of that state. The state is *at risk* from a failed renewal until the next
+//! successful one, and *safe* otherwise.
 
 use tracing::{debug, trace, warn};
 
@@ -21,6 +25,7 @@ pub(crate) fn handle(
     let mut lost = Vec::new();
     let mut table = context.table();
     for (&owner, result) in owners.iter().zip(results) {
+        // `update_hold` skips a hold that has ended, and otherwise reschedules it after the change.
         table.update_hold(owner, |hold| match apply(context, hold, result, sent, now) {
             Ok(false) => {}
             Ok(true) => changed.push(hold.record.clone()),
@@ -47,21 +52,27 @@ fn apply(
 ) -> Result<bool, LostReason> {
     // The reply may be read after the deadline, but before the renewal task has expired the hold.
     if now >= schedule.deadline() {
-        // Even a successful reply does not revive an expired hold.
+        // Even a successful reply does not revive an expired hold. The reason is `Unreachable` if a renewed lease ran
+        // out after a failed renewal, and otherwise `Expired`.
         return Err(record.expiry_reason());
     }
     let lock = record.keys.name();
     let owner = record.owner;
+    // `verify` treats a numbered permit as not held if the server reports another number for its owner.
     match result.map(|ownership| record.verify(ownership)) {
         Ok(Ownership::Held { token, remaining, .. }) => {
             metrics::renewal("renewed");
+            // The deadline counts from when the request was sent, less allowances for clock drift and late timers.
             let deadline = lease::deadline(sent, remaining, context.margin(now));
             schedule.succeeded(sent, deadline);
+            // `unclaimed` is set if this request was the claim of a grant that is already in use. `tracked` means that
+            // the client wants the server to report changes to this hold's key.
             if unclaimed.take().is_some() && *tracked && context.backend.status(&record.keys).tracks_changes {
                 // A claim does not start tracking, so a renewal must follow.
                 schedule.renew_by(sent + TRACKING_DELAY);
             }
             trace!(lock, %owner, token, ?remaining, "renewed");
+            // This returns `true` if the hold was at risk and is now safe again.
             Ok(record.renewed(token, deadline))
         }
         Ok(Ownership::NotHeld(found)) => {
@@ -73,6 +84,8 @@ fn apply(
         Err(error) => {
             metrics::renewal("failed");
             schedule.failed(now, context.retry_delay(schedule.failures()));
+            // Puts the hold at risk. The kind of lease matters because the expiry of a fixed one is not blamed on this
+            // failure.
             let changed = record.renewal_failed(schedule.kind());
             let remaining = schedule.deadline().since(now);
             if schedule.failures() == 1 {

@@ -1,4 +1,7 @@
 //! Decides when an awaited lock is rechecked.
+//!
+//! Each awaited lock has one timer for all of the client's waiters. `recheck_by` only ever brings that timer forward,
+//! and returns `true` if the recheck task would sleep past it and must be woken. A *foreign* holder is another library.
 
 use std::time::Duration;
 
@@ -46,6 +49,7 @@ pub(crate) enum RecheckPolicy {
 impl RecheckPolicy {
     /// Returns the policy for a lock, from the state of its push connection and the claim times of its waiters.
     pub(crate) fn of(context: &Context, table: &Table, keys: &Keys) -> Self {
+        // Without waiters there is no grant to poll for, so the policy with the longest interval applies.
         let Some(lock) = table.waiters.get(keys) else { return Self::Push };
         match (context.backend.status(keys).delivery, lock.shortest_claim_time()) {
             (Delivery::Subscribing, Some(claim_time)) => Self::Subscribing(claim_time),
@@ -79,6 +83,7 @@ impl RecheckPolicy {
 pub(super) fn time_until_free(keys: &Keys, remaining: Remaining) -> Duration {
     match remaining {
         Remaining::For(remaining) => remaining,
+        // The lock is already free, but the server has not chosen its next holder.
         Remaining::Undecided => Duration::ZERO,
         Remaining::NoExpiry => {
             warn!(lock = keys.name(), "the lock has no expiry; waiting for its holder to release it");
@@ -101,6 +106,7 @@ pub(super) fn foreign_interval(context: &Context, keys: &Keys, first_in_queue: b
 pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys) {
     if let Some(lock) = table.waiters.get_mut(keys).filter(|lock| lock.is_foreign) {
         let now = context.now();
+        // After a series of quick changes, the waiter sends a burst of requests, so that one finds the lock free.
         lock.lost_races.record_change(now);
         // A reply that is still on its way may predate the change, and must not postpone the recheck.
         table.waiters.missed_push(keys, now);

@@ -8,6 +8,9 @@
 //! A caller at its time limit waits for the result. The owner of a dropped call is *abandoned*, and its grant is
 //! offered to another waiter of this client. That is the newest one, because the oldest is the next to be dropped. A
 //! grant is offered only once, so that a client whose calls are all dropped cannot keep the lock.
+//!
+//! A *pending* owner is still acquiring, and its `Stage` tells its caller's task what to do next. The stage is
+//! `Withdrawing` while the caller waits for the server's reply, and `Withdrawn` once it has given up without a grant.
 
 use parking_lot::MutexGuard;
 use tracing::debug;
@@ -28,9 +31,12 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
     else {
         return;
     };
+    // A withdrawal is useful only if the owner is queued for a hold and its latest request has succeeded. Any other
+    // owner gives up at once.
     if !pending.can_withdraw() {
         return table.set_stage(owner.count, Stage::Withdrawn);
     }
+    // If a recheck is in flight, it could queue the owner again, so this records that a tombstone is needed.
     pending.begin_withdrawal();
     let job = ReleaseJob::withdrawal(&pending.spec.keys, owner);
     table.set_stage(owner.count, Stage::Withdrawing);
@@ -47,6 +53,8 @@ pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&B
     let is_own = |busy: &Busy| {
         busy.holder().and_then(Holder::client).is_some_and(|holder| holder.owner() == owner.to_string())
     };
+    // The sighting is the holder that the caller reports when it gives up. If nothing blocked the waiter, an earlier
+    // sighting is out of date.
     match blocker.filter(|busy| !is_own(busy)) {
         Some(busy) => pending.note_busy(busy.clone(), sent),
         None => pending.sighting = None,
@@ -61,6 +69,7 @@ pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
     let mut table = context.table();
     if let Some(pending) = table.pending(owner).filter(|pending| matches!(pending.stage, Stage::Withdrawing))
     {
+        // An owner that was removed needs no release, unless one of its requests may still arrive.
         pending.end_withdrawal(removed);
         wake(table, owner, Stage::Withdrawn);
     } else if let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) {
@@ -88,16 +97,20 @@ pub(crate) fn abandon(
     pending: &PendingAcquire,
     may_offer: bool,
 ) {
+    // There is no job if the owner's requests cannot have left a hold or a queue entry on the server.
     let Some(mut job) = pending.cleanup(owner) else { return };
     let grant = if let Stage::Won(Win::Granted(grant)) = pending.stage { Some(grant) } else { None };
     let has_waiters = table.waiters.get(&job.keys).is_some_and(|lock| lock.waiting().next().is_some());
+    // Sharing is not `Allowed` if the call wanted no hold, or has itself taken its grant from a dropped call.
     let may_offer = may_offer && pending.sharing == GrantSharing::Allowed && has_waiters && !table.closing;
+    // An owner without a grant can still get one only if it is queued for a hold on a server that replies, which is
+    // what `can_withdraw` checks.
     if !may_offer || (grant.is_none() && !pending.can_withdraw()) {
         drop(table);
         return context.queue_release(job);
     }
     // The release is queued later, if at all. It counts as pending from now on, so that the requests that must not
-    // overtake it already wait.
+    // overtake it already wait. A departure is the release of a call that never got a guard.
     job.pending = Some(context.releases.register_departure(&job.keys));
     table.abandon(owner.count, Abandoned { spec: pending.spec.clone(), release: job, is_offered: false });
     if let Some(grant) = grant {
@@ -112,6 +125,9 @@ pub(crate) fn abandon(
 pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: u64, grant: GrantedLease) {
     // The same grant can arrive in a push message and in the withdrawal's reply. Only one waiter may get it.
     let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) else { return };
+    // The waiter chosen below is the last queued one that has no request in flight and asks for the same share, lease
+    // and holder information. Its caller continues under the abandoned owner's ID. The recheck lets the other waiters
+    // notice if the grant expires unclaimed.
     abandoned.is_offered = true;
     let spec = abandoned.spec.clone();
     let Some(waiter) = table.newest_waiter_like(&spec) else { return release(context, table, owner) };
@@ -125,6 +141,7 @@ pub(crate) fn release(context: &Context, mut table: MutexGuard<'_, Table>, owner
     if table.abandoned(owner).is_some()
         && let Some(OwnerState::Abandoned(abandoned)) = table.remove(owner)
     {
+        // Keeps an entry for the owner, so that messages about it are ignored until the release has ended.
         table.begin_release(owner);
         drop(table);
         context.queue_release(abandoned.release);

@@ -1,4 +1,8 @@
 //! Keeps a lock from passing on while work executes under it, and reports work that is abandoned.
+//!
+//! *Work* is the user's code that the library runs under a hold. *Spawned* work is a task of `run_spawned`, which
+//! continues to its end when the client closes. All other work is interrupted by the loss of its hold. A hold's `Usage`
+//! counts both kinds. Its *observers* are the tasks that wait for a change of its state.
 
 use parking_lot::MutexGuard;
 use tracing::warn;
@@ -39,9 +43,12 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
     if usage.has_spawned_work() {
         return;
     }
-    // `usage` is still locked, so work that begins on another thread is either counted below or sees the loss.
+    // `usage` is still locked, so work that begins on another thread is either counted below or sees the loss. Users
+    // now see the hold as lost, but the client keeps renewing it.
     record.mark_closing();
     let has_work = usage.has_work();
+    // While work remains, the flag makes `end_work` call this function again. Otherwise it is cleared, so that work
+    // that ends later does not finish the release a second time.
     usage.is_closing = has_work;
     // Observers may call into the client and lock `usage`, so it is unlocked before they are notified.
     drop(usage);
@@ -49,6 +56,7 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
     if !has_work {
         // This runs in destructors, and a tracing subscriber may panic.
         panic::contain("close", || loss::lose(context, record, LostReason::Closed));
+        // Matches `release_started` in `close_hold`. The release that `lose` has queued is counted separately.
         context.cleanup.release_finished();
     }
 }
@@ -58,7 +66,8 @@ pub(crate) fn leave_to_expire(context: &Context, record: &Record) -> bool {
     if !record.mark_lost(LostReason::Closed) {
         return false;
     }
-    // The owner stays in the table. Otherwise a reply that reports its unclaimed grant would cause a release.
+    // The owner stays in the table. Otherwise a reply that reports its unclaimed grant would cause a release. Despite
+    // its name, `begin_release` sends nothing: it stops the renewals and makes the client ignore the owner.
     context.table().begin_release(record.owner.count);
     record.publish_end();
     metrics::lost(&record.class, LostReason::Closed);
@@ -68,6 +77,7 @@ pub(crate) fn leave_to_expire(context: &Context, record: &Record) -> bool {
 /// Counts a call that was dropped during its work, and logs a warning unless there was one in the last minute.
 pub(crate) fn report_abandoned(context: &Context, record: &Record) {
     metrics::work_abandoned(&record.class);
+    // `count` returns the number of dropped calls since the last warning, or `None` if no warning is due.
     let Some(calls) = context.abandoned_work.lock().count(context.now()) else { return };
     warn!(
         lock = record.keys.name(),

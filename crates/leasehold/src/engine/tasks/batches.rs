@@ -12,6 +12,8 @@ pub(super) const MIN_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Splits `holds` into batches that each fit one script call on this client's backend.
 pub(super) fn batches(context: &Context, holds: Vec<Renew>) -> Vec<Vec<Renew>> {
+    // One script may use keys with different hash tags only on a server that is known to be a single process, since a
+    // cluster or a proxy may keep them on different shards.
     let mix_hash_tags = holds.first().is_some_and(|one| context.backend.status(&one.keys).can_mix_hash_tags);
     split(holds, context.settings.command_timeout, mix_hash_tags)
 }
@@ -25,10 +27,12 @@ pub(super) fn reply_timeout(request: &Renew, command_timeout: Duration) -> Durat
 /// with the shortest timeout come first, and none is empty.
 fn split(mut renewals: Vec<Renew>, command_timeout: Duration, mix_hash_tags: bool) -> Vec<Vec<Renew>> {
     let group = |request: &Renew| {
+        // Exclusive locks, numbered permits and the other shared holds are renewed by three different calls.
         let kind = request.keys.kind();
         (reply_timeout(request, command_timeout), kind == Kind::Lock, kind == Kind::NumberedPermits)
     };
     let compare = |a: &Renew, b: &Renew| {
+        // `hashed_part` is the part of the key that chooses its shard.
         let order = group(a).cmp(&group(b));
         if mix_hash_tags { order } else { order.then_with(|| a.keys.hashed_part().cmp(b.keys.hashed_part())) }
     };

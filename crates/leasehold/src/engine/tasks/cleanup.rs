@@ -2,6 +2,10 @@
 //!
 //! A release is retried for as long as the client exists. Expiry is not enough: a lease may end later than the client
 //! knows, and a queue entry stays alive while the client has other waiters.
+//!
+//! A *job* here is one queued release or withdrawal. `backlog` has the jobs that have not been tried, and `failing`
+//! those that wait for a retry or for their server. An *abandoned* owner belongs to a call that has ended, and is kept
+//! so that another waiter can use its grant.
 
 use std::collections::VecDeque;
 
@@ -55,9 +59,11 @@ pub(crate) async fn run(
             Some(result) = in_flight.next() => match result {
                 Some(Next::Retry(active)) => failing.push_back(active),
                 Some(Next::GiveUp) => {
+                    // Dropping a job counts it as finished, so these jobs no longer delay the closing.
                     failing.clear();
                     backlog.retain(|active| !active.is_unreachable());
                 }
+                // `None` means that the attempt has panicked. The panic was logged, and the job is not retried.
                 Some(Next::Done) | None => {}
             },
             Some(job) = jobs.recv() => {
@@ -73,6 +79,7 @@ pub(crate) async fn run(
                 jobs.close();
                 stopping = true;
             }
+            // The channel is closed and empty, and no job is in flight.
             else => return,
         }
     }
@@ -92,6 +99,8 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     let context = active.context;
     let job = &mut active.job;
     let attempt = active.failures;
+    // The release of a lost quorum hold is delayed until its deadline. If the client stops first, the release is not
+    // sent, and the remaining votes expire.
     if let Some(time) = job.not_before.filter(|time| context.now() < *time)
         && stop.run_until_cancelled(context.clock.sleep_until(time)).await.is_none()
     {
@@ -100,6 +109,7 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     let result = send_release(context, job).await;
     // A withdrawal is not retried. If it has failed, a release removes the owner from the queue later.
     if job.is_withdrawal {
+        // This reply means that the owner had no grant, and that the server has removed it from the queue.
         active.left_queue = matches!(result, Ok(ReleaseReply::NotHeld { queued: true, .. }));
         return Next::Done;
     }
@@ -110,7 +120,10 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     }
     let error = match result {
         Ok(reply) => {
-            // After the deadline, the lease may simply have expired while the release was waiting, which is not a loss.
+            // `report_loss` is set for a hold whose release no caller has sent, so only this task can report that the
+            // hold was already gone. `outcome` never finds a loss in a retry, because the first attempt may have
+            // released it. After the deadline, the lease may simply have expired while the release was waiting, which
+            // is not a loss.
             if let Some((class, deadline)) = &job.report_loss
                 && context.now() < *deadline
                 && let Outcome::Lost(reason) = outcome(&reply, attempt > 0)
@@ -122,6 +135,7 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
         Err(error) => error,
     };
     debug!(lock = job.keys.name(), owner = %job.owner, fault = %error, attempt, "a background release failed");
+    // Only a temporary error or a refused login is worth a retry.
     if !error.may_recover() {
         return Next::Done;
     } else if stop.is_cancelled() && attempt > 0 {
@@ -129,6 +143,7 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     }
     // Stopping cuts the delay short for one last attempt.
     stop.run_until_cancelled(context.back_off(attempt)).await;
+    // A retry also makes the server reject any acquire request of this owner that arrives late.
     job.tombstone = true;
     active.failures = attempt.saturating_add(1);
     Next::Retry(active)
@@ -146,6 +161,7 @@ struct ActiveJob<'a> {
 impl ActiveJob<'_> {
     /// Returns `true` if the client currently has no connection to the server of this job's lock.
     fn is_unreachable(&self) -> bool {
+        // `ready` returns a future to wait on only during an outage. It is dropped here without being polled.
         self.context.backend.ready(&self.job.keys, self.context.settings.command_timeout).is_some()
     }
 }
@@ -153,10 +169,13 @@ impl ActiveJob<'_> {
 impl Drop for ActiveJob<'_> {
     fn drop(&mut self) {
         if self.job.is_withdrawal {
+            // Wakes the caller that waits for the withdrawal, or removes or releases an abandoned owner.
             withdrawal::finish(self.context, self.job.owner.count, self.left_queue);
         } else {
+            // Removes the entry that made the client ignore messages about this owner during its release.
             self.context.table().end_release(self.job.owner.count);
         }
+        // Closing the client waits until the count of unfinished releases is zero.
         self.context.cleanup.release_finished();
     }
 }

@@ -1,4 +1,7 @@
 //! The task of one leader, which publishes its value again if a failover or a failed request has lost it.
+//!
+//! A *leader* is the holder of an election's lock. Its *value* is a string that is stored with the hold for observers
+//! to read. `proclaim` writes that value, and `observe` reads the lock together with it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,6 +44,7 @@ pub(crate) async fn run(context: Arc<Context>, record: Arc<Record>, value: Leade
 /// Publishes the leader's value again if the server has a different one. It reads first, because a write would notify
 /// every observer and end the tracking of the key.
 async fn restore(context: &Context, record: &Record, value: &LeaderValue) -> Result<(), Error> {
+    // `None` if the lock has no holder, or its holder has no value.
     let published = observe(context, &record.keys).await?.value;
     let value = value.lock().await;
     if published.as_ref() != Some(&*value) {

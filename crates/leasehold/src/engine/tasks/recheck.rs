@@ -1,4 +1,8 @@
 //! The recheck task, which repeats a waiter's acquire request when its lock's timer is due.
+//!
+//! Each awaited lock has one timer, and one of its waiters is rechecked when it fires. A waiter is *idle* if it has no
+//! request in flight and no result to handle. A lock is *requeueing* if the server may have lost its queue, so that
+//! each of the client's waiters must repeat its request to rejoin at its ticket.
 
 use std::task::Waker;
 use std::time::Duration;
@@ -27,6 +31,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     let mut in_flight = FuturesUnordered::new();
     let mut requeueing = context.table().waiters.requeueing();
     loop {
+        // The table also remembers this time, so that only a timer that is set earlier notifies this task.
         let wakeup = context.table().waiters.next_wakeup();
         tokio::select! {
             biased;
@@ -50,6 +55,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 fn next_owner(context: &Context, requeueing: &mut Vec<Keys>) -> Option<u64> {
     let now = context.now();
     let mut table = context.table();
+    // This also moves the lock's timer to the second argument, so that the lock is not due again at once.
     if let Some(owner) = table.next_recheck(now, now + FALLBACK_DELAY) {
         return Some(owner);
     }
@@ -57,6 +63,7 @@ fn next_owner(context: &Context, requeueing: &mut Vec<Keys>) -> Option<u64> {
         if let Some(owner) = table.next_requeue(requeueing.last()?) {
             return Some(owner);
         }
+        // This lock has no idle waiter left that must rejoin.
         requeueing.pop();
     }
 }

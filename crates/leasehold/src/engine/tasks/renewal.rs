@@ -1,5 +1,8 @@
 //! The renewal task, which renews holds in batches, claims grants that are already in use, and expires holds. It also
 //! checks the shared holds.
+//!
+//! A hold *starts early* if its caller gets the guard while the server has only made a grant. This task then sends the
+//! claim. A hold is *at risk* from a failed or overdue renewal until the next successful one.
 
 use std::iter::repeat;
 use std::pin::pin;
@@ -40,18 +43,24 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             biased;
             () = stop.cancelled() => return,
             Some(rejected) = in_flight.next() => {
+                // These are the requests of a batch that failed as a whole. Each is now sent alone.
                 for request in rejected {
                     in_flight.push(renew(context, vec![request]).left_future());
                 }
             }
+            // This future never completes. It is here only to be polled.
             never = &mut share_checks => match never {},
             () = context.wake_renewal.notified() => {}
             () = context.clock.sleep_until(wakeup) => {
                 metrics::renewal_timer(&context.clock, wakeup);
+                // A timer that fires late increases the safety margin of the next deadlines.
                 context.lateness.lock().record(wakeup, context.now());
             }
         }
         let now = context.now();
+        // `take_due` marks the renewals and claims as in flight. `expired` has the holds that have reached their
+        // deadline, `max_hold` or `stall_after`, and `expired_hand_offs` the handed-off holds whose deadline has
+        // passed.
         let Due { renewals, claims, expired, expired_hand_offs } =
             context.table().take_due(now, now + HORIZON);
         for record in expired_hand_offs {
@@ -65,6 +74,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             in_flight.push(renew(context, batch).left_future());
         }
         for (record, spec) in claims {
+            // A claim has no requests to resend. The empty list gives it the same output type as a renewal.
             in_flight.push(claim(context, record, spec).map(|()| Vec::new()).right_future());
         }
     }
@@ -78,8 +88,10 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
     let within = reply_timeout(&batch[0], context.settings.command_timeout);
     let call = |timeout| context.backend.renew(&batch, timeout);
     let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {
+        // The reply was overdue and then failed. `await_reply` has already recorded the failure.
         None => return Vec::new(),
         Some(Ok(results)) if results.len() == batch.len() => results,
+        // Results are matched to holds by position, so none can be used if their number is wrong.
         Some(Ok(_)) => vec![Err(BackendError::unexpected_reply("renew")); batch.len()],
         Some(Err(error))
             if batch.len() > 1 && !error.may_recover() && error.kind != BackendErrorKind::Closed =>
@@ -121,8 +133,10 @@ async fn await_reply<'a, T>(
     let remaining = {
         let table = context.table();
         let deadlines = owners.iter().filter_map(|owner| Some(table.hold(*owner)?.schedule.deadline()));
+        // If all the holds have ended, no time remains.
         deadlines.max().unwrap_or(sent).since(sent)
     };
+    // The backend checks the connection after `overdue_after`, and accepts the reply for `grace` longer.
     let mut reply = call(Timeout { overdue_after: within, grace: remaining.min(MAX_GRACE) });
     // On a slow link every reply takes a round trip. Half of the remaining time is kept for a retry.
     let overdue = (within + context.backend.status(keys).round_trip * 2).min(remaining / 2).max(within);
@@ -131,6 +145,7 @@ async fn await_reply<'a, T>(
     }
     let error = BackendError::maybe_applied(BackendErrorKind::TimedOut, "the server did not reply in time");
     renewal_reply::handle(context, owners, repeat(Err(error)), sent);
+    // The failure has scheduled retries, so the loop in `run` must compute its wake-up time again.
     context.wake_renewal.notify_one();
     reply.await.ok().map(Ok)
 }

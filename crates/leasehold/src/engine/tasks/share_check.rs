@@ -3,6 +3,9 @@
 //! The server reports the next change of a tracked record, which is usually another holder's renewal. Answering that
 //! with a renewal would notify all other holders in turn, so the client answers with a read, at most once per
 //! [`INTERVAL`].
+//!
+//! A *shared hold* is a hold of a read-write lock, a semaphore or a numbered permit. Its *record* is the key in which
+//! the server stores all holders of that primitive.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -20,6 +23,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run(context: &Context) -> Infallible {
     let mut was_failing = false;
     loop {
+        // A push message marks the holds of a changed record, and this call clears the marks. The results have the type
+        // of a renewal request, but are only used for a read.
         let holds = context.table().take_changed_shares();
         if holds.is_empty() {
             context.wake_share_check.notified().await;
@@ -28,6 +33,7 @@ pub(super) async fn run(context: &Context) -> Infallible {
         let next = context.now() + INTERVAL;
         let errors = join_all(batches(context, holds).iter().map(|batch| check(context, batch))).await;
         let error = errors.into_iter().flatten().next();
+        // Only the first of several failing rounds in a row logs a warning.
         if let Some(error) = error.as_ref().filter(|_| !was_failing) {
             warn!(fault = %error, "cannot check the shared holds; a deleted hold is noticed only at its next renewal");
         }
@@ -40,6 +46,7 @@ pub(super) async fn run(context: &Context) -> Infallible {
 /// a temporary failure, the holds are checked again in the next round. Returns any other error, unless the client is
 /// closed.
 async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
+    // `extended` is `None` on a quorum, which has no shared holds.
     let result = context.backend.extended()?.check_shares(batch, context.settings.command_timeout).await;
     let now = context.now();
     let mut table = context.table();
@@ -48,6 +55,8 @@ async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
         Ok(states) => {
             for (request, state) in batch.iter().zip(states).filter(|(_, state)| *state != ShareState::Held) {
                 table.update_hold(request.owner.count, |hold| {
+                    // The other state is `AskedToStop`, which needs no renewal if the hold already has the request.
+                    // `recheck` makes a renewal due now, or after the one in flight.
                     if state == ShareState::Gone || hold.record.stop().reason().is_none() {
                         hold.schedule.recheck(now);
                     }

@@ -7,6 +7,8 @@
 //! therefore writes and deletes the key in one script, if it may, and other watchers read it again. If the client
 //! closes or stays disconnected first, the entry remains until the next write. `tracking-table-max-keys` limits these
 //! entries.
+//!
+//! A lock is *watched* while a caller follows its state without acquiring it. Such a caller is a *watcher*.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -43,6 +45,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     let mut untracking = FuturesUnordered::new();
     let mut paused_until = Moment::default();
     loop {
+        // These are free locks that the server may still track, although their last watcher is gone.
         let unwatched = context.watches.lock().take_unwatched();
         untracking.extend(unwatched.into_iter().map(|keys| untrack(context, keys)));
         let now = context.now();
@@ -79,6 +82,8 @@ fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
     let mut full = Vec::new();
     for read in reads {
         let can_mix = context.backend.status(&read.keys).can_mix_hash_tags;
+        // Unless the server is known to be a single process, a script may only read keys that agree in the part that
+        // chooses their shard. On a single process, all reads share the entry `None`.
         let batch = open.entry((!can_mix).then(|| read.keys.hashed_part().to_owned())).or_default();
         batch.push(read);
         if batch.len() == MAX_BATCH {
@@ -93,6 +98,7 @@ fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
 async fn read_batch(context: &Context, batch: Vec<Read>) {
     let started = context.now();
     let timeout = context.settings.command_timeout;
+    // `track` asks the server to report the next change of each lock.
     let observe = |locks| context.backend.observe(Observe { locks, track: true }, timeout);
     let locks: Vec<Keys> = batch.iter().map(|read| read.keys.clone()).collect();
     let results: Vec<_> = match observe(&locks).await {
@@ -111,11 +117,13 @@ async fn read_batch(context: &Context, batch: Vec<Read>) {
             Ok(observation) => next_read(observation),
             Err(_) => context.retry_delay(read.failures).max(MIN_INTERVAL),
         };
+        // Schedules the next read within `delay`. Returns `None` if the watchers have left during the read.
         let delivery = context.watches.lock().end_read(read, result.as_ref().ok(), context.now(), delay);
         // Watchers see a temporary error only when several reads in a row have failed.
         let is_retried = result.as_ref().is_err_and(|error| error.is_temporary() && may_retry(read.failures));
         if let Some(delivery) = delivery.filter(|_| !is_retried) {
             delivery.send(result.map_err(|error| {
+                // A read changes nothing, so the error must not say that the request may have taken effect.
                 context.annotate(error.without_effect().into(), &read.keys, Phase::Inspect, started)
             }));
         }
@@ -124,19 +132,23 @@ async fn read_batch(context: &Context, batch: Vec<Read>) {
 
 /// Returns the time until the next read, if no change is reported before.
 fn next_read(observation: &Observation) -> Duration {
+    // A free lock has no lease to wait for, which `Undecided` stands for here. A `Resting` lock was released but stays
+    // reserved for its `min_hold`, and a `Foreign` key was written by another program.
     let (remaining, lease) = match &observation.seen {
         Seen::Free { .. } => (Remaining::Undecided, None),
         Seen::Held(hold) | Seen::Resting(hold) => (hold.remaining(), hold.holder().lease()),
         Seen::Foreign(value) => (value.remaining(), None),
     };
     let longest = match lease {
+        // The server will report the next change, so no polling is needed.
         _ if observation.tracked => MAX_INTERVAL,
         // No more often than a waiter polls.
         Some(lease) => (lease / 18).clamp(Duration::from_millis(350), Duration::from_millis(1_700)),
         None => POLL_INTERVAL,
     };
     match remaining {
-        // The server reports an expiry only when it gets round to deleting the key.
+        // The server reports an expiry only when it gets round to deleting the key. The lock is therefore read just
+        // after its lease ends. The added delay covers the server's rounding.
         Remaining::For(remaining) => longest.min(remaining.saturating_add(FIRST_WAITER_DELAY)),
         Remaining::NoExpiry | Remaining::Undecided => longest,
     }
