@@ -63,6 +63,7 @@ macro_rules! behaves_like {
 /// [quorum lock]: QuorumClient
 /// [Recipes]: Client::health
 /// [Scheduled jobs]: Slot
+/// [testcontainers]: https://docs.rs/testcontainers
 ///
 #[doc = include_str!("../guide.md")]
 pub mod guide {}

@@ -7,8 +7,8 @@ use crate::Result;
 use crate::spawn::WRAPPER;
 
 /// The pages whose `ignore` examples need other dependencies. A project outside the workspace compiles them:
-/// `tests/libraries` and `tests/switching`.
-const PAGES_WITH_OWN_PROJECT: [&str; 2] = ["docs/fencing.md", "docs/switching.md"];
+/// `tests/libraries`, `tests/switching` and the crate that `.ci/testcontainers` creates.
+const PAGES_WITH_OWN_PROJECT: [&str; 3] = ["docs/fencing.md", "docs/switching.md", "docs/testcontainers.md"];
 
 pub(crate) struct Example {
     pub(crate) line: usize,
