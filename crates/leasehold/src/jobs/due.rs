@@ -3,6 +3,10 @@
 //! The `next_run` of a job's record has its schedule's *fingerprint*, which is equal for two spellings of one schedule,
 //! the time at which the job is `due`, and the occurrence before that (`start`). `read_at` is the server's time in a
 //! reply. Hosts with different *zone rules* (time zone data) can compute different instants for one occurrence.
+//!
+//! A *loop* is one running `Scheduler`. The *job's record* is the state on the server that all slots of the lock share.
+//! To *register* is to store the schedule there, so that the job is reported as overdue if it does not run. A slot is
+//! *open* until a success is recorded in it.
 
 use std::time::{Duration, SystemTime};
 
@@ -29,22 +33,28 @@ const MICROSECOND: Duration = Duration::from_micros(1);
 
 /// What a loop does next.
 pub(super) enum Step {
+    /// Sleep this long, and then plan again.
     Sleep(Duration),
-    /// Wait this long for the lock.
+    /// Wait at most this long for the lock, to start an attempt in this slot.
     Acquire(OpenSlot, Duration),
 }
 
 /// Decides for one scheduler loop whether to sleep or to wait for the lock.
 #[derive(Debug, Clone)]
 pub(super) struct Planner {
+    /// The job's lock, through which all requests are sent.
     pub(super) lock: Lock,
+    /// How long after an occurrence its first attempt may still start. After that, the occurrence is skipped.
     pub(super) max_lateness: Duration,
+    /// The rules for attempts, such as their number. `at` selects the slot of one occurrence from it.
     slot: Slot,
+    /// The schedule of `slot`, from which the loop computes its occurrences.
     schedule: Schedule,
+    /// The longest sleep between two requests.
     poll_interval: Duration,
     /// The time before which no attempt is due. It is `None` until the job is registered.
     due: Option<SystemTime>,
-    /// The pause in the latest reply.
+    /// The pause in the latest reply, kept so that `confirm` can restore it if the server loses its data.
     pause: Option<Pause>,
 }
 
@@ -52,7 +62,8 @@ impl Planner {
     pub(super) fn new(lock: Lock, mut slot: Slot, schedule: Schedule) -> Self {
         let shares_clock = lock.driver.context.backend.shares_clock();
         let poll_interval = if shares_clock { SHARED_CLOCK_POLL_INTERVAL } else { POLL_INTERVAL };
-        // The loop counts as alive for two poll intervals after each request.
+        // `loop_time` tells the server that a loop uses this schedule, and for how long after each request. During
+        // that time, an attempt of `Lock::once` with another schedule does not replace it.
         slot.rules.loop_time = Some(poll_interval * 2);
         let max_lateness = Duration::from_secs(3600);
         Self { lock, max_lateness, slot, schedule, poll_interval, due: None, pause: None }
@@ -93,13 +104,16 @@ impl Planner {
             |open: &OpenSlot| open.running().is_none_or(|run| run.number() < self.slot.rules.attempts);
         self.due = Some(match open.filter(has_attempts) {
             None => next,
+            // An attempt has failed, and the delay before its retry has not passed.
             Some(open) if !open.retry_in().is_zero() => next.min(now + open.retry_in()),
-            // While another instance is running, this one waits to take over after a failure.
+            // This instance waits to take over if the running attempt fails, or retries one that has failed.
+            // `max_lateness` limits only the first attempt, so the wait may last until the next occurrence.
             Some(open) if open.running().is_some() || open.last_failure().is_some() => {
                 return Ok(Step::Acquire(open, between(now, next)));
             }
             Some(open) => {
                 if let Some(time_left) = self.max_lateness.checked_sub(between(occurrence, now)) {
+                    // The wait ends when this occurrence is too late, or when the next one takes its place.
                     return Ok(Step::Acquire(open, time_left.min(between(now, next))));
                 }
                 // The report starts at the job's recorded due time, if earlier occurrences were missed too.
@@ -117,10 +131,11 @@ impl Planner {
     /// Records that this loop is alive, and returns the job's state. If the record is lost or has another schedule, the
     /// job becomes due at the first occurrence from `due`.
     async fn confirm(&self, due: SystemTime) -> Result<JobStatus, Error> {
-        // A registration makes the job due at the occurrence after its slot, so `at` selects the last one before `due`.
-        // `fix` resolves that to a slot ID and a next run. It ignores its own argument after `at`.
+        // Registering a slot makes the job due at the following occurrence, so `at` selects the last one before `due`.
+        // `fix` computes that slot's ID and `next_run`. Its argument is unused here, because `at` has set the time.
         let slot = self.slot.clone().at(due - MICROSECOND).fix(due.into())?;
-        // `pause` only restores a pause that the server has lost. `None` does not end one.
+        // `replaces: true` overwrites another schedule in the record, unless a loop is running the job right now.
+        // The server stores `pause` only if the record has none. `None` does not end a pause.
         let register = SlotOp::Register { slot: &slot, replaces: true, pause: self.pause.as_ref() };
         // Registering creates the record if there is none, so the default is not expected to be used.
         Ok(status(*self.lock.slot_request(register).await?).unwrap_or_default())
@@ -131,7 +146,8 @@ impl Planner {
         let job = self.lock.register_job(&self.slot).await?;
         let (latest, next) = self.occurrences_around(job.read_at())?;
         let attempts = [job.running(), job.last_failure().map(FailedAttempt::attempt)];
-        // A host with other zone rules has another time for the latest occurrence.
+        // A host with other zone rules has another time for the latest occurrence, and its attempts carry that time.
+        // The record's `start` is that time if the record has this schedule and its next occurrence is not due yet.
         let current = job
             .next_run
             .as_ref()
@@ -141,6 +157,7 @@ impl Planner {
         // starts with the latest, so that it can take over or retry.
         let is_unfinished =
             attempts.into_iter().flatten().any(|attempt| attempt.scheduled_at() == Some(start));
+        // Otherwise it starts at the recorded due time, which is in the past if an occurrence has had no attempt.
         let first =
             if is_unfinished { latest } else { self.recorded_due(&job).map_or(next, |due| due.min(next)) };
         let name = self.lock.name();

@@ -2,6 +2,9 @@
 //!
 //! `SlotOp::Read(None)` reads the job's record and the server's time (`read_at`), without the records of any slot. The
 //! replies to `Pause`, `Resume` and `Forget` have the records as they were before the change.
+//!
+//! The *job's record* is the state on the server that all slots of the lock share: the schedule, the due time, the
+//! latest attempts and the pause. Its *lost runs* count the slots that will not succeed unless someone intervenes.
 
 use std::time::Duration;
 
@@ -16,6 +19,7 @@ use crate::types::{Error, limits};
 
 /// The longest pause, and how long the record of a job that is paused without a limit is kept.
 const MAX_PAUSE: Duration = Duration::from_secs(3660 * 24 * 3600);
+/// The longest reason for a pause, which is stored in the job's record.
 const MAX_REASON_BYTES: usize = 256;
 
 impl Lock {
@@ -61,14 +65,16 @@ impl Lock {
     /// After cancellation the schedule may or may not be recorded. Calling this again is safe.
     pub async fn register_job(&self, slot: &Slot) -> Result<JobStatus, Error> {
         let before = self.slot_request(SlotOp::Read(None)).await?;
-        // `fix` resolves the slot to one period or occurrence. `at` makes that the current one: it replaces any time
-        // that the caller has set, and keeps `fix` from choosing an occurrence that is about to begin.
+        // `at` selects the period or occurrence that has begun by the server's time, even if the caller has set another
+        // time or the next occurrence is about to begin. `fix` then computes its ID, and does not use its own argument.
         let slot = slot.clone().at(before.read_at.into()).fix(before.read_at)?;
+        // `next_run` has the schedule and the next due time. Only a named slot has none.
         if slot.next_run.is_none() {
             return Err(self.invalid("a named slot has no schedule to register".to_owned()));
         }
         self.warn_of_other_schedule(&slot, before.job.as_ref());
-        // `pause: None` leaves any pause as it is. Only a scheduler passes one, to restore it after a loss of data.
+        // `replaces: true` overwrites another schedule in the record. `pause: None` leaves any pause as it is. Only a
+        // scheduler passes one, to restore it after a loss of data.
         let register = SlotOp::Register { slot: &slot, replaces: true, pause: None };
         // Registering creates the record if there is none, so the default is not expected to be used.
         Ok(status(*self.slot_request(register).await?).unwrap_or_default())
@@ -165,7 +171,9 @@ impl Lock {
     }
 }
 
-/// Returns the job's status from a reply, including a last success that an old client has written.
+/// Returns the job's status from a reply, or `None` if the job has neither a record nor a last success.
+///
+/// Clients of release 0.2.0 write only the last success, so `combine` applies that to the record.
 pub(super) fn status(records: SlotRecords) -> Option<JobStatus> {
     JobStatus::combine(records.job, records.last_success.as_ref())
 }

@@ -2,6 +2,9 @@
 //!
 //! A call within the work of another call on the same lock re-enters that hold. `Guard::take_turn` makes such a call
 //! wait until concurrent ones leave room for its work. It does nothing for any other guard.
+//!
+//! A slot is *open* until a success is recorded in it, and then *closed*. A `Held` is a *view* of a hold: it lets the
+//! work observe the hold, while the `Guard` owns and releases it.
 
 use std::any::type_name;
 use std::sync::Arc;
@@ -100,6 +103,8 @@ impl Lock {
             match deadline.reply(Box::pin(self.check_and_pin(&mut slot))).await {
                 Ok(SlotState::Open(open)) => break open,
                 Ok(SlotState::Closed(success)) => return Ok(Entry::Closed(success)),
+                // Like `acquire`, this waits out an outage until the limit. If the limit passes during the pause
+                // between two tries, the caller gets the last error.
                 Err(error) if error.is_temporary() && !deadline.has_passed() => {
                     deadline.cut_off(self.driver.context.back_off(retry)).await.ok_or(error)?;
                 }
@@ -107,6 +112,7 @@ impl Lock {
             }
             retry = retry.saturating_add(1);
         };
+        // This is what remains of the slot's delay after a failed attempt. It is spent without the lock.
         let mut delay = open.retry_in();
         let lock = if open.is_occurrence() { &self.without_min_hold() } else { self };
         loop {
@@ -138,7 +144,9 @@ impl Lock {
 
 /// The result of the steps before the work.
 pub(crate) enum Entry {
+    /// The lock is held and an attempt is counted, so the caller must run the work.
     Started(SlotRun),
+    /// This success has closed the slot, so the work must not run.
     Closed(Success),
 }
 
@@ -167,6 +175,7 @@ impl SlotRun {
     where
         W: Future<Output = Result<T, E>>,
     {
+        // `enter_slot` has taken the turn already, but a scheduler's run has not. A second call does nothing.
         self.guard.take_turn().await?;
         let held = self.held();
         // The outer error means that the hold ended and the work was dropped. The inner result is the work's own.
@@ -189,6 +198,7 @@ impl SlotRun {
                 Ok(Once::Failed(error))
             }
             Err(reason) => {
+                // The hold has ended, so there is nothing to release. The server accepts a failure without the lock.
                 let error = Error::lost(reason);
                 self.slot.record_failure_or_warn(&self.attempt, &error.to_string()).await;
                 Err(error.with_lock(held.lock()))
@@ -198,6 +208,7 @@ impl SlotRun {
 
     /// Returns the view of the hold that the work receives.
     pub(crate) fn held(&self) -> Held {
+        // The work reads `attempt` with `Held::slot_attempt`, and sets `error` with `Held::describe_failure`.
         let work = SlotWork { attempt: self.attempt.clone(), error: Mutex::new(None) };
         Held { work: Some(Arc::new(work)), ..self.guard.held() }
     }

@@ -8,6 +8,9 @@
 //! `read_at` is the server's time. Hosts with different *zone rules* (time zone data) can compute different instants
 //! for one occurrence. To *reconcile* is to choose the slot that they share, and to find the occurrences missed before
 //! it.
+//!
+//! A slot is *open* until a success is recorded in it, and then *closed*. A `Record` is not stored on the server: it is
+//! the client's own state of one hold.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -63,7 +66,7 @@ impl Lock {
             ServerTime(0)
         };
         let mut fixed = slot.fix(now).map_err(|error| error.with_lock(self.name()))?;
-        // A named slot is not pinned, even if its name is a timestamp.
+        // `scheduled_at` also parses a name that is a timestamp. The test of `next_run` keeps such a slot unpinned.
         let scheduled_at = fixed.next_run.as_ref().and_then(|_| fixed.id.scheduled_at());
         if let Some(time) = scheduled_at {
             *slot = slot.clone().at(time);
@@ -76,6 +79,7 @@ impl Lock {
         }
         #[cfg(feature = "schedule")]
         // A named slot whose name is the time of an occurrence of the job's schedule counts as that occurrence.
+        // `start` needs the schedule to reconcile.
         let schedule =
             slot.schedule().cloned().or_else(|| super::reconcile::recognize_occurrence(&mut fixed, &records));
         // The owner counter only supplies a number that is unique within this client. No lock is acquired.
@@ -92,7 +96,8 @@ impl Lock {
         }));
         match open.refusal(&open.0.records) {
             Some(Refusal::Paused(pause)) => return Err(open.paused(pause, open.0.records.read_at)),
-            // An attempt that is running may still succeed.
+            // The last attempt was asked to stop, or was the last one allowed. If it is still running, it may yet
+            // succeed, so the slot is not reported as exhausted.
             Some(Refusal::Stopped | Refusal::NoAttemptsLeft) if open.running().is_none() => {
                 return Err(open.exhausted(&open.0.records));
             }
@@ -154,18 +159,23 @@ pub struct OpenSlot(Arc<Checked>);
 /// What `Lock::check_slot` has read, and the state of the attempts that start from that check.
 #[derive(Debug)]
 struct Checked {
+    /// The handle that checked the slot. It sends the requests, and its label goes into the slot's records.
     lock: Lock,
+    /// The slot that was checked. Attempts use `OpenSlot::slot`, because reconciling can choose another one.
     slot: FixedSlot,
-    /// Identifies the attempts that start from this check.
+    /// Identifies the attempts that start from this check, so that the server counts a repeated request only once.
     id: u64,
+    /// The schedule with which the first start reconciles. It is `None` unless the slot is an occurrence.
     #[cfg(feature = "schedule")]
     schedule: Option<crate::calendar::Schedule>,
     /// The slot of an occurrence and the runs missed before it, as the first start found them under the lock.
     reconciled: OnceLock<(FixedSlot, Option<Missed>)>,
+    /// The reply to the check. It is never updated, and tells a caller whether and when to wait for the lock.
     records: Box<SlotRecords>,
-    /// The failure to record for the latest attempt, and the token of its hold's request to stop. This is kept until
-    /// the server has the attempt's result, so that a scheduler can resend it after an outage. The failure has no error
-    /// text while the work is running.
+    /// The failure to record for the latest attempt. It is kept until the server has the attempt's result, so that a
+    /// scheduler can resend it after an outage. It has no error text while the work is running.
+    ///
+    /// The token is cancelled when the hold is asked to stop. `record_failure` has no hold, and learns that from it.
     unrecorded: Mutex<Option<(FailedAttempt, CancellationToken)>>,
 }
 
@@ -219,6 +229,7 @@ impl OpenSlot {
         let missed = reconciled.get().and_then(|(_, missed)| *missed);
         let op =
             SlotOp::Start { slot, worker: self.worker(record), id: *id, deadline: self.deadline(), missed };
+        // `started` is used only to report the elapsed time in an error.
         let started = context.now();
         let mut records = engine::slot_request_while_held(context, record, op).await?;
         if let Some(success) = records.success.take().filter(|_| !slot.rules.force) {
@@ -238,7 +249,8 @@ impl OpenSlot {
             if let Some(missed) = attempt.missed {
                 warn!(target: SCHEDULE_LOG, lock = lock.name(), "{name} missed {missed}");
             }
-            // The process that crashed could not log this.
+            // A failure without an error text means that its process never recorded a result, as after a crash, so it
+            // is logged here. `is_failed` excludes an old failure from which the job has recovered.
             if let Some(crash) =
                 job.last_failure().filter(|failure| job.is_failed() && failure.error.is_none())
             {
@@ -251,6 +263,7 @@ impl OpenSlot {
             *unrecorded.lock() = Some((failure, record.stop().token()));
             return Ok(Start::Attempt(attempt));
         }
+        // No attempt has started. The reply gives no reason, so the client applies the server's rules to the records.
         match self.refusal(&records) {
             Some(Refusal::TooSoon(delay)) => Ok(Start::RetryIn(delay)),
             Some(Refusal::Paused(pause)) => Err(self.paused(pause, records.read_at)),
@@ -390,6 +403,9 @@ impl OpenSlot {
     }
 
     /// Returns the time until which any success that was recorded after the check is kept.
+    ///
+    /// This is not a hold's deadline. From this time, another caller's success may have expired unseen, so the server
+    /// starts only a forced attempt.
     fn deadline(&self) -> ServerTime {
         self.slot().success_lifetime().end(self.0.records.read_at)
     }
@@ -472,6 +488,7 @@ impl OpenSlot {
         // A read-write lock is exclusive only with the writer's share, which is its whole capacity.
         let is_exclusive =
             keys.kind() == Kind::Lock || (keys.kind() == Kind::RwLock && share == Share::WRITER.count);
+        // All handles of one client share a `driver`. Only the names are compared, because the kinds may differ.
         if Arc::ptr_eq(&held.driver, &lock.driver) && keys.name() == lock.spec.keys.name() && is_exclusive {
             Ok(&held.record)
         } else {

@@ -2,6 +2,10 @@
 //!
 //! A `FixedSlot` is a `Slot` that has been resolved to one name, period or occurrence. Its `next_run` has the schedule
 //! and the next due time, and is `None` for a named slot. Two spellings of one schedule have the same *fingerprint*.
+//!
+//! A reply has the slot's success and attempts, and the *job's record* (`job`), which all slots of the lock share. A
+//! *run* is an attempt. The job's *lost runs* count the slots that will not succeed unless someone intervenes. A
+//! *forced* slot starts an attempt regardless of an earlier success, a pause or its limits.
 
 use std::time::SystemTime;
 
@@ -18,14 +22,15 @@ use crate::types::Error;
 pub(super) const SCHEDULE_LOG: &str = "leasehold::schedule";
 
 impl Lock {
-    /// Reads the records of `fixed`. If another host has a different time for the same occurrence, `fixed` becomes that
-    /// host's slot.
+    /// Reads the records of `fixed`, which was resolved from `slot`. If another host has a different time for the same
+    /// occurrence, because its time zone data differs, `fixed` becomes that host's slot.
     pub(super) async fn read_slot(
         &self,
         slot: &Slot,
         fixed: &mut FixedSlot,
     ) -> Result<Box<SlotRecords>, Error> {
         let records = self.slot_request(SlotOp::Read(Some(fixed))).await?;
+        // A forced run never counts as a use of its schedule, so it records no conflict.
         if self.warn_of_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
             // Record that this schedule is in use. If a host with the other schedule always closes the slots first,
             // this host never starts an attempt, and the job's status would not show the conflict.
@@ -48,8 +53,8 @@ impl Lock {
     pub(super) async fn slot_request(&self, op: SlotOp<'_>) -> Result<Box<SlotRecords>, Error> {
         let mut records = engine::slot_request(&self.driver.context, &self.spec.keys, op).await?;
         if let Some(job) = &mut records.job {
-            // The server learns of a crash only at the next start.
-            // A failure counts as a lost run if its slot allows no retry. `None` means that no slot is starting.
+            // The server counts a crash only at the next start, so this counts it now if its slot allows no retry.
+            // `None` says that no later slot is starting, which would also make the failure a lost run.
             job.count_failure(None, job.read_at);
             // The server cannot evaluate a schedule, so each reader moves the due time past the pause.
             job.skip_pause();
@@ -60,6 +65,7 @@ impl Lock {
     /// Warns if the lock's holder is not working on the slot that is scheduled at `time`, but on an earlier one.
     pub(super) fn warn_of_earlier_run(&self, records: &SlotRecords, time: SystemTime) {
         let name = self.name();
+        // `running` is the attempt in progress in any slot. `held_since` is when the lock's holder acquired it.
         let run = match (records.job.as_ref().and_then(JobStatus::running), records.held_since) {
             (Some(run), _) if run.scheduled_at().is_some_and(|earlier| earlier < time) => {
                 format!("the earlier run for {} by {}", run.slot(), run.holder.name().escape_debug())
@@ -76,7 +82,8 @@ impl Lock {
 
     /// Warns and returns `true` if `slot` is an occurrence of another schedule than the job has on the server.
     pub(super) fn warn_of_other_schedule(&self, slot: &FixedSlot, job: Option<&JobStatus>) -> bool {
-        // Periods and named slots are not compared.
+        // `own` is this host's schedule, and `known` is the recorded one. Only cron schedules are compared, so `own` is
+        // `None` for a period or a named slot.
         let own = slot.next_run.as_ref().filter(|_| slot.id.period().is_none());
         let Some((own, known)) = own.zip(job.and_then(|job| job.next_run.as_ref())) else { return false };
         if own.fingerprint != known.fingerprint {

@@ -4,6 +4,10 @@
 //! schedule. In this file, `own` is the one that this host has computed, and `known` is the one in the job's record.
 //! They can disagree if the hosts have different *zone rules* (time zone data). `zone_rules::occurs` tells whether a
 //! time is an occurrence by this host's rules.
+//!
+//! The *job's record* is the state on the server that all slots of the lock share. A `FixedSlot` is one particular
+//! slot. The ID of an occurrence's slot is its time in UTC, so hosts that disagree would run it in two slots. To
+//! prevent that, they use a *shared* slot: that of the host that reaches the local time first.
 
 use tracing::warn;
 
@@ -25,19 +29,22 @@ impl Lock {
         slot: &mut FixedSlot,
         records: &SlotRecords,
     ) -> bool {
+        // Without a usable run in the job's record, there is nothing to compare this host's occurrence with.
         let Some((own, known)) = slot.next_run.as_mut().zip(recorded_run(schedule, records)) else {
             return false;
         };
         let before = own.start;
         let is_new = records.success.is_none() && records.attempts.latest().is_none();
-        // A slot that already has an attempt or a success is kept, unless the shared slot is the job's latest.
-        // `shared_run` returns `None` if this host's own occurrence is the right one.
+        // `shared_run` returns `None` if this host's own occurrence is the right one. An unused slot (`is_new`) can
+        // always be given up. One with an attempt or a success is given up only for the job's latest slot.
         if let Some(shared) = zone_rules::shared_run(schedule, own, known, records.read_at)
             && (is_new || shared.start == known.start)
         {
             slot.id = SlotId::occurrence(shared.start);
             *own = shared;
         }
+        // Either shows that the zone rules differ: the slot has moved, or the record has a time that is no occurrence
+        // on this host.
         if own.start != before
             || [known.start, known.due].iter().any(|time| !zone_rules::occurs(schedule, *time))
         {
@@ -48,8 +55,10 @@ impl Lock {
         own.start != before
     }
 
-    /// Returns the slot to start and the occurrences missed before it. It reads the record under the lock, because
-    /// another host may have started a run since the records were `checked`.
+    /// Returns the slot to start and the occurrences missed before it.
+    ///
+    /// `checked` is what `Lock::check_slot` read before the wait for the lock. Another host may have started a run
+    /// since, so this reads the records again. It retries temporary failures for as long as `hold` lasts.
     pub(super) async fn reconcile(
         &self,
         schedule: &Schedule,
@@ -66,21 +75,26 @@ impl Lock {
         if known != recorded_run(schedule, checked) {
             self.share_occurrence(schedule, &mut slot, &records);
         }
+        // The missed occurrences are those from the recorded due time up to, but not including, this slot.
         let missed = known.and_then(|known| zone_rules::missed(schedule, slot.next_run.as_ref()?, known));
         Ok((slot, missed))
     }
 }
 
 /// Makes a named slot an occurrence of the job's recorded schedule if its name is one, and returns that schedule.
+///
+/// An attempt in that slot then advances the job's due time, as a scheduler's attempt would.
 pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) -> Option<Schedule> {
     // Only a named slot has no `next_run`, and it has a time only if its name is a timestamp.
     let time = slot.id.scheduled_at().filter(|_| slot.next_run.is_none())?;
     let known = records.job.as_ref()?.next_run.as_ref()?;
+    // This fails if the job runs in periods, or if this host cannot evaluate the recorded schedule.
     let schedule = Schedule::from_record(&known.schedule, &known.zone).ok()?;
-    // This selects the latest occurrence at `time`. `false` rules out one that is shortly after it.
+    // This selects the latest occurrence at or before `time`. With `true`, it could select one just after `time`.
     let own = occurrence::select(&schedule, time.into(), false).ok()?;
     // With other zone rules than the job's hosts, this host would record a wrong due time.
     let has_same_rules = own.fingerprint == known.fingerprint && zone_rules::occurs(&schedule, known.due);
+    // The IDs differ if the name is not exactly the timestamp of an occurrence.
     if !has_same_rules || SlotId::occurrence(own.start) != slot.id {
         return None;
     }
@@ -89,6 +103,8 @@ pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) 
 }
 
 /// Returns the next run in the job's record, unless it belongs to another schedule or its slot has not begun.
+///
+/// A slot that has not begun is in the record if the server's clock was set back, or a caller chose a future slot.
 fn recorded_run<'a>(schedule: &Schedule, records: &'a SlotRecords) -> Option<&'a NextRun> {
     let known = records.job.as_ref()?.next_run.as_ref()?;
     (known.fingerprint == schedule.fingerprint() && !known.is_premature(records.read_at)).then_some(known)

@@ -1,4 +1,8 @@
 //! A loop that runs a job at each occurrence of a schedule.
+//!
+//! The `Planner` decides when an attempt is due. This file waits for the lock, runs the work and retries after errors.
+//! A *run* is one attempt. A slot is *open* until a success is recorded in it. A *foreign* value is one that this
+//! library did not write.
 
 use std::fmt::Display;
 use std::future::poll_fn;
@@ -22,6 +26,7 @@ use crate::job_records::{Once, Ran, Slot, SlotAttempt};
 use crate::primitives::{Lock, RwLock};
 use crate::types::{Error, ErrorKind};
 
+/// The delay after the first failed request. It doubles with each further failure, up to `MAX_RETRY_DELAY`.
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(50);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(5);
 
@@ -89,12 +94,13 @@ impl Lock {
 #[derive(Debug, Clone)]
 #[must_use = "a scheduler does nothing until it runs"]
 pub struct Scheduler {
+    /// Has the lock and the schedule, and decides whether to sleep or to wait for the lock.
     planner: Planner,
-    /// The slot of the latest run, whose result may not have reached the server.
+    /// The slot of the latest run, kept so that `flush` can record a failure if the result did not reach the server.
     last_run: Option<OpenSlot>,
     /// Permanent errors are retried too, because the loop has worked before or `keep_retrying` was called.
     retries_all: bool,
-    /// The time before the next request. It is zero unless the previous one failed.
+    /// The time before the next request, which spaces out retries. It is zero unless the previous request failed.
     delay: Duration,
 }
 
@@ -185,6 +191,8 @@ impl Scheduler {
     }
 
     /// Runs `work`, and keeps polling `shutdown`, which may cancel a token that the work has.
+    ///
+    /// `MaybeDone` makes it safe to poll `shutdown` after it has completed, and lets the next call of `next` see that.
     async fn execute<E: Display, W>(
         &self,
         run: SlotRun,
@@ -198,6 +206,7 @@ impl Scheduler {
         // `once` logs.
         let mut running = pin!(run.execute(IfAbandoned::Release, |held| async move {
             let work = async { work(held.clone(), attempt.clone()).await };
+            // A panic becomes a failed attempt, so that it does not end the loop.
             describe(&held, AssertUnwindSafe(work).catch_unwind().await)
         }));
         let result = poll_fn(|task| {
@@ -298,9 +307,12 @@ impl Scheduler {
 
     /// Lengthens the delay, or returns `error` if it ends the loop.
     fn back_off(&mut self, error: Error) -> Result<(), Error> {
+        // A closed client never works again. Any other permanent error ends the loop only until `retries_all` is set,
+        // so that a wrong configuration is reported at the start.
         if error.kind() == ErrorKind::Closed || !(self.retries_all || may_pass(&error)) {
             return Err(error);
         }
+        // Only the first error of an outage is logged.
         if self.delay.is_zero() {
             warn!(target: SCHEDULE_LOG, lock = self.planner.lock.name(), "the schedule is interrupted; retrying: {error}");
         }
@@ -317,6 +329,8 @@ impl Scheduler {
     }
 
     /// Reads the job's state. Then it either waits for the lock, if an attempt is due, or sleeps until the next poll.
+    ///
+    /// Returns `None` after a sleep, or if the lock stayed busy. The caller then calls this again.
     async fn acquire_if_due(&mut self) -> Result<Option<(OpenSlot, Guard)>, Error> {
         if !self.delay.is_zero() {
             sleep(self.delay).await;
@@ -353,6 +367,7 @@ impl Scheduler {
         match lock.max_wait(limit).acquire().await {
             // The server has refused the exclusive lock because a read-write lock uses the name.
             Err(error) if error.other_kind() == Some(Kind::RwLock) => {
+                // This builds a read-write handle with the same name and options.
                 let keys = lock.spec.keys.clone().of_kind(Kind::RwLock);
                 RwLock::new(&lock.clone().with(|spec| spec.keys = keys)).max_wait(limit).write().await
             }
@@ -400,6 +415,8 @@ async fn start(slot: OpenSlot, guard: Guard) -> Result<Option<SlotRun>, Error> {
 
 /// Returns `true` if the cause of `error` can end without a change to this program's configuration.
 fn may_pass(error: &Error) -> bool {
+    // Besides an outage, these are a full queue, a hold that was lost before its attempt started, a server that is out
+    // of memory, and a name that another primitive is using.
     use ErrorKind::{Busy, Lost, ServerFull, WrongKind};
     error.is_temporary() || matches!(error.kind(), Busy | Lost | ServerFull | WrongKind)
 }
