@@ -16,13 +16,15 @@ pub(crate) struct ReleaseJob {
     pub(crate) tombstone: bool,
     /// Only a queue entry is removed, and a grant is reported instead of released. It is attempted once.
     pub(crate) is_withdrawal: bool,
-    /// The owner never got a guard.
+    /// The owner never got a guard, so a new wait for the lock does not have to wait for this release.
     pub(crate) is_departure: bool,
+    /// The server keeps the lock unavailable until this long after its acquisition.
     pub(crate) min_hold: Duration,
-    /// The class and deadline of a hold whose guard was dropped. If the release finds the hold missing before that
-    /// deadline, the cleanup task reports the loss.
+    /// The metrics label and the deadline of a hold whose guard was dropped. If the release finds the hold missing
+    /// before that deadline, the cleanup task reports the loss.
     pub(crate) report_loss: Option<(Class, Moment)>,
-    /// The release is not sent before this time.
+    /// The release is not sent before this time. The remaining votes of a lost quorum hold thus keep other clients out
+    /// until its deadline, because the holder may not have noticed the loss.
     pub(crate) not_before: Option<Moment>,
     /// Makes new requests for the lock wait for this release. It is kept until the release is answered or has failed
     /// twice.
@@ -30,7 +32,8 @@ pub(crate) struct ReleaseJob {
 }
 
 impl ReleaseJob {
-    /// Releases an owner that did no work under the lock, so `min_hold` does not apply.
+    /// Releases an owner that did no work under the lock, so `min_hold` does not apply. `tombstone` must be `true` if a
+    /// request of the owner may still reach the server.
     pub(crate) fn for_owner(keys: &Keys, owner: OwnerId, tombstone: bool) -> Self {
         let keys = keys.clone();
         let min_hold = Duration::ZERO;
@@ -69,7 +72,7 @@ impl ReleaseJob {
 /// Sends jobs to the cleanup task, and counts unfinished releases so that closing can wait for them.
 pub(crate) struct CleanupQueue {
     jobs: mpsc::UnboundedSender<ReleaseJob>,
-    /// Includes the releases that callers send themselves.
+    /// The count that `idle` waits on. It includes the releases that callers send themselves.
     unfinished: watch::Sender<usize>,
 }
 

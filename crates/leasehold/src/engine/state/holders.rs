@@ -30,7 +30,9 @@ impl HolderKey {
 /// The number of live holds for each key.
 #[derive(Default)]
 pub(crate) struct Holders {
+    /// A count is needed because a task can have several holds of one name, such as semaphore permits.
     counts: HashMap<HolderKey, u32>,
+    /// The locks that were warned about within `WARN_INTERVAL`, and when. It limits the rate of warnings.
     recent_warnings: Vec<(Keys, Moment)>,
 }
 
@@ -51,7 +53,8 @@ impl Holders {
         }
     }
 
-    /// Whether to warn the current task, which is about to wait for `keys`.
+    /// Returns `true`, and counts a warning, if the current task holds the lock that it is about to wait for. Returns
+    /// `false` if there were too many recent warnings, or one for this lock.
     pub(crate) fn should_warn(&mut self, keys: &Keys, now: Moment) -> bool {
         self.recent_warnings.retain(|(_, at)| now.since(*at) < WARN_INTERVAL);
         let warn = self.counts.contains_key(&HolderKey::current(keys))

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::base::Moment;
 
+/// Delays are collected in periods of this length, so that an old delay stops affecting deadlines.
 const WINDOW: Duration = Duration::from_secs(30);
 
 /// The greatest timer delay in the current and the previous window.
@@ -11,6 +12,7 @@ const WINDOW: Duration = Duration::from_secs(30);
 pub(crate) struct Lateness {
     window_start: Moment,
     current: Duration,
+    /// Kept so that a delay is not forgotten as soon as a new window starts.
     previous: Duration,
 }
 

@@ -1,4 +1,7 @@
 //! The limits that end a hold even though its lease could be renewed: `max_hold` and `stall_after`.
+//!
+//! `max_hold` limits the hold's total duration. A hold *stalls* if the user's code reports no *progress* for
+//! `stall_after`.
 
 use std::time::Duration;
 
@@ -7,17 +10,20 @@ use crate::base::{LostReason, Moment};
 /// When a hold reaches one of its limits.
 #[derive(Debug, Clone)]
 pub(crate) struct Limit {
-    /// When the renewal task checks the limit. Progress does not move this, so that it needs no access to the table.
+    /// When the renewal task checks the limit. Progress does not move this, so that reporting progress does not have to
+    /// lock the client's table and reschedule the hold. The check may therefore find that the end has moved.
     check_at: Moment,
-    /// Boxed, because most holds have no such limit.
+    /// Set if the hold has `stall_after`. Boxed, because most holds do not.
     stall: Option<Box<Stall>>,
 }
 
 #[derive(Debug, Clone)]
 struct Stall {
+    /// The value of `stall_after`.
     after: Duration,
     /// When the hold stalls unless there is progress first.
     at: Moment,
+    /// The end of `max_hold`, or `NEVER`. It is kept here because `check_at` may hold the time of a stall instead.
     max_hold_at: Moment,
 }
 

@@ -27,9 +27,11 @@ const LATER_WAITER_PERIOD: u32 = 4;
 pub(crate) struct LostRaces {
     /// When the current series of changes began, or when its latest burst ends. During a burst, this is in the future.
     since: Moment,
+    /// When the latest change was reported, which decides whether the next one continues the series.
     last_change: Option<Moment>,
+    /// How many more requests the current burst may send.
     requests_left: u32,
-    /// The number of bursts in this series.
+    /// The number of bursts in this series, which selects those that a later waiter joins.
     bursts: u32,
 }
 
@@ -37,6 +39,7 @@ impl LostRaces {
     /// Records that another library has changed the lock, and starts a burst if the series has lasted long enough.
     pub(crate) fn record_change(&mut self, now: Moment) {
         if self.last_change.replace(now).is_none_or(|last| now.since(last) > MAX_PAUSE) {
+            // This is the first change, or the first after a pause, so a new series begins.
             self.since = now;
             self.requests_left = 0;
             self.bursts = 0;
@@ -50,6 +53,7 @@ impl LostRaces {
     /// Returns whether to send the next request without a pause, and counts it.
     pub(crate) fn continue_burst(&mut self, now: Moment, first_in_queue: bool) -> bool {
         let takes_part = first_in_queue || self.bursts.is_multiple_of(LATER_WAITER_PERIOD);
+        // A burst lasts until `since`, or until its requests are used up.
         let continues = takes_part && now < self.since && self.requests_left > 0;
         self.requests_left -= u32::from(continues);
         continues

@@ -2,6 +2,10 @@
 //!
 //! A waiter at a latch or barrier, or one that waits until a lock is free, asks for no hold, so `share.is_hold()` is
 //! `false` for it. It *passes* when the server ends its wait.
+//!
+//! A *party* is a waiter at a barrier. To *try* is to ask for the lock without joining its queue. An owner is
+//! *abandoned* if its call was dropped while a grant for it may still arrive. Another waiter of the client can *take
+//! over* such an owner, and use its grant. The *table* is the client's table of owners.
 
 use std::sync::Arc;
 use std::task::Waker;
@@ -16,27 +20,31 @@ use crate::types::Busy;
 
 /// An owner that is acquiring a lock.
 pub(crate) struct PendingAcquire {
+    /// The lock and the options of the call.
     pub(crate) spec: Arc<Spec>,
     membership: Membership,
     pub(crate) stage: Stage,
+    /// Sent with each request to join the queue, so that the waiter keeps its position. `None` until it has one.
     pub(crate) ticket: Option<Ticket>,
     /// The request that has no result yet. An owner has at most one.
     pub(crate) in_flight: Option<Purpose>,
     pub(super) residue: ServerResidue,
-    /// When the current request was first sent. Kept across retries while its outcome is unknown.
+    /// When the current request was first sent, which is the earliest time at which its lease can have begun. Kept
+    /// across retries while its outcome is unknown.
     first_sent: Option<Moment>,
-    /// The latest server time at which a barrier party is known to have been queued, or zero.
+    /// The latest server time at which a party is known to have been queued, or zero. Used by `last_contact`.
     pub(crate) queued_at: u64,
-    /// When the first request with an unknown outcome was sent, or [`Moment::NEVER`].
+    /// When the first request with an unknown outcome was sent, or `Moment::NEVER`. Used by `last_contact`.
     unanswered_since: Moment,
     /// The token of the latest grant, used to ignore duplicate messages.
     pub(crate) granted_token: Option<u64>,
+    /// Wakes the caller's task when another task has produced a result for it.
     pub(crate) waker: Option<Waker>,
-    /// The latest information about the holder.
+    /// The latest information about the holder, which the call reports if it ends without the lock.
     pub(crate) sighting: Option<Box<Sighting>>,
     /// Whether to store a sighting while queued. Most waiters never read it, and there may be many of them.
     pub(crate) wants_busy: bool,
-    /// The error of the latest request, if it failed.
+    /// The error of the latest request, if it failed. A call that times out reports it instead of a busy lock.
     pub(crate) error: Option<Box<BackendError>>,
     pub(crate) sharing: GrantSharing,
 }
@@ -75,6 +83,7 @@ pub(crate) struct Abandoned {
     pub(crate) spec: Arc<Spec>,
     /// Sent if the withdrawal fails or no waiter takes the grant. It counts as pending until that is known.
     pub(crate) release: ReleaseJob,
+    /// A waiter has been offered the grant. The same grant can be reported twice, and must not go to a second waiter.
     pub(crate) is_offered: bool,
 }
 
@@ -85,7 +94,8 @@ pub(crate) enum Purpose {
     Try,
     /// The caller acquires the lock or joins the queue.
     Wait,
-    /// The same, before the client has subscribed to its messages.
+    /// Like `Wait`, but the client has not subscribed to push messages yet, so it cannot be told of a grant. The server
+    /// queues the owner as one that polls, and the caller repeats the request after subscribing.
     WaitUnsubscribed,
     /// The recheck task repeats a waiter's request.
     Recheck,
@@ -106,6 +116,7 @@ pub(super) enum ServerResidue {
 /// caller's task.
 #[derive(Debug, Clone)]
 pub(crate) enum Stage {
+    /// There is no result yet.
     Waiting,
     Won(Win),
     /// The caller can continue as this abandoned owner, which has a grant.
@@ -131,7 +142,8 @@ pub(crate) enum Stage {
 /// How the server made an owner the holder.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Win {
-    /// A request that was first sent at `sent` returned a full lease.
+    /// A request that was first sent at `sent` returned a full lease, of which the server reported `remaining`. `token`
+    /// is the sequence number of the fencing token, and `number` is set for a numbered permit.
     Acquired { sent: Moment, token: u64, remaining: Duration, number: Option<u16> },
     /// A hand-over gave the owner a short lease, which must be claimed.
     Granted(GrantedLease),
@@ -140,7 +152,8 @@ pub(crate) enum Win {
 }
 
 impl Win {
-    /// Returns `true` if the server stores a hold. Where it reports a pass as a grant, the token is 0.
+    /// Returns `true` if the server stores a hold for the owner. The server may report a pass in the form of a grant,
+    /// whose token is then 0.
     pub(crate) fn is_hold(self) -> bool {
         match self {
             Self::Acquired { token, .. } | Self::Granted(GrantedLease { token, .. }) => token > 0,
@@ -189,7 +202,8 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns the state with which this owner's caller continues as an abandoned owner.
+    /// Returns the state with which this owner's caller takes over an abandoned owner and its `grant`.
+    /// `needs_tombstone` is `true` if a request of the abandoned owner may still reach the server.
     pub(crate) fn with_offered_grant(&self, grant: GrantedLease, needs_tombstone: bool) -> Self {
         let residue = if needs_tombstone { ServerResidue::Unknown } else { ServerResidue::Known };
         Self {
@@ -200,9 +214,10 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns the state with which a waiter that has reached its limit tries the lock once more.
+    /// Returns the state with which a waiter that has reached its time limit tries the lock once more.
     pub(super) fn into_try(self) -> Self {
-        // The owner is still queued if its withdrawal has failed. A busy reply to the try must not hide that.
+        // The owner is still queued if its withdrawal has failed. `Known` becomes `Unknown`, because `wrote_nothing`
+        // would otherwise cancel the release if the try finds the lock busy.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
         Self { residue, ..Self::new(self.spec) }
     }
@@ -245,14 +260,17 @@ impl PendingAcquire {
         self.ticket.is_none() && self.error.is_none() && self.residue == ServerResidue::None
     }
 
-    /// Whether a grant could cross this owner's departure: it is queued for a share on a server that replies.
+    /// Returns `true` if a withdrawal is useful, because the server may make a grant just as the owner leaves. That
+    /// requires an owner that has no result of its own, is queued, and asks for a hold. After a failed request, the
+    /// server is not expected to answer a withdrawal either.
     pub(crate) fn can_withdraw(&self) -> bool {
         let is_waiting = matches!(self.stage, Stage::Waiting | Stage::Withdrawing | Stage::Offered { .. });
         is_waiting && self.is_queued() && self.error.is_none() && self.spec.share.is_hold()
     }
 
+    /// Records that a withdrawal is about to be sent.
     pub(crate) fn begin_withdrawal(&mut self) {
-        // A recheck that runs after the withdrawal would queue the owner again.
+        // A recheck in flight could run after the withdrawal and queue the owner again, so a tombstone is needed.
         if self.in_flight.is_some() {
             self.residue = ServerResidue::Unknown;
         }
@@ -288,6 +306,8 @@ impl PendingAcquire {
         } else {
             self.first_sent = None;
         }
+        // A successful request is assumed to have left a hold or a queue entry, until `wrote_nothing` says otherwise.
+        // `max` keeps `Unknown`, because an earlier request may still arrive.
         if error.is_none() {
             self.residue = self.residue.max(ServerResidue::Known);
         }
@@ -302,10 +322,12 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns since when this owner may have missed its release from a latch or barrier.
+    /// Returns since when this owner may have missed the message that lets it pass a latch or barrier. The result is
+    /// sent to the server with the next request.
     pub(crate) fn last_contact(&self, now: Moment) -> LastContact {
-        // The result is the last server time at which the owner was seen queued or, failing that, the age of an
-        // unanswered request that may have queued it. `unanswered_since` is `NEVER` if there is no such request.
+        // Without a time at which the owner was seen queued, the age of an unanswered request is used. That applies
+        // only if the owner can pass (it asks for no hold), no reply has given it a ticket, and there is such a request
+        // (`unanswered_since` is `NEVER` otherwise).
         if self.queued_at > 0 {
             LastContact::QueuedAt(self.queued_at)
         } else if !self.spec.share.is_hold() && self.ticket.is_none() && self.unanswered_since <= now {

@@ -5,6 +5,9 @@
 //! they are sent. The other list has the waits that could not send their first request at once.
 //!
 //! A *departure* is the release of a call that ended without a guard, such as a cancelled wait.
+//!
+//! A request counts as *attempted*, or finished, once its sender has dropped its `PendingRequest`. It need not have
+//! succeeded.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -18,12 +21,15 @@ use crate::base::{Keys, Kind};
 #[derive(Default)]
 pub(crate) struct PendingRequests {
     state: Mutex<State>,
+    /// Wakes the threads in `block_until_attempted` whenever a request finishes.
     finished: Condvar,
 }
 
 #[derive(Default)]
 struct State {
+    /// IDs rise in the order of registration, so they tell earlier requests from later ones.
     next_id: u64,
+    /// The IDs of the requests, of any name, that have not been attempted yet.
     unfinished: BTreeSet<u64>,
     /// Oldest first. An entry stays until it and all earlier ones of its name have finished. The kind of lock is
     /// ignored, because a hold of one kind also blocks the others.
@@ -32,7 +38,7 @@ struct State {
 
 struct Entry {
     id: u64,
-    /// Set if the request only removes a call that never got its guard, for a lock of this kind.
+    /// For a departure, the kind of its lock, so that `attempted_except_departures` can skip it.
     departure: Option<Kind>,
     /// Cancelled when the entry is removed. Created by the first task that waits for it.
     removed: Option<CancellationToken>,
@@ -40,6 +46,7 @@ struct Entry {
 
 /// One pending request. Dropping it marks the request as attempted.
 pub(crate) struct PendingRequest {
+    /// The list from which the request removes itself when it is dropped.
     all: Arc<PendingRequests>,
     name: Arc<str>,
     id: u64,
@@ -77,7 +84,9 @@ impl PendingRequests {
         Some(newest.removed.get_or_insert_default().clone())
     }
 
-    /// Like [`attempted`](Self::attempted), but does not wait for the latest departures from a lock of the same kind.
+    /// Like `attempted`, but does not wait for the latest departures from a lock of the same kind. A new wait needs
+    /// only the other releases: it would queue behind a dropped guard, or be refused because of a waiter of another
+    /// kind.
     pub(crate) fn attempted_except_departures(&self, keys: &Keys) -> Option<CancellationToken> {
         let mut state = self.state.lock();
         let entries = state.by_name.get_mut(keys.name())?;

@@ -4,7 +4,9 @@ use crate::base::{HoldEnd, LostReason};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
+    /// No renewal has failed since the hold began or was last renewed.
     Safe,
+    /// The latest renewal has failed, so the hold is lost at its deadline unless a retry succeeds.
     AtRisk,
     /// The client is closing while work executes under the hold. Users see the hold as lost, so that the work stops.
     /// The client keeps renewing it until the work has stopped.

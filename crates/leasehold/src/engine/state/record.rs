@@ -3,6 +3,9 @@
 //! A hold is *live* while the client renews it. It is *at risk* from a failed renewal until the next successful one. It
 //! is *closing* while the client closes and work still executes under it: users then see it as lost, but it stays live
 //! until the work has stopped. Its *limits* are `max_hold` and `stall_after`, which end it even if it could be renewed.
+//!
+//! An *observer* is code that follows the hold: it waits for its end, its state changes or a request to stop, or runs
+//! work under it. To *publish* is to tell the observers of a change. The *table* is the client's table of owners.
 
 use std::num::NonZeroU16;
 use std::sync::OnceLock;
@@ -35,9 +38,12 @@ pub(crate) struct Record {
     pub(crate) needs_tombstone: bool,
     /// The number of a numbered permit plus one, which takes half the space of an `Option<u16>`.
     number: Option<NonZeroU16>,
+    /// The label of the hold's metrics.
     pub(crate) class: Class,
+    /// When the hold began, from which its duration is measured.
     pub(crate) acquired_at: Moment,
-    /// In microseconds, which takes half the space of a `Duration`.
+    /// How long after its acquisition the lock stays unavailable, even if it is released. It is in microseconds, which
+    /// takes half the space of a `Duration`.
     min_hold: AtomicU64,
     status: Mutex<Status>,
     /// Created on first use, since most holds are never observed.
@@ -50,11 +56,15 @@ struct Status {
     /// The sequence number of the fencing token.
     sequence: u64,
     deadline: Moment,
+    /// When the hold reaches `max_hold` or `stall_after`.
     limit: Limit,
+    /// The latest renewal has failed, so a loss at the deadline is reported as `Unreachable` instead of `Expired`.
     renewal_failed: bool,
+    /// The number of guards. Re-entry adds one, and the hold is released when the last one is gone.
     guards: u32,
+    /// The share that the hold is certain to have on the server.
     share: u64,
-    /// The number of the latest share change that was requested or confirmed.
+    /// The number of the latest share change that was requested or confirmed. Replies to earlier changes are ignored.
     share_change: u64,
 }
 
@@ -62,16 +72,22 @@ struct Status {
 /// The status mutex orders the two, so no change is missed.
 #[derive(Debug)]
 struct Observers {
+    /// Wakes the tasks that wait in `Record::ended`.
     ended: Notify,
+    /// Sends state changes to the receivers from `Record::states`.
     states: watch::Sender<HoldState>,
+    /// Tells the hold's work to stop.
     cancellation: CancellationToken,
+    /// The request to stop, and whether the user's code looks for one.
     stop: OnceLock<Stop>,
-    /// May be locked before the status, but not after it.
+    /// Counts the work that executes under the hold, so that closing the client can wait for it. May be locked before
+    /// the status, but not after it.
     usage: Mutex<Usage>,
 }
 
 impl Record {
-    /// Creates a hold that has one guard.
+    /// Creates a hold that has one guard. Fails if `sequence`, which the server issued for the fencing token, is too
+    /// large for a token.
     pub(crate) fn new(
         spec: &Spec,
         owner: OwnerId,
@@ -109,6 +125,7 @@ impl Record {
         // Each number of a numbered permit is a separate resource for fencing.
         let resource =
             self.number().map_or_else(|| self.keys.resource(), |number| self.keys.numbered_resource(number));
+        // `holder` is the owner ID in the 16-byte form that a token stores.
         Token::known(resource, self.sequence(), self.owner.holder())
     }
 
@@ -121,8 +138,9 @@ impl Record {
         self.number = number.and_then(|number| NonZeroU16::MIN.checked_add(number));
     }
 
-    /// Treats a hold with another number as another hold. A failover can lose the hold and restore its owner's place in
-    /// the queue, from which the owner is then granted any number.
+    /// Corrects the server's answer to whether this owner holds the lock: a numbered permit with a different number is
+    /// not this hold. A failover can lose the hold and restore its owner's place in the queue, from which the owner is
+    /// then granted any number.
     pub(crate) fn verify(&self, ownership: Ownership) -> Ownership {
         match ownership {
             Ownership::Held { number, .. } if number != self.number() => Ownership::NotHeld(Found::Other),
@@ -161,7 +179,7 @@ impl Record {
     }
 
     /// Returns the reason if the hold has reached a limit, and reschedules the check. The hold must not be in the
-    /// renewal queue meanwhile.
+    /// renewal queue meanwhile, because the queue finds it by the time of that check.
     pub(super) fn check_limit(&self, now: Moment) -> Option<LostReason> {
         let limit = &mut self.status.lock().limit;
         limit.reschedule();
@@ -214,6 +232,7 @@ impl Record {
         let status = self.status.lock();
         match status.phase.end() {
             Some(HoldEnd::Lost(reason)) => HoldState::Lost(reason),
+            // For this process, a hold that was handed off is the same as a released one.
             Some(HoldEnd::Released | HoldEnd::HandedOff) => HoldState::Released,
             None if status.phase == Phase::AtRisk => {
                 HoldState::AtRisk { remaining: status.deadline.since(now) }
@@ -266,7 +285,8 @@ impl Record {
     #[must_use]
     pub(crate) fn renewal_failed(&self, kind: LeaseKind) -> bool {
         self.transition(|status| {
-            // A fixed lease ends at the same time either way, so its loss is not blamed on the failure.
+            // For a fixed lease, the request only verifies ownership. The lease ends at the same time either way, so
+            // its loss is not blamed on the failure.
             status.renewal_failed = kind == LeaseKind::Renewed;
             Some(Phase::AtRisk)
         })
@@ -291,7 +311,8 @@ impl Record {
     /// or had already ended.
     pub(crate) fn mark_handed_off(&self) -> bool {
         self.transition(|status| {
-            // Users already see a closing hold as lost, so it cannot be handed off.
+            // Other guards would still rely on the hold. Users already see a closing hold as lost, so it cannot be
+            // handed off either.
             (status.guards == 1 && status.phase != Phase::Closing).then(|| {
                 status.guards = 0;
                 Phase::Ended(HoldEnd::HandedOff)
@@ -303,7 +324,8 @@ impl Record {
     fn transition(&self, update: impl FnOnce(&mut Status) -> Option<Phase>) -> bool {
         let mut status = self.status.lock();
         let old = status.phase;
-        // `then` ignores every change to a closing hold except a loss, whose reason becomes `Closed`.
+        // `update` returns `None` to keep the phase. `Phase::then` ignores every change to a closing hold except a
+        // loss, whose reason becomes `Closed`.
         let new = if old.is_live() { update(&mut status).map_or(old, |next| old.then(next)) } else { old };
         status.phase = new;
         drop(status);

@@ -1,4 +1,7 @@
 //! The wake-up times of all holds, grouped into buckets so that holds due together are renewed together.
+//!
+//! A hold's *wake-up* is the time at which the renewal task must next look at it. A *bucket* has the owners whose
+//! wake-ups fall into one interval of about 8 ms.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +22,8 @@ pub(super) struct RenewalQueue {
 }
 
 struct Bucket {
-    /// A lower bound for the wake-up times in this bucket.
+    /// When the renewal task must wake for this bucket. It is only a lower bound, because removing an owner does not
+    /// raise it.
     earliest: Moment,
     owners: BTreeSet<u64>,
 }
@@ -38,6 +42,7 @@ impl RenewalQueue {
         bucket.owners.insert(owner);
     }
 
+    /// Removes an owner. `due` must be the time with which it was inserted, because that identifies its bucket.
     pub(super) fn remove(&mut self, due: Moment, owner: u64) {
         if let Entry::Occupied(mut bucket) = self.buckets.entry(bucket_end(due)) {
             bucket.get_mut().owners.remove(&owner);

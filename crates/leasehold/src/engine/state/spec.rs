@@ -13,8 +13,11 @@ pub(crate) struct Spec {
     pub(crate) keys: Keys,
     pub(crate) share: Share,
     pub(crate) lease: Duration,
+    /// Whether the lease is renewed while the guard exists, or ends after a fixed time.
     pub(crate) lease_kind: LeaseKind,
+    /// The hold is lost this long after it began, even if it could be renewed.
     pub(crate) max_hold: Option<Duration>,
+    /// The hold is lost if the user's code reports no progress for this long.
     pub(crate) stall_after: Option<Duration>,
     /// The lock stays unavailable for this long after it was acquired, even if it is released.
     pub(crate) min_hold: Duration,
@@ -24,6 +27,7 @@ pub(crate) struct Spec {
     pub(crate) confirm_first: bool,
     /// The label, host and process ID that other clients see.
     pub(crate) holder_info: String,
+    /// The label of the lock's metrics.
     pub(crate) class: Class,
 }
 
@@ -50,15 +54,16 @@ impl Spec {
         Limit::new(now, self.max_hold, self.stall_after)
     }
 
-    /// Returns the terms for a lock that a multi-lock holds while it acquires others: the lease is renewed, and there
-    /// is neither a limit nor a minimum.
+    /// Returns the options for a lock that a multi-lock holds while it acquires its other locks. The lease is renewed,
+    /// and `max_hold`, `stall_after` and `min_hold` are off. The real options are applied once all locks are held.
     pub(crate) fn provisional(&self) -> Self {
         Self {
             lease_kind: LeaseKind::Renewed,
             max_hold: None,
             stall_after: None,
             min_hold: Duration::ZERO,
-            // A claim in the background would extend the lease after it has become fixed.
+            // A lease that will become fixed is claimed first, because a claim in the background could extend it
+            // afterwards.
             confirm_first: self.confirm_first || self.lease_kind == LeaseKind::Fixed,
             ..self.clone()
         }

@@ -7,9 +7,11 @@ use tokio_util::sync::CancellationToken;
 
 #[derive(Debug, Default)]
 pub(crate) struct Stop {
-    /// Set before the token is cancelled.
+    /// The text of the first request. It is set before the token is cancelled.
     reason: OnceLock<String>,
+    /// Cancelled when a request arrives, to wake the tasks that wait for one.
     token: CancellationToken,
+    /// The user's code looks for a request. If it does not, a request cannot be the reason why its work has ended.
     is_watched: AtomicBool,
 }
 

@@ -8,6 +8,9 @@
 //!
 //! The renewal queue groups holds into *buckets* of about 8 ms, and finds a hold by its wake-up time. A change of that
 //! time must therefore also move the hold in the queue.
+//!
+//! A hold is *tracked* if the server reports changes to its key. A *shared hold* is a hold of a read-write lock, a
+//! semaphore or a numbered permit. A *party* is a waiter at a barrier, which *passes* when the barrier opens for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,13 +43,15 @@ pub(crate) enum OwnerState {
 
 /// A live hold and its renewal state.
 pub(crate) struct Hold {
+    /// The state that the hold shares with its guards.
     pub(crate) record: Arc<Record>,
+    /// Decides when the hold is renewed next and when it expires.
     pub(crate) schedule: Schedule,
     /// Set if the hold started from a grant that is still unclaimed. Its next request is then the claim.
     pub(crate) unclaimed: Option<Arc<Spec>>,
     /// Whether the hold is in [`Table::tracked`].
     pub(crate) tracked: bool,
-    /// The task that is assumed to own the guard.
+    /// Identifies the lock and the task that is assumed to own the guard. It is the hold's entry in `Table::holders`.
     pub(crate) holder: HolderKey,
 }
 
@@ -60,9 +65,13 @@ impl Hold {
 /// The work that the renewal task must do now.
 #[derive(Default)]
 pub(crate) struct Due {
+    /// The renewal requests to send.
     pub(crate) renewals: Vec<Renew>,
+    /// The holds whose grants must be claimed, with the options from which each claim is built.
     pub(crate) claims: Vec<(Arc<Record>, Arc<Spec>)>,
+    /// The holds to report as lost, because they have reached their deadline, `max_hold` or `stall_after`.
     pub(crate) expired: Vec<(Arc<Record>, LostReason)>,
+    /// The handed-off holds to release, because their deadline has passed.
     pub(crate) expired_hand_offs: Vec<Arc<Record>>,
 }
 
@@ -70,10 +79,15 @@ pub(crate) struct Due {
 #[derive(Default)]
 pub(crate) struct Table {
     owners: BTreeMap<u64, OwnerState>,
+    /// The waiters of each lock in queue order, and the lock's recheck timer.
     pub(crate) waiters: Waiters,
+    /// The tickets of calls that timed out at the head of a queue, kept so that the next call can resume there.
     pub(crate) vacated: VacatedTickets,
+    /// The held and handed-off owners by wake-up time, so that the renewal task visits only those that are due.
     renewals: RenewalQueue,
+    /// Finds the holds that an invalidation concerns.
     pub(crate) tracked: Tracked,
+    /// Which task holds which lock. It is used to warn of a deadlock when a task waits for a lock that it holds.
     pub(crate) holders: Holders,
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
@@ -150,8 +164,8 @@ impl Table {
         self.owners.insert(owner, OwnerState::Abandoned(Box::new(abandoned)));
     }
 
-    /// Moves the caller of `waiter` to the abandoned `owner`. Returns the former states of both, or `None` if the
-    /// client is closing.
+    /// Lets the caller of `waiter` continue as the abandoned `owner`, so that it can use that owner's `grant`. Returns
+    /// the former states of both, or `None` if the client is closing or either owner has changed state.
     pub(crate) fn take_over(
         &mut self,
         waiter: u64,
@@ -163,8 +177,8 @@ impl Table {
         let tombstone = self.abandoned(owner)?.release.tombstone;
         let pending = self.pending(waiter)?.with_offered_grant(grant, tombstone);
         let abandoned = (!self.closing).then(|| self.remove(owner))??;
-        // The waiter is removed last, so that the lock keeps its timer and its anchors.
-        // Both go with the lock's last waiter. An anchor is a reply that relates the server's clock to the client's.
+        // The waiter is removed last, because removing a lock's last waiter discards its recheck timer and the readings
+        // of the server's clock from which a grant's deadline is computed.
         self.insert_pending(owner, pending);
         let OwnerState::Pending(previous) = self.remove(waiter)? else { return None };
         Some((previous, abandoned))
@@ -173,8 +187,9 @@ impl Table {
     /// Returns the last idle waiter in the queue that could use a grant for `spec`.
     pub(crate) fn newest_waiter_like(&self, spec: &Spec) -> Option<u64> {
         let with_ticket = self.waiters.get(&spec.keys)?.waiting.range(..position(None, 0));
-        // `GrantSharing::Never` marks a caller that does not wait for a hold. `has_same_hold` compares the share, the
-        // lease and the holder's label, which the server has already stored with the grant.
+        // `GrantSharing::Never` marks a caller that does not wait for a hold. A waiter that is not queued may already
+        // have a grant, and one that is not idle may get its own result. `has_same_hold` compares the share, the lease
+        // and the holder's label, which the server has already stored with the grant.
         with_ticket.rev().take(MAX_CANDIDATES).map(|(_, owner)| *owner).find(|owner| {
             matches!(self.get(*owner), Some(OwnerState::Pending(pending))
                 if pending.sharing != GrantSharing::Never && pending.is_queued() && pending.is_idle() && pending.spec.has_same_hold(spec))
@@ -215,8 +230,8 @@ impl Table {
     /// Records that a barrier party was queued at the server's `time`. Only the client's first party is rechecked, but
     /// parties pass in ticket order, so none of the others has passed either.
     pub(crate) fn confirm_queued(&mut self, keys: &Keys, owner: u64, time: u64) {
-        // A party passes when the barrier releases it. If `owner` is not the client's first party, the reply proves
-        // nothing about the earlier ones, so only `owner` is updated.
+        // If `owner` is not the client's first party, the reply proves nothing about the earlier ones, so only `owner`
+        // is updated. A party without a ticket is skipped, because it is not known to have joined the queue.
         let lock = self.waiters.get(keys).filter(|lock| lock.waiting().next() == Some(owner));
         for owner in lock.into_iter().flat_map(AwaitedLock::waiting).chain([owner]) {
             if let Some(OwnerState::Pending(pending)) = self.owners.get_mut(&owner)
@@ -246,7 +261,8 @@ impl Table {
     /// `fallback`.
     pub(crate) fn next_recheck(&mut self, now: Moment, fallback: Moment) -> Option<u64> {
         loop {
-            // A lock without a ready waiter is skipped until `fallback`.
+            // A lock without a ready waiter is skipped until `fallback`. A waiter without a ticket is not ready,
+            // because its own caller is still joining the queue.
             let keys = self.waiters.pop_due(now, fallback)?;
             let is_ready = |owner: &u64| match self.get(*owner) {
                 Some(OwnerState::Pending(pending)) => pending.is_idle() && pending.ticket.is_some(),
@@ -258,7 +274,8 @@ impl Table {
         }
     }
 
-    /// Returns the next idle waiter that must rejoin this lock's queue.
+    /// Returns the next waiter that must rejoin this lock's queue because the server has lost it. Waiters that have
+    /// left or are not idle are dropped from the list.
     pub(crate) fn next_requeue(&mut self, keys: &Keys) -> Option<u64> {
         loop {
             let owner = self.waiters.get_mut(keys)?.requeue.pop()?;
@@ -305,7 +322,8 @@ impl Table {
         is_earlier
     }
 
-    /// Records that the guard of a hold now belongs to the current task.
+    /// Records that the guard of a hold now belongs to the current task. The task that acquired the lock can then wait
+    /// for it again without getting the deadlock warning.
     pub(crate) fn move_to_current_task(&mut self, owner: u64) {
         if let Some(OwnerState::Held(hold)) = self.owners.get_mut(&owner) {
             self.holders.remove(hold.holder);
@@ -323,7 +341,8 @@ impl Table {
         Some(result)
     }
 
-    /// Returns the shared holds that were [marked](Tracked::mark_shares_changed) since the last call.
+    /// Returns the shared holds that must be checked because the server has reported a change to their key, which may
+    /// have removed them or asked them to stop. Each is returned once, until another report or a failed check.
     pub(crate) fn take_changed_shares(&mut self) -> Vec<Renew> {
         let owners = self.tracked.take_changed_shares();
         // The requests are sent as reads that renew nothing. `track` asks the server to report the next change too.
@@ -336,7 +355,7 @@ impl Table {
         owners.into_iter().filter_map(|owner| self.hold(owner).map(request)).collect()
     }
 
-    /// Stops renewing a hold, and schedules its release for its deadline.
+    /// Stops renewing a hold that another process may adopt, and schedules its release for its deadline.
     pub(crate) fn hand_off(&mut self, owner: u64) {
         if let Some(OwnerState::Held(hold)) = self.remove(owner) {
             self.renewals.insert(hold.record.deadline(), owner);
@@ -363,6 +382,7 @@ impl Table {
     /// to notify the task.
     pub(crate) fn next_renewal(&mut self, now: Moment) -> Moment {
         let next = self.renewals.next_due().unwrap_or(Moment::NEVER);
+        // A planned wake-up that is not in the future has already happened, so it is discarded.
         self.renewal_wakeup = if self.renewal_wakeup > now { next.min(self.renewal_wakeup) } else { next };
         self.renewal_wakeup
     }
@@ -418,7 +438,8 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
     }
     match schedule.step(now) {
         Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
-        // The hold only shares its bucket with one that is due, or is waiting for a reply.
+        // The hold is not due by `horizon`, is waiting for a reply, or has a renewal that is delayed on purpose. If a
+        // reply is outstanding, `woke_idle` moves the next wake-up to the deadline.
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
         // A hold in `Wait` is due by `horizon`, and renews early to join this batch.
         Step::Renew | Step::Wait(_) => {

@@ -1,4 +1,9 @@
 //! The holds whose keys the server tracks, so that it reports changes to them.
+//!
+//! A *shared hold* is a hold of a read-write lock, a semaphore or a numbered permit. Its *record* is the key in which
+//! the server stores all holders of that primitive. An invalidation of a record *marks* the client's holds in it for a
+//! *check*, which is a read that shows whether they still exist or were asked to stop. An invalidation of an exclusive
+//! hold causes a renewal instead.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -17,9 +22,10 @@ pub(super) const MAX_TRACKED: usize = 10_000;
 /// The owners of tracked holds.
 #[derive(Default)]
 pub(crate) struct Tracked {
+    /// Ordered by group, so that the name in an invalidation leads to its holds.
     owners: BTreeSet<(Group, u64)>,
-    /// The groups of shared holds whose record may have changed since their last check. A client can have thousands of
-    /// holds of one record, and each of its acquisitions and releases changes it.
+    /// The groups that are marked for a check. A whole group is marked at once, because a client can have thousands of
+    /// holds in one record, and each of its acquisitions and releases changes that record.
     changed: BTreeSet<Group>,
     hasher: BuildHasherDefault<DefaultHasher>,
 }
@@ -53,7 +59,8 @@ impl Tracked {
         self.members(Group { name_hash: self.hasher.hash_one(name), is_shared: false })
     }
 
-    /// Records that the shared holds of this name need a check. Returns `false` if none is tracked.
+    /// Marks the shared holds of this name, after an invalidation or a failed check. Returns `false` if none is
+    /// tracked.
     pub(crate) fn mark_shares_changed(&mut self, name: &str) -> bool {
         let group = Group { name_hash: self.hasher.hash_one(name), is_shared: true };
         let has_holds = self.members(group).next().is_some();

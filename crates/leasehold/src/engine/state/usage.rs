@@ -1,4 +1,6 @@
 //! What the guards of a hold use it for: the work that executes under it, and the access that they rely on.
+//!
+//! *Work* is a future or closure that the user has given to the library to run while the lock is held.
 
 use std::sync::Arc;
 
@@ -12,11 +14,13 @@ pub(crate) struct Usage {
     pub(super) spawned: u32,
     /// The client is closing, and ends the hold when no work is left.
     pub(crate) is_closing: bool,
-    /// Set if work was dropped before it completed. It takes effect if the last guard is dropped too.
+    /// Set if work was dropped before it completed. It decides how the hold ends if the last guard is dropped too.
     pub(crate) abandoned: Option<IfAbandoned>,
-    /// The number of guards that rely on the write side of a read-write lock.
+    /// The number of guards that rely on the write side of a read-write lock. A downgrade takes effect on the server
+    /// only when none is left.
     pub(crate) writers: u32,
-    /// Limits the calls that run concurrently in the hold's scope. The first of them creates it.
+    /// Divides the hold's share among the concurrent calls that re-enter it, so that together they never use more than
+    /// the hold has. The first of them creates it.
     pub(crate) turns: Option<Arc<Semaphore>>,
 }
 

@@ -28,6 +28,7 @@ struct Vacated {
 pub(crate) struct VacatedTickets(VecDeque<Vacated>);
 
 impl VacatedTickets {
+    /// Keeps `ticket` for the next call with the lock and share of `spec`.
     pub(crate) fn insert(&mut self, spec: &Spec, ticket: Ticket, now: Moment) {
         // Drops the expired tickets, and any earlier one for this lock and share.
         self.take(spec, now);

@@ -3,6 +3,9 @@
 //! In a *requeue*, a lock's waiters repeat their requests with their tickets, because the server has lost its queue. An
 //! *anchor* is a reply that relates the server's clock to the client's, from which the client computes the deadline of
 //! an unclaimed grant. A caller that wants no hold *passes* when the server ends its wait.
+//!
+//! A waiter's *stage* is `Waiting` until it has a result or begins to withdraw. The *first waiter* is the earliest of
+//! this client's waiters in that stage. A timer makes the recheck task repeat that waiter's request.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -23,7 +26,7 @@ pub(super) fn position(ticket: Option<Ticket>, owner: u64) -> Position {
 /// This client's waiters for one lock. Exists while there is at least one.
 #[derive(Default)]
 pub(crate) struct AwaitedLock {
-    /// The claim time and owner number of every waiter.
+    /// The claim time and owner number of every waiter, in any stage. The shortest time sets the polling interval.
     claim_times: BTreeSet<(Duration, u64)>,
     /// The waiters whose stage is `Waiting`.
     pub(super) waiting: BTreeSet<Position>,
@@ -32,17 +35,22 @@ pub(crate) struct AwaitedLock {
     /// The server may have lost some of the waiters: a reply that could have shown this was lost, or a requeue was
     /// interrupted. After the next reply that queues a waiter, all other waiters rejoin the queue.
     pub(crate) queue_uncertain: bool,
-    /// Whether another library held the lock at the last reply.
+    /// Whether another library held the lock at the last reply. Such a library makes no hand-over, so an invalidation
+    /// triggers a recheck.
     pub(crate) is_foreign: bool,
+    /// Decides when to send requests without a pause, because another library's clients keep taking the lock first.
     pub(crate) lost_races: LostRaces,
+    /// When the next recheck is due, which is also the lock's key in `Waiters::timers`. `None` until the timer is first
+    /// set.
     recheck_at: Option<Moment>,
-    /// When this client's latest release of the lock was answered.
+    /// When this client's latest release of the lock was answered. A grant in an older reply may no longer exist.
     pub(crate) released_at: Moment,
     /// The latest time at which the client learned that it may have missed a push message for the lock.
     missed_push_at: Moment,
     /// Replies that relate the server's clock to the client's, so that a hold can start before its grant is claimed.
     pub(crate) anchors: Anchors,
-    /// The highest ticket with which a caller that waits until the lock is free is known to have passed.
+    /// The highest ticket with which a caller that waits until the lock is free is known to have passed. It is kept
+    /// because that message can arrive before the reply that tells a waiter its ticket.
     pub(crate) passed: Option<Ticket>,
 }
 
@@ -72,8 +80,9 @@ impl AwaitedLock {
         self.missed_push_at >= sent
     }
 
-    /// Schedules all waiters but `except` to rejoin the queue at their tickets, and returns whether there are any.
-    /// Does nothing during a requeue, in which every reply reports the lost queue again.
+    /// Schedules the waiters to rejoin the queue at their tickets, and returns whether there are any. `except` is the
+    /// waiter whose reply has shown the loss, so it need not repeat its request. Does nothing during a requeue,
+    /// in which every reply reports the lost queue again.
     pub(crate) fn start_requeue(&mut self, except: u64) -> bool {
         if !self.requeue.is_empty() {
             return false;
@@ -90,6 +99,7 @@ impl AwaitedLock {
 #[derive(Default)]
 pub(crate) struct Waiters {
     locks: HashMap<Keys, AwaitedLock>,
+    /// The locks in the order in which their rechecks are due.
     timers: BTreeSet<(Moment, Keys)>,
     /// When the recheck task wakes unless it is notified.
     next_wakeup: Moment,
@@ -139,8 +149,8 @@ impl Waiters {
         due < self.next_wakeup
     }
 
-    /// Sets the lock's timer, but never postpones it: the server expects a recheck by the client's liveness
-    /// deadline.
+    /// Sets the lock's timer, but never postpones it. Each request tells the server by when the client will recheck,
+    /// and the server may treat a client that is later as dead.
     pub(crate) fn recheck_by(&mut self, keys: &Keys, due: Moment) -> bool {
         let is_earlier = self.get(keys).is_some_and(|lock| lock.recheck_at.is_none_or(|old| due < old));
         is_earlier && self.recheck_at(keys, due)
@@ -191,8 +201,7 @@ impl Waiters {
         lock.missed_push_at = now;
         // Only the first waiter is rechecked, but at a barrier any waiter that the server lost blocks all others.
         lock.queue_uncertain |= keys.kind() == Kind::Barrier;
-        // The client may now be connected to another server.
-        // The clock readings and the passed ticket of the previous server would not apply to it.
+        // The client may now be connected to another server, to which the old anchors and passed ticket do not apply.
         lock.anchors = Anchors::default();
         lock.passed = None;
     }

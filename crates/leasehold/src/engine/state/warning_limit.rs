@@ -9,6 +9,7 @@ const INTERVAL: Duration = Duration::from_secs(60);
 /// Allows one warning per minute.
 #[derive(Debug, Default)]
 pub(crate) struct WarningLimit {
+    /// Events before this time are only counted.
     next_warning: Moment,
     /// The number of events since the last warning.
     events: u64,

@@ -5,6 +5,10 @@
 //! that one request can read several locks. Any other change is read at once.
 //!
 //! A lock that cannot share its reads costs three reads per lease, whereas a waiter sends 1 to 1.5 rechecks.
+//!
+//! A *watcher* is a caller that follows a lock's state without acquiring it. A *read* fetches that state, and asks the
+//! server to track the lock's key. The server stops tracking a key only when it is written, which may never happen to a
+//! free lock. When such a lock's last watcher leaves, the client therefore *untracks* it with a request.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -34,15 +38,19 @@ pub(crate) struct Watches {
     locks: HashMap<Arc<str>, Watched>,
     /// Every lock that is not being read.
     schedule: BTreeSet<(Moment, Arc<str>)>,
-    /// Free locks that the server still tracks, although their last watcher is gone.
+    /// Free locks that must be untracked, because their last watcher is gone.
     unwatched: Vec<Keys>,
+    /// The number that the next reads get. A new watcher uses it to ignore the results of reads that began earlier.
     next_read: u64,
+    /// The client is closed, so new watchers are refused.
     closed: bool,
 }
 
 struct Watched {
     keys: Keys,
+    /// Gives the latest result to the watchers. It has `None` until the first result.
     latest: watch::Sender<Latest>,
+    /// The number of watchers. The entry is removed with the last one.
     watchers: usize,
     /// The newest watcher waits for a read with at least this number.
     awaited_read: u64,
@@ -50,8 +58,9 @@ struct Watched {
     due: Moment,
     /// The number of the read in flight. There is at most one, so results arrive in order.
     reading: Option<u64>,
-    /// When the holder is expected to renew.
+    /// When the holder is expected to renew. A change that is reported in this period is read after a short delay.
     renewal: Option<Range<Moment>>,
+    /// The number of reads that have failed in a row, which determines the backoff and when watchers see an error.
     failures: u32,
     /// The server may be tracking the key of a free lock: the last read found it so, or failed with an unknown result.
     tracked_while_free: bool,
@@ -60,6 +69,7 @@ struct Watched {
 /// A read that has begun.
 pub(crate) struct Read {
     pub(crate) keys: Keys,
+    /// Lets `end_read` check that the lock's entry is still the one for which this read began.
     number: u64,
     /// The number of reads that have failed since the last success.
     pub(crate) failures: u32,
@@ -143,6 +153,8 @@ impl Watches {
     pub(crate) fn invalidate(&mut self, key: &str, now: Moment) -> bool {
         let Some(lock) = self.locks.get(key) else { return false };
         let mut due = AT_ONCE;
+        // A probable renewal is read after a delay. During a read, `renewal` is about to be replaced, so it is not
+        // used.
         if lock.reading.is_none() && lock.renewal.as_ref().is_some_and(|renewal| renewal.contains(&now)) {
             let count = u32::try_from(self.locks.len()).unwrap_or(u32::MAX);
             let step = clock::micros((WAIT_PER_LOCK * count).min(MAX_WAIT));
@@ -201,7 +213,8 @@ impl Watches {
         reads
     }
 
-    /// Ends a read, and schedules the next one within `delay`. Returns `None` if its watchers are gone.
+    /// Ends a read, and schedules the next one within `delay`. `observation` is `None` if the read has failed. Returns
+    /// `None` if its watchers are gone.
     pub(crate) fn end_read(
         &mut self,
         read: &Read,
@@ -209,9 +222,10 @@ impl Watches {
         now: Moment,
         delay: Duration,
     ) -> Option<Delivery> {
-        // `observation` is `None` if the read has failed. The server may have run it and begun tracking anyway.
+        // The server may have run a failed read, and begun tracking anyway.
         let tracked_while_free =
             observation.is_none_or(|observation| observation.tracked && observation.seen.is_free());
+        // The last watcher has left during the read, so `remove` could not untrack the lock.
         if tracked_while_free && !self.locks.contains_key(read.keys.name()) {
             self.unwatched.push(read.keys.clone());
         }
