@@ -1,7 +1,8 @@
 //! The settings and state that a client's handles and tasks share.
 //!
-//! A *forked child* is a process that inherited the client through `fork`. The *table* has the state of each of the
-//! client's owners. A *hook* is a task that makes a user's runtime wait for pending releases when it shuts down.
+//! A *handle* is a user's value that keeps the client running, and the *driver* is the owner of the client's background
+//! tasks. A *forked child* is a process that inherited the client through `fork`. The *table* has the state of each of
+//! the client's owners. A *hook* is a task that makes a user's runtime wait for pending releases when it shuts down.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,7 +22,9 @@ use crate::types::{Error, ErrorKind, Phase};
 /// The client options that the engine uses.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Settings {
+    /// How long the client waits for the reply to one request.
     pub(crate) command_timeout: Duration,
+    /// The delays between the retries of a failed request.
     pub(crate) backoff: Backoff,
     /// The smallest safety margin that is subtracted from a deadline.
     pub(crate) margin: Duration,
@@ -34,10 +37,13 @@ pub(crate) struct Context {
     pub(crate) clock: Clock,
     /// The background releases that have not been attempted yet. New requests for the same name wait for them.
     pub(crate) releases: Arc<PendingRequests>,
-    /// The waits that could not send their first request at once.
+    /// The waits that could not send their first request at once. Later waits for the same lock line up behind them, so
+    /// that the calls join the queue in order.
     pub(super) delayed_calls: Arc<PendingRequests>,
+    /// Part of every owner ID, by which the client recognizes its own owners in replies and push messages.
     pub(crate) client_id: Uuid,
     pub(super) rng: Rng,
+    /// Passes releases to the cleanup task, and counts the unfinished ones so that `close` can wait for them.
     pub(super) cleanup: CleanupQueue,
     pub(super) hooks: Arc<ShutdownHooks>,
     /// Wakes the renewal task when work becomes due earlier than it planned to wake.
@@ -48,13 +54,17 @@ pub(crate) struct Context {
     pub(super) wake_watch: Notify,
     /// Wakes the check of shared holds when one of their records has changed.
     pub(super) wake_share_check: Notify,
+    /// The locks whose state callers follow without acquiring them. The watch task reads them from the server.
     pub(super) watches: Mutex<Watches>,
+    /// How late the renewal timer has recently fired, which `margin` allows for.
     pub(super) lateness: Mutex<Lateness>,
+    /// Limits how often the client warns that a call was dropped while the user's code ran under its hold.
     pub(super) abandoned_work: Mutex<WarningLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
     table: Arc<Mutex<Table>>,
+    /// The counter that makes each of this client's owner IDs unique.
     next_owner: AtomicU64,
-    /// The process that has the background thread.
+    /// The process that has the background thread. Any other process is a forked child.
     process_id: Option<u32>,
 }
 
@@ -154,8 +164,9 @@ impl Context {
         if self.is_forked() {
             return;
         }
-        // Register the release before it is queued, so that the caller's next request waits for it. Requests do not
-        // wait for a delayed release, or for a withdrawal, which never ends a hold.
+        // Register the release before it is queued, so that the caller's next request waits for it. A job with
+        // `pending` is registered already. Requests do not wait for a release that `not_before` delays, or for a
+        // withdrawal, which never ends a hold.
         if job.pending.is_none() && job.not_before.is_none() && !job.is_withdrawal {
             // A departure is the release of a call that never got a guard. It is marked so that a request can choose
             // not to wait for it.
@@ -186,7 +197,7 @@ impl Context {
         let _ = Box::pin(tokio::time::timeout(limit, attempted.cancelled_owned())).await;
     }
 
-    /// Adds the lock, phase, server address and elapsed time to an error.
+    /// Adds the lock, the step that failed (`phase`), the server's address and the time since `started` to an error.
     pub(crate) fn annotate(&self, error: Error, keys: &Keys, phase: Phase, started: Moment) -> Error {
         error.with_lock(keys.full_name()).at(phase, self.backend.address(), self.now().since(started))
     }

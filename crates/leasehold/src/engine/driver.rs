@@ -2,7 +2,8 @@
 //!
 //! The client's *table* has the state of each owner. A *pending* owner is still acquiring its lock. An *abandoned*
 //! owner belongs to a call that has ended, and is kept so that another waiter can use its grant. *Work* is the user's
-//! code that the library runs under a hold.
+//! code that the library runs under a hold. A hold's *record* is the state that its guards share. A *watch* lets
+//! callers, its *watchers*, follow a lock's state without acquiring it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ use super::tasks::{cleanup, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, panic};
 
+/// The pause before a task restarts after a panic, so that a repeated panic does not become a busy loop.
 const RESTART_DELAY: Duration = Duration::from_millis(50);
 
 /// Owns a client's tasks. When the last handle drops it, the tasks finish the pending releases and end.
@@ -27,8 +29,11 @@ pub(crate) struct Driver {
     pub(crate) context: Arc<Context>,
     /// Keeps the thread, whose timers the blocking API uses, running for as long as a handle exists.
     pub(crate) background: Background,
+    /// Asks the tasks to end. The cleanup task first finishes the queued releases.
     stop: CancellationToken,
+    /// Lets `abort` end the tasks without locking `tasks`, which a concurrent `stop` may hold.
     abort_handles: Vec<AbortHandle>,
+    /// The tasks that `stop` has yet to wait for.
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -80,7 +85,8 @@ impl Driver {
         Arc::new(Self { context, background, stop, abort_handles, tasks: Mutex::new(tasks) })
     }
 
-    /// Starts the task that keeps a leader's value on the server. It ends with the hold.
+    /// Starts the task that checks after each `interval` that the server still has the value that an election's leader
+    /// has published. The task ends with the hold.
     pub(crate) fn keep_leader_value(
         &self,
         record: Arc<Record>,
@@ -128,9 +134,11 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
     panicked
 }
 
-/// Closes the client. Waiters are cancelled first, so that releasing the holds does not grant a lock to them.
+/// Closes the client, and gives up on the remaining releases after `within`. Waiters are cancelled first, so that
+/// releasing the holds does not grant a lock to them.
 pub(crate) async fn close(driver: &Driver, within: Duration) {
     let context = &driver.context;
+    // A process that inherited the client through `fork` has none of its tasks, and the parent still uses the locks.
     if context.is_forked() {
         return;
     }

@@ -1,8 +1,8 @@
 //! Makes a runtime that shuts down wait briefly for pending releases.
 //!
-//! When `main` returns, its guards are dropped, then the runtime, and then the process exits, which ends the
-//! background thread. So each runtime that uses a client gets an idle task whose destructor waits for the releases.
-//! This is the only task that the engine spawns outside the background thread.
+//! When `main` returns, its guards are dropped, then the runtime, and then the process exits, which ends the background
+//! thread. So each runtime that uses a client gets a *hook*: an idle task whose destructor waits for the releases. This
+//! is the only task that the engine spawns outside the background thread.
 //!
 //! A guard owned by another task may be dropped after that destructor has run. It then spawns a new task, which a
 //! runtime that is shutting down drops immediately, so the wait happens there.
@@ -29,7 +29,9 @@ thread_local! {
 
 /// Keeps track of the runtimes that have a `Hook` for one client.
 pub(super) struct ShutdownHooks {
+    /// The state of the client's owners, from which a hook learns whether any holds remain.
     table: Arc<Mutex<Table>>,
+    /// The background releases that have not been attempted yet, which a hook waits for.
     releases: Arc<PendingRequests>,
     /// The runtimes that have a hook, or need none.
     runtimes: Mutex<HashSet<Id>>,
@@ -59,6 +61,7 @@ impl ShutdownHooks {
     /// Gives the current runtime a hook, if there is a runtime and it has none. The table must not be locked.
     pub(super) fn install(self: &Arc<Self>) {
         let Ok(runtime) = Handle::try_current() else { return };
+        // `insert` returns `false` if the runtime already has a hook or needs none.
         if self.enabled && self.runtimes.lock().insert(runtime.id()) {
             let hook = Hook { hooks: Arc::downgrade(self), runtime: runtime.id() };
             let finished = self.finished.clone();
@@ -73,7 +76,9 @@ impl ShutdownHooks {
 /// The value that a runtime's idle task owns. When the runtime drops it, it blocks until the pending releases have been
 /// attempted, or `SHUTDOWN_WAIT` is used up.
 struct Hook {
+    /// Weak, so that the idle task does not keep the client's state alive.
     hooks: Weak<ShutdownHooks>,
+    /// The runtime that the task was spawned on.
     runtime: Id,
 }
 

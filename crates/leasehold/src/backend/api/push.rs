@@ -9,8 +9,9 @@ use crate::base::{Keys, OwnerId};
 
 /// A notification from the server. Any of them can be lost.
 ///
-/// A grant with a [`stamp`](Grant::stamp) may be used before it is claimed. A request to stop is passed to the
-/// holder. Every other notification only prompts the engine to check with the server.
+/// A grant with a [`stamp`](Grant::stamp) may be used before it is claimed. A request to stop is passed to the holder.
+/// `Evicted` and `Free` take effect without a check. So do a grant to a waiter that wants no hold, and `Expired` in
+/// tests. Every other notification only prompts the engine to check with the server.
 #[derive(Debug, Clone)]
 pub(crate) enum Push {
     /// The grants that one script made to this client.

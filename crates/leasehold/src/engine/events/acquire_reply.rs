@@ -5,6 +5,8 @@
 //!   opened.
 //! - A *clock anchor* pairs the time at which a request was sent with the server's time in its reply. It lets the
 //!   client compute the deadline of a later pushed grant, and so use the lock before claiming it.
+//! - The *table* has the state of each of the client's owners, and one entry with a recheck timer per awaited lock.
+//! - A *party* is a waiter at a barrier.
 //! - A *foreign* holder is another library or program.
 //! - A *requeue* makes each of the client's waiters for a lock repeat its request, to rejoin the queue at its ticket.
 
@@ -27,26 +29,35 @@ use crate::types::{Busy, Holder, Remaining};
 /// An acquire request that is recorded in the table as in flight.
 pub(crate) struct AcquireCall {
     owner: OwnerId,
+    /// What the caller asked for, such as the lock, the share and the lease.
     spec: Arc<Spec>,
+    /// Whether the owner joins the queue if the lock is held.
     mode: Mode,
     /// The time within which the server may expect this client's next recheck.
     liveness_interval: Duration,
-    /// When this request was sent, or the first of the earlier ones whose outcome is still unknown.
+    /// When this request was sent, or the first of the earlier ones whose outcome is still unknown. A lease in the
+    /// reply may have begun with any of them, so its deadline counts from this time.
     first_sent: Moment,
-    /// The server process that will reply, or an earlier one whose grants have expired.
+    /// The server process that will reply, or an earlier one whose grants have expired. The reply's clock anchor is
+    /// stored for this process.
     run_id: Option<RunId>,
+    /// The measured round-trip time, which the claim time must allow for.
     round_trip: Duration,
-    /// The server had reported the owner as queued before this request was sent.
+    /// The server had reported the owner as queued before this request was sent. Only then can the reply show that the
+    /// server has lost the queue.
     was_queued: bool,
     /// Since when a waiter at a latch or barrier may have missed the message that lets it pass.
     last_contact: LastContact,
-    /// The client has not subscribed to push messages yet, so the waiter joins the queue as one that polls.
+    /// The client has not subscribed to its channel for push messages yet. The waiter therefore joins the queue as one
+    /// that polls, because a hand-over skips a waiter that neither polls nor can be notified.
     is_unsubscribed: bool,
 }
 
 impl AcquireCall {
-    /// Records a request as in flight. Returns `None` if the owner has finished, has a result to handle, or already
-    /// has a request in flight, whose reply serves just as well.
+    /// Records a request as in flight. `purpose` says whether it is a try, a caller's wait or a recheck.
+    ///
+    /// Returns `None` if the owner has finished, has a result to handle, or already has a request in flight, whose
+    /// reply serves just as well.
     pub(crate) fn begin(context: &Context, owner: OwnerId, purpose: Purpose) -> Option<Self> {
         let mut table = context.table();
         let pending = table.pending(owner.count).filter(|pending| pending.is_idle())?;
@@ -110,10 +121,9 @@ impl AcquireCall {
             if !is_stale && let Some((run_id, anchor)) = self.run_id.zip(self.anchor(&result)) {
                 lock.anchors.insert(run_id, anchor);
             }
-            // The server may have lost the queue without the client acting on it: either the owner that got the news
-            // has left, or the failed request has requeued its owner and the reply was lost. Later replies would look
-            // normal, so remember that the other waiters may have to rejoin. The next `Queued` reply then starts a
-            // requeue.
+            // Normally a reply that shows a lost queue starts a requeue below. That is not certain if the owner has
+            // left, or if the request has failed: it may have put the owner back in the queue, so that later replies
+            // look normal. In both cases, this flag makes the next `Queued` reply start the requeue.
             lock.queue_uncertain |= (queue_lost && !is_pending) || (self.was_queued && result.is_err());
         }
         // While the request was in flight, the call may have been dropped, or the client may have been closed.
@@ -122,8 +132,8 @@ impl AcquireCall {
             let is_finished = table.get(owner).is_none();
             drop(table);
             if is_finished && matches!(result, Ok(Reply { body: AcquireReply::Held { .. }, .. })) {
-                // The owner left during the request. It has queued a release already, but another is cheap. `true` asks
-                // for a tombstone.
+                // The owner left during the request, which has acquired the lock. It has queued a release already, but
+                // another is cheap. `true` asks for a tombstone.
                 context.queue_release(ReleaseJob::for_owner(keys, self.owner, true));
             }
             return;
@@ -134,6 +144,7 @@ impl AcquireCall {
             Ok(reply) => self.apply_reply(context, &mut table, reply, is_stale),
             Err(error) => self.apply_error(context, &mut table, error),
         }
+        // Only a `Queued` reply acts on `queue_uncertain`, and clears it.
         let is_queued = matches!(result, Ok(Reply { body: AcquireReply::Queued { .. }, .. }));
         let was_uncertain = is_queued
             && table.waiters.get_mut(keys).is_some_and(|lock| std::mem::take(&mut lock.queue_uncertain));
@@ -151,7 +162,8 @@ impl AcquireCall {
             }
         }
         // If the server has lost the queue, the client's other waiters must rejoin it. This comes after the grants,
-        // because a waiter that has a grant does not need to rejoin.
+        // because a waiter that has a grant does not need to rejoin. `start_requeue` leaves out `owner`, and returns
+        // `false` if there is no other waiter or a requeue is already in progress.
         if (queue_lost || was_uncertain)
             && context.table().waiters.get_mut(keys).is_some_and(|lock| lock.start_requeue(owner))
         {
@@ -167,11 +179,13 @@ impl AcquireCall {
         let owner = self.owner.count;
         let sent = self.first_sent;
         if self.is_unsubscribed && matches!(reply.body, AcquireReply::Queued { .. }) {
-            // Such a call becomes a waiter only now, because it usually finds the lock free.
+            // A call that has not subscribed usually finds the lock free, so it is added to the lock's waiters, which
+            // get grants and rechecks, only now.
             table.make_waiter(owner);
         }
         // The highest ticket that is known to have passed, if any has.
         let passed = table.waiters.get(keys).and_then(|lock| lock.passed);
+        // An owner that asked for a hold never passes, whatever its ticket. `Some(_) <= None` is false.
         let has_passed = |ticket| !self.spec.share.is_hold() && Some(ticket) <= passed;
         let Some(pending) = table.pending(owner) else { return };
         trace!(lock = keys.name(), owner = %self.owner, body = ?reply.body, "acquire reply");
@@ -209,11 +223,14 @@ impl AcquireCall {
                     RecheckPolicy::of(context, table, keys).delay(remaining, *position == 0, &context.rng)
                 };
                 // Another library does not respect the queue. If its clients keep taking the lock first, the waiter
-                // sends a burst of requests without a pause (see `state/lost_races`).
+                // sends a *burst* of requests without a pause. `continue_burst` returns `true` during one, and its
+                // second argument lets the first waiter in the queue take part more often. `is_foreign` is stored so
+                // that an invalidation of the key causes a recheck.
                 let in_burst = table.waiters.get_mut(keys).is_some_and(|lock| {
                     lock.is_foreign = contention.is_foreign();
                     lock.is_foreign && lock.lost_races.continue_burst(context.now(), *position == 0)
                 });
+                // A foreign holder makes no hand-over when it releases the lock, so the lock is rechecked more often.
                 let delay = if in_burst {
                     Duration::ZERO
                 } else if contention.is_foreign() {
@@ -247,9 +264,11 @@ impl AcquireCall {
     /// Handles a failed request: either the recheck task retries it, or the caller gets the error as `Stage::Failed`.
     fn apply_error(&self, context: &Context, table: &mut Table, error: &BackendError) {
         let Some(pending) = table.pending(self.owner.count) else { return };
-        // A waiter keeps its ticket through an outage, and while the server is out of memory.
+        // A waiter keeps its ticket through an outage, and while the server is out of memory. An owner without a ticket
+        // is never rechecked, so its caller must handle the error.
         let keeps_waiting = match error.kind {
-            // The owner holds the lock on the primary, so its task must release it.
+            // The owner holds the lock on the primary, but too few replicas have confirmed it. Its task must release
+            // it.
             BackendErrorKind::Unacknowledged => false,
             kind => {
                 pending.ticket.is_some() && (error.is_temporary() || kind == BackendErrorKind::OutOfMemory)
@@ -280,8 +299,8 @@ impl AcquireCall {
         let (AcquireReply::Queued { contention, .. } | AcquireReply::Busy(contention)) = body else {
             return None;
         };
-        // A `Resting` holder has released the lock, which stays reserved for its `min_hold`. Unreadable metadata yields
-        // token 0, which would sort before every holder.
+        // A `Resting` holder has released the lock, which stays reserved for its `min_hold`. An anchor serves only
+        // grants with a higher token than its own. Unreadable metadata yields token 0, which would match every grant.
         let (Holder::Client(holder) | Holder::Resting(holder)) = contention.holder()? else { return None };
         (holder.token > 0).then_some(Anchor { sent: self.first_sent, server_time: at.0, token: holder.token })
     }

@@ -1,8 +1,9 @@
 //! Handles grants, which arrive in push messages and in replies.
 //!
-//! A *pending* owner is still acquiring, and its `Stage` tells its caller's task what to do next. An *abandoned* owner
-//! belongs to a call that has ended, and is kept so that another waiter can use its grant. A waiter *passes* if it
-//! asked for no hold and its wait is over, as at a latch or barrier.
+//! The *table* has the state of each of the client's owners. A *pending* owner is still acquiring, and its `Stage`
+//! tells its caller's task what to do next. An *abandoned* owner belongs to a call that has ended, and is kept so that
+//! another waiter can use its grant. A waiter *passes* if it asked for no hold and its wait is over, as at a latch or
+//! barrier.
 
 use tracing::{debug, trace};
 
@@ -32,8 +33,10 @@ pub(super) fn handle_pushed(context: &Context, grant: &Grant) {
     handle(context, grant, GrantSource::Push { arrived: context.now(), stamp: grant.stamp });
 }
 
-/// Wakes the waiter that a grant is for, or else passes the grant on or releases it.
+/// Wakes the waiter that a grant is for, or else passes the grant on or releases it. `source` says how and when the
+/// grant arrived, from which the client computes its deadline.
 fn handle(context: &Context, grant: &Grant, source: GrantSource) {
+    // The counter of another client's owner could match an unrelated owner in this table.
     if grant.owner.client != context.client_id {
         return;
     }
@@ -44,9 +47,12 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
     let mut table = context.table();
     if let Some(pending) = table.pending(owner) {
         let keys = pending.spec.keys.clone();
-        // The same grant can arrive in a push message and in several replies. A late copy must not replace a result
-        // that the caller is handling, or revive a grant whose claim has failed. A `Withdrawing` owner has reached its
-        // time limit, but accepts a grant until the server replies.
+        // A grant counts only if:
+        // - the owner is a waiter for this lock, since a call that only tries the lock gets no grants;
+        // - the caller has no result yet, which a late copy of the grant must not replace. A `Withdrawing` owner has
+        //   reached its time limit, but accepts a grant until the server replies;
+        // - its token is new. The same grant can arrive in a push message and in several replies, and a copy must not
+        //   revive a grant whose claim has failed.
         let is_new = pending.is_waiter()
             && is_for(&keys)
             && matches!(pending.stage, Stage::Waiting | Stage::Withdrawing)
@@ -57,6 +63,7 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
         }
         debug!(lock = grant.lock, owner = %grant.owner, token = grant.token, "granted");
         pending.granted_token = Some(grant.token);
+        // The hand-over has removed the owner from the server's queue.
         pending.set_queued(false);
         // If the grant is never claimed, the lock's other waiters must notice when it expires.
         timers::recheck_within(context, &mut table, &keys, grant.remaining);
@@ -65,10 +72,11 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
         // Gives the grant to another waiter of this client, or releases it if none can use it.
         withdrawal::offer(context, table, owner, lease);
     } else if let Some(keys) = orphaned_lock(&table, grant, source) {
-        // Replies keep reporting the grant until it is released, and this state makes the client ignore them.
+        // Replies keep reporting the grant until it is released. `begin_release` makes the client ignore them.
         table.begin_release(owner);
         drop(table);
         debug!(lock = grant.lock, owner = %grant.owner, "releasing a grant for a waiter that has left");
+        // `false` means no tombstone. If the owner needed one, the release with which it left has asked for it.
         context.queue_release(ReleaseJob::for_owner(&keys, grant.owner, false));
     }
 }

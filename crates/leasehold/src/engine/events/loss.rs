@@ -1,7 +1,7 @@
 //! Detects and reports the loss of a hold.
 //!
 //! A hold's `Record` is the state that its guards share, and its *observers* are the tasks that wait for a change of
-//! that state.
+//! that state. A *forked child* is a process that inherited the client through `fork`.
 
 use tracing::warn;
 
@@ -27,7 +27,8 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     context.table().begin_release(record.owner.count);
     record.publish_end();
     let mut job = ReleaseJob::for_hold(record);
-    // Only a quorum sets `lost_holds_need_release`. Its release is delayed, so new requests do not wait for it.
+    // Only a quorum sets `lost_holds_need_release`. Its release is delayed if the servers have reported the loss, which
+    // they can do before the deadline. New requests do not wait for a delayed release, so `pending` is not kept.
     let reported_by_server = matches!(reason, LostReason::Gone | LostReason::Taken);
     if reported_by_server && context.backend.capabilities().lost_holds_need_release {
         // A minority of servers may still have the hold. The holder may not have noticed the loss yet, so they
@@ -70,6 +71,7 @@ pub(crate) fn ensure_held(context: &Context, record: &Record) -> Result<(), Erro
 /// Returns the error for an operation on a hold that has ended.
 pub(crate) fn ended_error(record: &Record) -> Error {
     let released = || Error::invalid("the hold was already released or handed off");
+    // A hold that has ended without a reason for a loss was ended by its user.
     record.lost_reason().map_or_else(released, Error::lost).with_lock(record.keys.full_name())
 }
 

@@ -20,11 +20,13 @@ pub(super) fn handle(context: &Context, keys: &Keys, passed: Ticket) {
     let owners: Vec<u64> = lock.waiting_up_to(passed).collect();
     let mut wakers = Vec::new();
     for owner in owners {
+        // Waiters for a hold share the queue, but must keep waiting for their grants.
         if let Some(pending) = table.pending(owner).filter(|pending| !pending.spec.share.is_hold()) {
             wakers.extend(pending.waker.take());
             table.set_stage(owner, Stage::Won(Win::Passed));
         }
     }
+    // The woken tasks lock the table.
     drop(table);
     wakers.into_iter().for_each(Waker::wake);
 }

@@ -1,5 +1,8 @@
 //! Handles push messages, in the backend task that reads them.
 //!
+//! - The *table* has the state of each of the client's owners, and a hold's *record* is the state that its guards
+//!   share.
+//! - An *awaited* lock is one for which this client has waiters.
 //! - A *watched* lock is one whose state a caller follows without acquiring it.
 //! - A *tracked* hold is one whose key the server reports changes to.
 //! - A *shared* hold is a hold of any kind but `Kind::Lock`, the exclusive lock. A *check* reads whether it still
@@ -40,13 +43,15 @@ fn handle(context: &Context, push: Push) {
     match push {
         // The backend reports this client's own writes, because the server does not always do so.
         Push::Written(keys) => {
+            // For an exclusive lock, this message only serves the watches, which were handled above.
             if keys.kind() != Kind::Lock {
                 check_shares(context, &keys);
             }
         }
         Push::StopRequested { lock, owner, reason } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
-            // If the hold has not started yet, its first renewal repeats the request.
+            // If the hold has not started yet, its first renewal repeats the request. The table looks up only the
+            // counter in the owner ID, so the whole ID and the lock's name must match too.
             if let Some(record) = record.filter(|record| record.owner == owner && record.keys.name() == lock)
                 // `request` stores the reason and wakes the holder. It returns `false` for a repeated request.
                 && record.stop().request(&reason)
@@ -61,7 +66,8 @@ fn handle(context: &Context, push: Push) {
         // The hold was released by force. `sequence` is the number in its fencing token.
         Push::Evicted { lock, owner, token } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
-            // The token may be higher than the stored one if the reply that raised it has not arrived yet.
+            // As above, the whole owner ID and the lock's name must match. A lower `token` is not that of the current
+            // hold. A higher one is, if the reply that raised the token has not arrived yet.
             if let Some(record) = record
                 && record.owner == owner
                 && record.keys.name() == lock
@@ -80,7 +86,7 @@ fn handle(context: &Context, push: Push) {
         }
         Push::CounterBroken { lock, owner } => {
             warn!(lock, %owner, "the lock's fencing counter is invalid");
-            // The recheck fails with an error that the waiter can return.
+            // The server cannot issue a token, so no grant will come. The recheck returns that error to the waiter.
             timers::recheck_now(context, |keys| keys.name() == lock);
         }
         // The callers that only wait until the lock is free may continue, if their ticket is at most `passed`.
@@ -139,6 +145,7 @@ fn invalidate_watches(context: &Context, push: &Push) {
 /// Checks the waiters and tracked holds of the locks that match `filter`, because messages may have been missed.
 fn recover(context: &Context, filter: impl Fn(&Keys) -> bool) {
     recheck(context, &filter);
+    // A server that does not track changes sends no invalidations, so its holds cannot have missed one.
     let owners = tracked_owners(context, |keys| filter(keys) && context.backend.status(keys).tracks_changes);
     renew_in_batches(context, &owners, Schedule::recheck);
 }
@@ -155,7 +162,8 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
 /// Schedules a check of the tracked shared holds of a name. This client's own write has ended the tracking of the key,
 /// and the check starts it again.
 fn check_shares(context: &Context, keys: &Keys) {
-    // `mark_shares_changed` returns `false` if this client has no tracked shared hold of the name.
+    // `mark_shares_changed` marks the holds for the next check, and returns `false` if this client has no tracked
+    // shared hold of the name. If the server does not track changes, there is no tracking to start again.
     if context.backend.status(keys).tracks_changes && context.table().tracked.mark_shares_changed(keys.name())
     {
         context.wake_share_check.notify_one();
@@ -192,7 +200,7 @@ fn tracked_owners(context: &Context, filter: impl Fn(&Keys) -> bool) -> Vec<u64>
     table.tracked.owners().filter(is_affected).collect()
 }
 
-/// Renews these holds, one batch after another. `make_due` schedules each renewal.
+/// Renews these holds, one batch after another. `make_due` is `Schedule::invalidate` or `Schedule::recheck`.
 fn renew_in_batches(context: &Context, owners: &[u64], make_due: fn(&mut Schedule, Moment)) {
     debug!(holds = owners.len(), "verifying ownership");
     let now = context.now();

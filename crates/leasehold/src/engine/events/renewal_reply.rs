@@ -2,7 +2,8 @@
 //!
 //! A hold's `schedule` decides when it is renewed. Its `record` is the state that its guards see, and its *observers*
 //! are the tasks that wait for a change of that state. The state is *at risk* from a failed renewal until the next
-//! successful one, and *safe* otherwise.
+//! successful one, and *safe* otherwise. A *background claim* is the claim of a grant whose caller already has its
+//! guard.
 
 use tracing::{debug, trace, warn};
 
@@ -65,8 +66,9 @@ fn apply(
             // The deadline counts from when the request was sent, less allowances for clock drift and late timers.
             let deadline = lease::deadline(sent, remaining, context.margin(now));
             schedule.succeeded(sent, deadline);
-            // `unclaimed` is set if this request was the claim of a grant that is already in use. `tracked` means that
-            // the client wants the server to report changes to this hold's key.
+            // `unclaimed` is set if this request was a background claim. Clearing it makes the next request a renewal.
+            // Tracking must then start if the client wants it for this hold (`tracked`) and the server offers it
+            // (`tracks_changes`).
             if unclaimed.take().is_some() && *tracked && context.backend.status(&record.keys).tracks_changes {
                 // A claim does not start tracking, so a renewal must follow.
                 schedule.renew_by(sent + TRACKING_DELAY);
@@ -79,13 +81,14 @@ fn apply(
             metrics::renewal("lost");
             Err(loss::reason_for(found))
         }
-        // A late reply to an earlier request has renewed the hold, or this request was already counted as overdue.
+        // No request counts as in flight if a late reply to an earlier one has renewed the hold, or if this one has
+        // already been counted as failed because its reply was overdue. The error then changes nothing.
         Err(_) if !schedule.has_request_in_flight() => Ok(false),
         Err(error) => {
             metrics::renewal("failed");
             schedule.failed(now, context.retry_delay(schedule.failures()));
-            // Puts the hold at risk. The kind of lease matters because the expiry of a fixed one is not blamed on this
-            // failure.
+            // Puts the hold at risk. `kind` is the kind of lease. A fixed lease ends at the same time whether or not
+            // renewals succeed, so its expiry is not blamed on this failure.
             let changed = record.renewal_failed(schedule.kind());
             let remaining = schedule.deadline().since(now);
             if schedule.failures() == 1 {

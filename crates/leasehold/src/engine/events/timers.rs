@@ -1,7 +1,8 @@
 //! Decides when an awaited lock is rechecked.
 //!
-//! Each awaited lock has one timer for all of the client's waiters. `recheck_by` only ever brings that timer forward,
-//! and returns `true` if the recheck task would sleep past it and must be woken. A *foreign* holder is another library.
+//! A lock is *awaited* while this client has waiters for it. It has one timer for all of them. `recheck_by` only ever
+//! brings that timer forward, and returns `true` if the recheck task would sleep past it and must be woken. A *foreign*
+//! holder is another library.
 
 use std::time::Duration;
 
@@ -66,7 +67,8 @@ impl RecheckPolicy {
         }
     }
 
-    /// Returns the delay until the next recheck of a lock that becomes free in `remaining`.
+    /// Returns the delay until the next recheck of a lock that becomes free in `remaining`. With `first_in_queue`, the
+    /// recheck follows that moment without jitter, so that the lock does not stay unused.
     pub(crate) fn delay(self, remaining: Duration, first_in_queue: bool, rng: &Rng) -> Duration {
         let longest = match self {
             Self::Push => MAX_INTERVAL,
@@ -104,9 +106,11 @@ pub(super) fn foreign_interval(context: &Context, keys: &Keys, first_in_queue: b
 
 /// Rechecks a lock at once if it is awaited and another library has changed it.
 pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys) {
+    // `is_foreign` means that the last reply named a foreign holder. Any other holder makes a hand-over on release.
     if let Some(lock) = table.waiters.get_mut(keys).filter(|lock| lock.is_foreign) {
         let now = context.now();
-        // After a series of quick changes, the waiter sends a burst of requests, so that one finds the lock free.
+        // `lost_races` detects a series of quick changes. The waiter then sends requests without a pause for a short
+        // time, so that one of them finds the lock free.
         lock.lost_races.record_change(now);
         // A reply that is still on its way may predate the change, and must not postpone the recheck.
         table.waiters.missed_push(keys, now);
@@ -118,8 +122,8 @@ pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys)
 
 /// Makes sure that a lock that may become free in `remaining` is rechecked then, if it has waiters.
 pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, remaining: Duration) {
-    // A short delay, such as the pause that lets a Redisson client take its turn, gets no jitter. The jitter would be
-    // several times as long as the delay itself.
+    // A short delay, such as the pause that lets a Redisson client take its turn, gets no jitter, which would be
+    // several times as long as the delay itself. Passing `is_short` as `first_in_queue` turns the jitter off.
     let is_short = remaining <= MIN_INTERVAL;
     let delay = RecheckPolicy::of(context, table, keys).delay(remaining, is_short, &context.rng);
     if table.waiters.recheck_by(keys, context.now() + delay) {

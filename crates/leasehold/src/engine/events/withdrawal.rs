@@ -9,8 +9,9 @@
 //! offered to another waiter of this client. That is the newest one, because the oldest is the next to be dropped. A
 //! grant is offered only once, so that a client whose calls are all dropped cannot keep the lock.
 //!
-//! A *pending* owner is still acquiring, and its `Stage` tells its caller's task what to do next. The stage is
-//! `Withdrawing` while the caller waits for the server's reply, and `Withdrawn` once it has given up without a grant.
+//! The *table* has the state of each of the client's owners. A *pending* owner is still acquiring, and its `Stage`
+//! tells its caller's task what to do next. The stage is `Withdrawing` while the caller waits for the server's reply,
+//! and `Withdrawn` once it has given up without a grant.
 
 use parking_lot::MutexGuard;
 use tracing::debug;
@@ -44,7 +45,8 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
     context.queue_release(job);
 }
 
-/// Records what blocked a waiter when the server ran its withdrawal, if anything did.
+/// Records what blocked a waiter when the server ran its withdrawal, if anything did. `sent` is when the withdrawal was
+/// sent, which is the earliest moment that `blocker` can describe.
 pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&Busy>, sent: Moment) {
     let mut table = context.table();
     let Some(pending) = table.pending(owner.count) else { return };
@@ -73,8 +75,9 @@ pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
         pending.end_withdrawal(removed);
         wake(table, owner, Stage::Withdrawn);
     } else if let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) {
-        // If a tombstone is needed, an earlier request may still arrive and queue the owner again. The release is then
-        // sent even though the withdrawal has succeeded.
+        // An owner whose grant is offered is excluded above, because the waiter that got the offer now decides what
+        // happens to it. Any other is simply forgotten if it has left the queue and needs no tombstone. If it needs
+        // one, an earlier request may still arrive and queue it again, so the release is sent anyway.
         if removed && !abandoned.release.tombstone {
             // Dropping the state wakes tasks, so the table is unlocked first.
             let state = table.remove(owner);
@@ -101,7 +104,8 @@ pub(crate) fn abandon(
     let Some(mut job) = pending.cleanup(owner) else { return };
     let grant = if let Stage::Won(Win::Granted(grant)) = pending.stage { Some(grant) } else { None };
     let has_waiters = table.waiters.get(&job.keys).is_some_and(|lock| lock.waiting().next().is_some());
-    // Sharing is not `Allowed` if the call wanted no hold, or has itself taken its grant from a dropped call.
+    // Sharing is not `Allowed` if the call wanted no hold, or has itself taken its grant from a dropped call. The offer
+    // also needs another waiter, and a client that is not closing, because a closing client starts no holds.
     let may_offer = may_offer && pending.sharing == GrantSharing::Allowed && has_waiters && !table.closing;
     // An owner without a grant can still get one only if it is queued for a hold on a server that replies, which is
     // what `can_withdraw` checks.
@@ -125,9 +129,9 @@ pub(crate) fn abandon(
 pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: u64, grant: GrantedLease) {
     // The same grant can arrive in a push message and in the withdrawal's reply. Only one waiter may get it.
     let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) else { return };
-    // The waiter chosen below is the last queued one that has no request in flight and asks for the same share, lease
-    // and holder information. Its caller continues under the abandoned owner's ID. The recheck lets the other waiters
-    // notice if the grant expires unclaimed.
+    // `newest_waiter_like` returns the last queued waiter that has no request in flight and asks for the same share,
+    // lease and holder information (`spec`). `Stage::Offered` makes its caller continue under the abandoned owner's ID.
+    // The recheck lets the other waiters notice if the grant expires unclaimed.
     abandoned.is_offered = true;
     let spec = abandoned.spec.clone();
     let Some(waiter) = table.newest_waiter_like(&spec) else { return release(context, table, owner) };
@@ -138,6 +142,7 @@ pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: 
 
 /// Queues the release of an owner, if it is abandoned.
 pub(crate) fn release(context: &Context, mut table: MutexGuard<'_, Table>, owner: u64) {
+    // The state is checked first, because `remove` would remove an owner in any state.
     if table.abandoned(owner).is_some()
         && let Some(OwnerState::Abandoned(abandoned)) = table.remove(owner)
     {

@@ -1,8 +1,9 @@
 //! Keeps a lock from passing on while work executes under it, and reports work that is abandoned.
 //!
 //! *Work* is the user's code that the library runs under a hold. *Spawned* work is a task of `run_spawned`, which
-//! continues to its end when the client closes. All other work is interrupted by the loss of its hold. A hold's `Usage`
-//! counts both kinds. Its *observers* are the tasks that wait for a change of its state.
+//! continues to its end when the client closes. All other work is interrupted by the loss of its hold. A hold's
+//! `Record` is the state that its guards share. It includes the `Usage`, which counts both kinds of work. The hold's
+//! *observers* are the tasks that wait for a change of its state.
 
 use parking_lot::MutexGuard;
 use tracing::warn;
@@ -26,7 +27,7 @@ pub(crate) fn close_hold(context: &Context, record: &Record) {
     continue_closing(context, record, usage);
 }
 
-/// Records that work has completed or has been dropped.
+/// Records that work has completed or has been dropped. `kind` says whether it was spawned work.
 pub(crate) fn end_work(context: &Context, record: &Record, kind: WorkKind) {
     let mut usage = record.usage();
     usage.end_work(kind);
@@ -90,6 +91,8 @@ pub(crate) fn report_abandoned(context: &Context, record: &Record) {
 /// Records that the only guard of a hold has moved to the current task. The task that acquired the lock may then wait
 /// for it again without a warning about a deadlock.
 pub(crate) fn move_to_current_task(context: &Context, record: &Record) {
+    // The client remembers one task per hold, to warn a task that waits for its own lock. After re-entry there are
+    // several guards, and that task may still have one of them.
     if record.guards() == 1 {
         context.table().move_to_current_task(record.owner.count);
     }

@@ -1,4 +1,7 @@
 //! Groups the holds that one script call can renew or check.
+//!
+//! A key's *hash tag* is the part of it that chooses its shard. A reply is *overdue* once the client stops relying on
+//! it and retries the request.
 
 use std::time::Duration;
 
@@ -13,7 +16,7 @@ pub(super) const MIN_TIMEOUT: Duration = Duration::from_millis(50);
 /// Splits `holds` into batches that each fit one script call on this client's backend.
 pub(super) fn batches(context: &Context, holds: Vec<Renew>) -> Vec<Vec<Renew>> {
     // One script may use keys with different hash tags only on a server that is known to be a single process, since a
-    // cluster or a proxy may keep them on different shards.
+    // cluster or a proxy may keep them on different shards. The status of the first hold's server is used for all.
     let mix_hash_tags = holds.first().is_some_and(|one| context.backend.status(&one.keys).can_mix_hash_tags);
     split(holds, context.settings.command_timeout, mix_hash_tags)
 }

@@ -47,6 +47,7 @@ pub(crate) async fn run(
         // New jobs start before retries. Once half of the capacity is in use, a job whose server is unreachable waits
         // with the retries.
         while in_flight.len() < MAX_IN_FLIGHT {
+            // `has_room` means that a job for a failing server may start.
             let has_room = in_flight.len() < MAX_WITH_FAILING;
             match backlog.pop_front().or_else(|| has_room.then(|| failing.pop_front())?) {
                 Some(active) if !has_room && active.is_unreachable() => failing.push_back(active),
@@ -58,6 +59,7 @@ pub(crate) async fn run(
             biased;
             Some(result) = in_flight.next() => match result {
                 Some(Next::Retry(active)) => failing.push_back(active),
+                // The client is stopping, so the retries and the jobs for unreachable servers are dropped.
                 Some(Next::GiveUp) => {
                     // Dropping a job counts it as finished, so these jobs no longer delay the closing.
                     failing.clear();
@@ -99,8 +101,8 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     let context = active.context;
     let job = &mut active.job;
     let attempt = active.failures;
-    // The release of a lost quorum hold is delayed until its deadline. If the client stops first, the release is not
-    // sent, and the remaining votes expire.
+    // `not_before` delays the release of a lost quorum hold until its deadline, because the holder may not have noticed
+    // the loss yet. If the client stops first, the release is not sent, and the remaining votes expire.
     if let Some(time) = job.not_before.filter(|time| context.now() < *time)
         && stop.run_until_cancelled(context.clock.sleep_until(time)).await.is_none()
     {
@@ -120,10 +122,11 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     }
     let error = match result {
         Ok(reply) => {
-            // `report_loss` is set for a hold whose release no caller has sent, so only this task can report that the
-            // hold was already gone. `outcome` never finds a loss in a retry, because the first attempt may have
-            // released it. After the deadline, the lease may simply have expired while the release was waiting, which
-            // is not a loss.
+            // This task reports that the hold was already gone if:
+            // - no caller has sent a release for it, in which case `report_loss` has its metrics class and deadline;
+            // - the deadline has not passed, since after it the lease may simply have expired while the job waited;
+            // - `outcome` finds a loss. Its second argument marks a retry, which never proves a loss because the first
+            //   attempt may have released the hold.
             if let Some((class, deadline)) = &job.report_loss
                 && context.now() < *deadline
                 && let Outcome::Lost(reason) = outcome(&reply, attempt > 0)
@@ -135,7 +138,8 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
         Err(error) => error,
     };
     debug!(lock = job.keys.name(), owner = %job.owner, fault = %error, attempt, "a background release failed");
-    // Only a temporary error or a refused login is worth a retry.
+    // Only a temporary error or a refused login is worth a retry. A client that is stopping gives up only after a
+    // second attempt, because the first may have used a dead connection.
     if !error.may_recover() {
         return Next::Done;
     } else if stop.is_cancelled() && attempt > 0 {
@@ -153,8 +157,9 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
 struct ActiveJob<'a> {
     context: &'a Context,
     job: ReleaseJob,
+    /// The number of failed attempts, which determines the backoff delay.
     failures: u32,
-    /// The job is a withdrawal that has removed its owner from the queue.
+    /// The job is a withdrawal that has removed its owner from the queue, so the owner may need no release.
     left_queue: bool,
 }
 

@@ -22,6 +22,7 @@ pub(crate) type LeaderValue = Arc<Mutex<String>>;
 
 /// Checks the value after each `interval`, until the hold ends.
 pub(crate) async fn run(context: Arc<Context>, record: Arc<Record>, value: LeaderValue, interval: Duration) {
+    // `record` is the state that the hold's guards share, and `states` receives each change of it.
     let mut states = record.states(context.now());
     let ended = async {
         let _ = states.wait_for(|state| matches!(state, HoldState::Lost(_) | HoldState::Released)).await;

@@ -1,8 +1,9 @@
 //! The recheck task, which repeats a waiter's acquire request when its lock's timer is due.
 //!
-//! Each awaited lock has one timer, and one of its waiters is rechecked when it fires. A waiter is *idle* if it has no
-//! request in flight and no result to handle. A lock is *requeueing* if the server may have lost its queue, so that
-//! each of the client's waiters must repeat its request to rejoin at its ticket.
+//! A lock is *awaited* while this client has waiters for it. It has one timer, and one of its waiters is rechecked when
+//! that fires. A waiter is *idle* if it has no request in flight and no result to handle. A lock is *requeueing* if the
+//! server may have lost its queue, so that each of the client's waiters must repeat its request to rejoin at its
+//! ticket.
 
 use std::task::Waker;
 use std::time::Duration;
@@ -37,7 +38,9 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             biased;
             () = stop.cancelled() => return,
             Some(()) = in_flight.next() => {}
+            // A timer was brought forward, or another lock has begun requeueing.
             () = context.wake_recheck.notified() => requeueing = context.table().waiters.requeueing(),
+            // At the limit, no recheck can start, and a timer that is due would make this loop spin.
             () = context.clock.sleep_until(wakeup), if in_flight.len() < MAX_IN_FLIGHT => {}
         }
         while in_flight.len() < MAX_IN_FLIGHT

@@ -2,7 +2,8 @@
 //! checks the shared holds.
 //!
 //! A hold *starts early* if its caller gets the guard while the server has only made a grant. This task then sends the
-//! claim. A hold is *at risk* from a failed or overdue renewal until the next successful one.
+//! claim. A reply is *overdue* when it has taken so long that the request is retried. A hold is *at risk* from a failed
+//! or overdue renewal until the next successful one. A *shared* hold is one of any primitive but the exclusive lock.
 
 use std::iter::repeat;
 use std::pin::pin;
@@ -35,9 +36,11 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     // After a panic, this function starts again. The requests of the previous run were dropped, so their holds must
     // stop waiting for replies.
     context.table().abandon_renewals(context.now());
+    // Has both renewals and claims. `left_future` and `right_future` give their futures the same type.
     let mut in_flight = FuturesUnordered::new();
     let mut share_checks = pin!(share_check::run(context));
     loop {
+        // The table also remembers this time, so that a new hold notifies this task only if it is due earlier.
         let wakeup = context.table().next_renewal(context.now());
         tokio::select! {
             biased;
@@ -64,7 +67,8 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         let Due { renewals, claims, expired, expired_hand_offs } =
             context.table().take_due(now, now + HORIZON);
         for record in expired_hand_offs {
-            // This frees the lock if the hold was not adopted, and otherwise has no effect.
+            // This frees the lock if the hold was not adopted, and otherwise has no effect. `needs_tombstone` is set if
+            // an acquire request of the owner may still arrive.
             context.queue_release(ReleaseJob::for_owner(&record.keys, record.owner, record.needs_tombstone));
         }
         for (record, reason) in expired {
@@ -85,6 +89,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
 async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
     let owners: Vec<u64> = batch.iter().map(|request| request.owner.count).collect();
     let sent = context.now();
+    // A batch is never empty, and all of its requests have the same timeout.
     let within = reply_timeout(&batch[0], context.settings.command_timeout);
     let call = |timeout| context.backend.renew(&batch, timeout);
     let results = match await_reply(context, &batch[0].keys, &owners, sent, within, call).await {
@@ -93,6 +98,8 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
         Some(Ok(results)) if results.len() == batch.len() => results,
         // Results are matched to holds by position, so none can be used if their number is wrong.
         Some(Ok(_)) => vec![Err(BackendError::unexpected_reply("renew")); batch.len()],
+        // Resending singly helps only if one key may be the cause. That is not so for an error that may pass by itself,
+        // such as an outage, or for a closed client.
         Some(Err(error))
             if batch.len() > 1 && !error.may_recover() && error.kind != BackendErrorKind::Closed =>
         {
@@ -108,7 +115,8 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
 async fn claim(context: &Context, record: Arc<Record>, spec: Arc<Spec>) {
     let owners = [record.owner.count];
     let sent = context.now();
-    // A tenth of the claim time would be too short for an ordinary round trip.
+    // The reply is overdue after half of the time that the grant has left. A tenth, as for a renewal, would be too
+    // short for an ordinary round trip.
     let within = (record.deadline().since(sent) / 2).clamp(MIN_TIMEOUT, MAX_CLAIM_TIMEOUT);
     let within = within.min(context.settings.command_timeout);
     let call = |timeout| context.backend.claim(spec.claim(record.owner), timeout);
@@ -117,7 +125,8 @@ async fn claim(context: &Context, record: Arc<Record>, spec: Arc<Spec>) {
     }
 }
 
-/// Makes a call, and waits for its reply for as long as one of the holds lasts.
+/// Makes a call for the holds of `owners`, and waits for its reply for as long as one of them lasts. `within` is the
+/// shortest time after which the reply is overdue, and `keys` identifies the server whose round trip is added to it.
 ///
 /// When the reply is overdue, the holds are at risk and are retried, because the connection may be dead. A late
 /// reply still counts. That is safe, since a deadline is computed from the time the request was sent. Returns

@@ -5,7 +5,8 @@
 //! [`INTERVAL`].
 //!
 //! A *shared hold* is a hold of a read-write lock, a semaphore or a numbered permit. Its *record* is the key in which
-//! the server stores all holders of that primitive.
+//! the server stores all holders of that primitive. A hold is *marked* when its record may have changed, which makes
+//! the next round check it. An invalidation marks it, and so does a write by this client, which ends the tracking.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -23,8 +24,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run(context: &Context) -> Infallible {
     let mut was_failing = false;
     loop {
-        // A push message marks the holds of a changed record, and this call clears the marks. The results have the type
-        // of a renewal request, but are only used for a read.
+        // Takes the marked holds and clears their marks. They have the type of a renewal request, but are only read.
         let holds = context.table().take_changed_shares();
         if holds.is_empty() {
             context.wake_share_check.notified().await;
@@ -46,7 +46,7 @@ pub(super) async fn run(context: &Context) -> Infallible {
 /// a temporary failure, the holds are checked again in the next round. Returns any other error, unless the client is
 /// closed.
 async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
-    // `extended` is `None` on a quorum, which has no shared holds.
+    // `extended` returns the backend's optional operations. It is `None` on a quorum, which has no shared holds.
     let result = context.backend.extended()?.check_shares(batch, context.settings.command_timeout).await;
     let now = context.now();
     let mut table = context.table();
@@ -55,8 +55,9 @@ async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
         Ok(states) => {
             for (request, state) in batch.iter().zip(states).filter(|(_, state)| *state != ShareState::Held) {
                 table.update_hold(request.owner.count, |hold| {
-                    // The other state is `AskedToStop`, which needs no renewal if the hold already has the request.
-                    // `recheck` makes a renewal due now, or after the one in flight.
+                    // The state is `Gone` or `AskedToStop`. The latter needs no renewal if the hold has already
+                    // received the request, and so has its `reason`. `recheck` makes a renewal due now, or after the
+                    // one in flight.
                     if state == ShareState::Gone || hold.record.stop().reason().is_none() {
                         hold.schedule.recheck(now);
                     }

@@ -8,7 +8,8 @@
 //! closes or stays disconnected first, the entry remains until the next write. `tracking-table-max-keys` limits these
 //! entries.
 //!
-//! A lock is *watched* while a caller follows its state without acquiring it. Such a caller is a *watcher*.
+//! A lock is *watched* while a caller follows its state without acquiring it. Such a caller is a *watcher*. To
+//! *untrack* a lock is to make the server stop tracking its key.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -78,6 +79,7 @@ async fn untrack(context: &Context, keys: Keys) {
 
 /// Groups the reads that one script can serve.
 fn batches(context: &Context, reads: Vec<Read>) -> Vec<Vec<Read>> {
+    // `open` has the batches that still have room, one for each group of keys that a script may read together.
     let mut open = BTreeMap::<_, Vec<_>>::new();
     let mut full = Vec::new();
     for read in reads {
@@ -103,7 +105,8 @@ async fn read_batch(context: &Context, batch: Vec<Read>) {
     let locks: Vec<Keys> = batch.iter().map(|read| read.keys.clone()).collect();
     let results: Vec<_> = match observe(&locks).await {
         Ok(observations) => observations.into_iter().map(Ok).collect(),
-        // The error may concern only one of the locks, such as a key that the user may not read.
+        // A permanent error may concern only one of the locks, such as a key that the user may not read. Each lock is
+        // therefore read alone.
         Err(error) if locks.len() > 1 && !error.may_recover() => {
             let singles = join_all(locks.chunks(1).map(observe)).await.into_iter();
             singles
@@ -113,11 +116,13 @@ async fn read_batch(context: &Context, batch: Vec<Read>) {
         Err(error) => vec![Err(error); locks.len()],
     };
     for (read, result) in batch.iter().zip(results) {
+        // `read.failures` counts the lock's failed reads in a row before this one.
         let delay = match &result {
             Ok(observation) => next_read(observation),
             Err(_) => context.retry_delay(read.failures).max(MIN_INTERVAL),
         };
-        // Schedules the next read within `delay`. Returns `None` if the watchers have left during the read.
+        // Schedules the next read within `delay`. `delivery` sends the result to the watchers, and is `None` if they
+        // have left during the read.
         let delivery = context.watches.lock().end_read(read, result.as_ref().ok(), context.now(), delay);
         // Watchers see a temporary error only when several reads in a row have failed.
         let is_retried = result.as_ref().is_err_and(|error| error.is_temporary() && may_retry(read.failures));
@@ -142,7 +147,7 @@ fn next_read(observation: &Observation) -> Duration {
     let longest = match lease {
         // The server will report the next change, so no polling is needed.
         _ if observation.tracked => MAX_INTERVAL,
-        // No more often than a waiter polls.
+        // Without tracking, the lock is polled, but no more often than a waiter polls.
         Some(lease) => (lease / 18).clamp(Duration::from_millis(350), Duration::from_millis(1_700)),
         None => POLL_INTERVAL,
     };
