@@ -4,6 +4,9 @@
 //! hold. It is *abandoned* if its call has ended while it has a grant or may still get one. The client then *offers*
 //! that grant to another of its waiters. An owner *needs a tombstone* if one of its requests is in flight or has an
 //! unknown outcome, and could therefore reach the server after its release.
+//!
+//! An owner's *stage* tells its call what to do next. It is `Waiting` until there is a result to handle. A *guard* is
+//! the value through which the user has a hold. The *renewal task* renews all holds of the client in the background.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +27,7 @@ use crate::types::{Busy, Error, Phase};
 
 /// The result of an acquisition.
 pub(crate) enum Acquired<T = Arc<Record>> {
+    /// The call has succeeded. `T` is the hold's shared state, a list of them, or `()` for a wait that takes no hold.
     Held(T),
     /// The lock has another holder, and the caller did not wait, ran out of time or found the queue full.
     Busy(Busy),
@@ -42,19 +46,25 @@ pub(crate) enum Accepted {
 /// Keeps a pending owner in the table. If this is dropped before the owner holds the lock, it removes the owner and
 /// queues a release for whatever the owner may have left on the server.
 pub(crate) struct Acquisition<'a> {
+    /// The client's backend, settings and table.
     pub(crate) context: &'a Context,
+    /// Which lock to acquire, and with which options.
     pub(crate) spec: &'a Arc<Spec>,
+    /// The owner under which requests are now sent. `restart` and `take_over` replace it.
     pub(crate) owner: OwnerId,
-    /// The phase to report in errors.
+    /// The step of the call that errors name, such as subscribing or claiming.
     pub(crate) phase: Phase,
+    /// The caller's time limit, which ends the steps in which the call sleeps.
     pub(super) limit: TimeLimit,
-    /// When the limit passes, on the client's clock.
+    /// The same limit on the client's clock, to judge whether a reply is recent enough to report the lock as busy.
     pub(super) limit_at: Moment,
     /// The lock was found taken, so the metrics count this acquisition as a waiter.
     is_blocked: bool,
+    /// When the call began, for the elapsed time in errors and logs.
     started: Moment,
+    /// This value must still clean up after the owner. Cleared when the owner leaves or its hold starts.
     registered: bool,
-    /// An earlier owner of this acquisition may have changed the server.
+    /// A hold has started, or an owner that has left may have changed the server. Errors then set `may_have_run`.
     changed_server: bool,
 }
 
@@ -122,6 +132,7 @@ impl<'a> Acquisition<'a> {
 
     /// Removes the owner from the table and cleans up after it now, instead of when this value is dropped.
     pub(crate) fn leave(&mut self) {
+        // `true` lets another waiter use the owner's grant.
         self.unregister(true);
     }
 
@@ -136,8 +147,10 @@ impl<'a> Acquisition<'a> {
         let (current, abandoned) =
             table.take_over(self.owner.count, owner, grant).ok_or_else(|| self.closed_error())?;
         let previous = std::mem::replace(&mut self.owner, self.context.owner_id(owner));
+        // The previous owner is still queued. `true` lets another waiter use a grant that it may get.
         withdrawal::abandon(self.context, table, previous, &current, true);
-        // This wakes tasks, so the table must not be locked.
+        // Dropping this entry wakes the calls that wait for its release. It must follow `abandon`, which unlocks the
+        // table.
         drop(abandoned);
         Ok(())
     }
@@ -153,6 +166,7 @@ impl<'a> Acquisition<'a> {
     /// If the old owner may hold the lock, the caller must back off before its next request. Otherwise that request
     /// could overtake the release and find the lock taken.
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
+        // `false` releases any grant of the old owner instead of offering it.
         let previous = self.unregister(false);
         self.owner = self.context.new_owner();
         // A successor keeps the ticket and the latest holder and error. `previous` is `None` if the owner had already
@@ -183,13 +197,15 @@ impl<'a> Acquisition<'a> {
         }
     }
 
-    /// Sends one acquire request. Its result is reflected in [`stage`](Self::stage).
+    /// Sends one acquire request. Its result is reflected in [`stage`](Self::stage). With `Purpose::Try`, a busy lock
+    /// is only reported. With the other purposes, the owner joins the queue.
     pub(crate) async fn send(&self, purpose: Purpose) {
         let ready = self.context.ready(&self.spec.keys).await;
         self.send_if_ready(purpose, ready).await;
     }
 
-    /// Like [`send`](Self::send), for a caller that has already waited for a connection.
+    /// Like [`send`](Self::send), for a caller that has already waited for a connection. `ready` is the result of that
+    /// wait, and an error in it counts as a failed request.
     pub(super) async fn send_if_ready(&self, purpose: Purpose, ready: Result<(), BackendError>) {
         // Nothing is sent if a grant has arrived or a recheck has begun while the caller was waiting to send.
         if let Some(call) = AcquireCall::begin(self.context, self.owner, purpose) {
@@ -208,7 +224,8 @@ impl<'a> Acquisition<'a> {
         result.ok_or_else(|| self.closed_error())
     }
 
-    /// Returns `true` if this call has not been blocked, has no ticket, and has had no error.
+    /// Returns `true` if this call has not sent a request yet, and has had no error. Only such a call must keep its
+    /// order among the client's other calls for the lock.
     pub(super) fn is_first_request(&self) -> bool {
         !self.is_blocked && self.with_pending(|pending| pending.is_new()).unwrap_or(false)
     }
@@ -233,7 +250,8 @@ impl<'a> Acquisition<'a> {
         self.with_pending(|pending| pending.error.as_deref().cloned()).ok()?
     }
 
-    /// Starts the hold for a lease that was requested at `sent`, unless less than half of the lease is left.
+    /// Starts the hold for a lease that was requested at `sent`, unless less than half of the lease is left. `token`,
+    /// the `remaining` lease and the `number` of a numbered permit come from the server's reply.
     pub(crate) fn accept(
         &mut self,
         sent: Moment,
@@ -260,10 +278,12 @@ impl<'a> Acquisition<'a> {
         let will_be_tracked =
             context.backend.status(&spec.keys).tracks_changes && context.table().tracked.has_room();
         let delay = if will_be_tracked { TRACKING_DELAY.min(spec.lease / 3) } else { spec.lease / 3 };
+        // The hold already has its full lease, so it is not unclaimed (`false`).
         self.start_hold(token, number, sent + delay, deadline, false).map(Accepted::Held)
     }
 
-    /// Makes the owner a holder. If it is `unclaimed`, the renewal task sends a claim as its first renewal.
+    /// Makes the owner a holder. `unclaimed` means that it has only a grant, so the renewal task sends a claim at
+    /// `first_renewal` instead of a renewal.
     pub(crate) fn start_hold(
         &mut self,
         token: u64,
@@ -339,6 +359,8 @@ impl<'a> Acquisition<'a> {
     /// Adds the lock, phase, server address and elapsed time to an error.
     pub(crate) fn annotate(&self, error: Error) -> Error {
         let queued = self.with_pending(|pending| pending.is_queued()).unwrap_or(false);
+        // `self.phase` stays `Acquire` during the wait, so a queued owner is reported as waiting. A more specific
+        // phase, such as `Subscribe`, is kept.
         let phase = if queued && self.phase == Phase::Acquire { Phase::Wait } else { self.phase };
         self.context.annotate(error, &self.spec.keys, phase, self.started)
     }

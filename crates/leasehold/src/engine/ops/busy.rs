@@ -6,6 +6,10 @@
 //! A *sighting* is what a reply showed of the holder, with the time at which its request was sent. The *grace period*
 //! is the time after the limit in which the client still waits for replies. An owner *needs a tombstone* if one of its
 //! requests may still reach the server.
+//!
+//! Replicas are *required* if the client counts a hold only once they have acknowledged it. Without them, a contender
+//! can hold the lock on the primary for a moment and then fail. It looks like a holder, although nobody can use the
+//! lock.
 
 use std::time::Duration;
 
@@ -32,8 +36,7 @@ impl Acquisition<'_> {
         })
     }
 
-    /// Returns `busy` as the result, unless the required replicas are missing. The holder may then be another contender
-    /// that will never get its guard.
+    /// Returns `busy` as the result, or an error if the required replicas are missing.
     pub(super) async fn confirm_busy<T>(&mut self, busy: Busy) -> Result<Acquired<T>, Error> {
         if self.needs_confirmation() {
             // Leave the queue first. A grant that arrived during the probe would block the lock without being used.
@@ -76,22 +79,27 @@ impl Acquisition<'_> {
     /// Returns what blocked a call whose grace period has ended, or an error if no recent reply shows a holder.
     fn busy_after_grace(&self) -> Result<Busy, Error> {
         if self.has_left() {
-            // Only `confirm_busy` waits after leaving. The server has just replied, so it is the replicas that are late.
+            // The owner has been cleaned up, and only `confirm_busy` still waits after that. The server replied before
+            // its probe, so it is the replicas that are late.
             let message = "the replicas did not acknowledge a write before the time limit";
             return Err(self.error(BackendError::not_applied(BackendErrorKind::Unacknowledged, message)));
         }
         let busy = self.busy_at_limit()?;
-        // The withdrawal has had no reply. If the limit is short, the reply that queued the caller is still recent
-        // enough to show that the lock was busy.
+        // `Withdrawing` means that only the reply to the withdrawal is missing. The caller has already given up, so a
+        // recent sighting is enough. In other stages, the call has won the lock or still awaits a request that could
+        // win it, so the sighting may be out of date.
         let is_withdrawing = matches!(self.stage()?, Stage::Withdrawing);
+        // If replicas are required, `Busy` also needs the probe of `confirm_busy`, for which no time is left.
         busy.filter(|_| is_withdrawing && !self.needs_confirmation()).ok_or_else(|| self.no_reply_error())
     }
 
-    /// Prepares a waiter that has reached its limit for a last try.
+    /// Prepares a waiter that has reached its limit for a last try, which does not join the queue.
     pub(super) fn leave_queue_and_try(&mut self) -> Result<(), Error> {
+        // The phase only labels errors. A failure of the last try is reported as part of the wait.
         self.phase = Phase::Wait;
-        // The same owner finds a grant that the client has missed. It cannot be used if one of its requests may still
-        // arrive, or on a quorum, where an owner gets one attempt.
+        // Keeping the owner lets the try find a grant that the client has missed. A new owner is needed on a quorum,
+        // where a failed attempt may leave tombstones. It is also needed if an earlier request may still arrive,
+        // because that request could queue the owner again.
         let needs_new_owner = self.context.backend.capabilities().failed_attempts_end_owner
             || self.with_pending(|pending| pending.needs_tombstone())?;
         if needs_new_owner {

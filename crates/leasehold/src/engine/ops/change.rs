@@ -22,7 +22,8 @@ pub(crate) fn change_share(
     record: &Record,
     share: Share,
 ) -> impl Future<Output = Result<bool, Error>> {
-    // The owner counter doubles as a source of increasing change numbers.
+    // The number orders the changes of a hold, so that a delayed request cannot undo a later one. The counter for owner
+    // IDs is used only because it always increases.
     let number = context.new_owner().count;
     // A smaller share takes effect locally before it is sent, because the server may apply it even if the reply is lost
     // or the future is dropped.
@@ -73,8 +74,11 @@ pub(crate) async fn change(
 /// Triggers a recheck when dropped if a reply was never read. A change reports grants to this client's waiters only
 /// in its reply.
 struct UnansweredRequests<'a> {
+    /// The client whose waiters may have missed a grant.
     context: &'a Context,
+    /// The primitive to recheck.
     keys: &'a Keys,
+    /// The attempts whose reply has not been read. It is atomic because the closure that sends them is `Fn`.
     count: AtomicU32,
 }
 

@@ -2,6 +2,9 @@
 //!
 //! An *anchor* is an earlier reply that named a previous holder. It relates the server's clock to the client's, so that
 //! the client can compute the deadline of a pushed grant without another request.
+//!
+//! A hold *starts early* if the caller gets it before the claim, which the renewal task then sends in the background. A
+//! *fixed* hold has a lease that is not renewed.
 
 use tracing::debug;
 
@@ -36,13 +39,14 @@ pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> R
 /// holder to use as an anchor. A fixed hold may not, because its end must be known when it starts.
 fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
     let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.lease_kind == lease::LeaseKind::Renewed;
-    // `confirm_first` asks for the claim before the guard. `run_id` identifies the server process, and thus its clock.
-    // It is `None` if that process is unknown, if there are several, or if replicas must acknowledge holds.
+    // With `confirm_first`, the caller has asked for the claim to come first. An anchor is valid only for the clock of
+    // one server process, which `run_id` identifies. It is `None` if that process is unknown, if there are several, or
+    // if replicas must acknowledge holds.
     is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
 }
 
-/// Returns the deadline and the claim time with which a hold can start before its grant is claimed. Returns `None` if
-/// the caller must claim the grant first.
+/// Returns the deadline of a hold that starts early, and when to send its claim. Returns `None` if the caller must
+/// claim the grant first.
 fn early_start(
     &Acquisition { context, spec, .. }: &Acquisition<'_>,
     grant: &GrantedLease,
@@ -52,6 +56,7 @@ fn early_start(
     }
     let now = context.now();
     let claim_time = lease::claim_time(spec.lease);
+    // The margin is subtracted from the deadline, to allow for late timers.
     let margin = context.margin(now);
     // `None` if the anchors give no safe deadline, or if less than half of the claim time is left.
     let start =
@@ -64,7 +69,9 @@ fn early_start(
 /// Claims a grant, and retries temporary failures until the grant `expires`.
 async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Accepted, Error> {
     let Acquisition { context, spec, owner, .. } = *acquisition;
+    // The phase only labels errors.
     acquisition.phase = Phase::Claim;
+    // The deadline counts from the first attempt, because a retry may report the lease that an earlier attempt set.
     let sent = context.now();
     let mut retry = 0;
     loop {
@@ -84,7 +91,8 @@ async fn claim(acquisition: &mut Acquisition<'_>, expires: Moment) -> Result<Acc
         if !error.is_temporary() {
             return Err(acquisition.error(error));
         } else if error.kind == BackendErrorKind::Unacknowledged {
-            // Only the primary is known to have the hold, so a failover could lose it. The caller releases it.
+            // The replicas did not acknowledge the claim, so a failover could lose the hold. The caller releases it.
+            // Here and below, the error is stored so that a call that reaches its time limit can report it.
             acquisition.with_pending(|pending| pending.error = Some(Box::new(error)))?;
             return Ok(Accepted::Unusable);
         }

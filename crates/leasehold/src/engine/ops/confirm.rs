@@ -3,6 +3,10 @@
 //! `Record::verify` treats a reply with another permit number as `NotHeld`, because it describes another hold of the
 //! same owner. `loss::lose` marks a hold as lost, notifies its observers and queues its release.
 //! `Record::expiry_reason` is `Unreachable` if the latest renewal of a renewed lease failed, and otherwise `Expired`.
+//!
+//! A `Record` is the state that a hold's users and the client's tasks share. Its *observers* are the tasks that wait
+//! for a change of that state. A *fixed* hold has a lease that is not renewed. A hold is *at risk* from a failed
+//! renewal until the next successful one.
 
 use std::time::Duration;
 
@@ -82,6 +86,7 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
         // By default, a renewed hold requests its full lease. A fixed hold requests only its remaining time, which
         // extends nothing.
         let lease = extend_to.unwrap_or_else(|| hold.schedule.lease_to_request(sent));
+        // `track` asks the server to report the key's next change, as the renewal task does for a tracked hold.
         [Renew { keys: record.keys.clone(), owner, lease, track: hold.tracked }]
     });
     // If the hold has ended meanwhile, the caller reports the original reason instead of this one.
@@ -98,17 +103,20 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
     let changed = context.table().update_hold(owner.count, |hold| {
         // A reply that arrives after the old deadline does not revive the hold.
         (now < hold.schedule.deadline()).then(|| {
-            // Tells the renewal task's schedule about the new deadline. This never postpones a renewal.
+            // Tells the renewal task's schedule about the new deadline. This never postpones a renewal. The second
+            // argument matters only for a fixed hold, whose lease grows to `extend_to`.
             hold.schedule.extended(sent, extend_to.unwrap_or(hold.schedule.lease()), deadline);
             // Returns `true` if the hold's state has changed, from at risk to safe.
             record.renewed(token, deadline)
         })
     });
+    // `None` means that the hold has ended, or has passed its deadline, while the request was in flight.
     let Some(changed) = changed.flatten() else { return Ok(Err(record.expiry_reason())) };
     if changed {
         // Observers may call into the client, so they are notified only after the table is unlocked.
         record.publish(now);
     }
+    // The next renewal may now be due before the renewal task plans to wake.
     context.wake_renewal.notify_one();
     Ok(Ok(record.remaining(now)))
 }
@@ -128,7 +136,8 @@ async fn raise_token(context: &Context, record: &Record, above: u64) -> HoldResu
         }
     });
     context.wake_renewal.notify_one();
-    // A store would accept the new token, so it must not reach a holder that has expired or handed off.
+    // A store would accept the new token, so it must not reach a holder that has expired or handed off. The deadline is
+    // checked too, because a hold stays live until the client notices its expiry.
     Ok(if record.is_live() && now < record.deadline() {
         Ok(record.token())
     } else {

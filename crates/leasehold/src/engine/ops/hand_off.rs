@@ -3,6 +3,9 @@
 //! A hand-off sends no request, because the adoption checks the hold anyway. The client that hands off stops renewing,
 //! and sends a release only after its deadline. The adoption leaves a tombstone for the previous owner. It also sets
 //! the full lease, so that no renewal has to follow at once.
+//!
+//! The *table* is the client's record of its owners, indexed by `OwnerId::count`. A *guard* is the value through which
+//! the user has a hold. *Re-entry* gives a holder further guards for the same hold.
 
 use std::sync::Arc;
 
@@ -29,6 +32,7 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
     // deadline in between.
     let mut table = context.table();
     let remaining = record.deadline().since(context.now());
+    // Nothing renews the hold until it is adopted, so the other process needs enough time to do that.
     if table.hold(record.owner.count).is_some_and(|hold| remaining < hold.schedule.lease() / 3) {
         return refuse(
             "less than a third of the lease is left; call `confirm` to renew it before the hand-off",
@@ -61,13 +65,15 @@ pub(crate) async fn adopt(
     // Fails on a quorum, because one server must change the owner atomically.
     let backend = context.backend.require_extended()?;
     let mut acquisition = Acquisition::new(context, spec)?;
+    // The phase only labels errors.
     acquisition.phase = Phase::Claim;
     let end = context.now() + spec.lease;
     let mut retry = 0;
+    // Counts the successful replies that left less than half of the lease, which have their own limit of attempts.
     let mut stale_replies = 0;
     loop {
-        // Records the request as in flight, so that a dropped call releases the owner. After an attempt with an unknown
-        // outcome, `sent` remains the time of that attempt.
+        // Records the request as in flight, so that a dropped call releases the owner. `Try` marks it as one that joins
+        // no queue. After an attempt with an unknown outcome, `sent` remains the time of that attempt.
         let sent = acquisition.with_pending(|pending| pending.begin_request(Purpose::Try, context.now()))?;
         let request = Adopt {
             keys: &spec.keys,
@@ -75,6 +81,7 @@ pub(crate) async fn adopt(
             previous_token: hand_off.token().sequence(),
             owner: acquisition.owner,
             lease: spec.lease,
+            // For this long, the server rejects late acquire requests of the previous owner.
             tombstone: TOMBSTONE_TTL,
             holder_info: &spec.holder_info,
         };
@@ -93,6 +100,7 @@ pub(crate) async fn adopt(
                     _ => return Err(acquisition.too_late_error()),
                 }
             }
+            // The hold has ended, or belongs to another owner. `found` says what the server has in its place.
             Ok(Ownership::NotHeld(found)) => {
                 // The owner then needs no release, unless an earlier attempt may have taken effect.
                 acquisition.with_pending(PendingAcquire::wrote_nothing)?;

@@ -39,7 +39,7 @@ pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
     }
 }
 
-/// Returns a name on each shard, and whether all shards push.
+/// Reads an unused lock on each shard. Returns the names of those locks, and whether all shards deliver push messages.
 async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool), Error> {
     context.ensure_not_forked()?;
     if context.table().closing {
@@ -50,10 +50,11 @@ async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool
     let name = |number: usize| Keys::new(prefix, &format!("leasehold:health:{number}"));
     let first = name(0).map_err(|error| Error::invalid(error.to_string()))?;
     let probes = async {
-        // A lazy client knows its shards only once it has connected.
+        // A client that connects on first use knows its shards only afterwards. `None` means that it is connected.
         if let Some(connected) = backend.ready(&first, limit) {
             connected.await?;
         }
+        // A name determines its shard, so numbered names are tried until each shard has one.
         let names = backend.one_per_shard(&mut (0..MAX_PROBE_NAMES).filter_map(|number| name(number).ok()));
         let pushes = try_join_all(names.iter().map(|keys| read(backend, keys, limit))).await?;
         Ok((names, pushes.into_iter().all(|pushes| pushes)))
@@ -71,6 +72,8 @@ async fn read(backend: &dyn Backend, keys: &Keys, limit: Duration) -> Result<boo
     let subscribe = async {
         // `None` means that the client is already subscribed or has to poll. `delivery` below tells which.
         let Some(subscribe) = backend.subscribe(keys, limit) else { return true };
+        // A subscription that fails or is slow means only that the shard does not push. The read decides whether it is
+        // reachable.
         matches!(timeout(limit / 2, subscribe).await, Ok(Ok(())))
     };
     let (seen, subscribed) = tokio::join!(backend.inspect(keys, limit), subscribe);

@@ -20,7 +20,8 @@ pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // A reader and an exclusive lock have a count of one. A writer's count is the whole capacity.
     let is_large = spec.share.count > 1;
-    // The server does not apply `max_waiters` to a request with a ticket.
+    // The server does not apply `max_waiters`, the limit on the queue's length, to a request with a ticket. An heir
+    // would thus bypass it. Zero means no limit.
     if !is_large || spec.max_waiters > 0 {
         return false;
     }

@@ -6,6 +6,10 @@
 //! The line is `Context::delayed_calls`, and `Context::releases` is a similar list of background releases. For either,
 //! `attempted` returns a token that is cancelled once the lock's current entries have been attempted, or `None` if
 //! there are none. `until_attempted` waits for such a token, for about one command timeout at most.
+//!
+//! A client *subscribes* to the channel on which the server sends its push messages, such as grants. It does so only
+//! once a call has to wait, because most calls find their lock free. A *party* is a waiter at a barrier. A *guard* is
+//! the value through which the user has a hold.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -21,9 +25,10 @@ use crate::types::Error;
 pub(super) struct Join {
     /// Keeps later calls waiting until the request has been sent. `None` if this call did not have to wait.
     place: Option<PendingRequest>,
-    /// The result of waiting for a connection.
+    /// The result of waiting for a connection. An error is handled as the failure of the request, which is not sent.
     ready: Result<(), BackendError>,
-    /// An earlier call for the lock was still in the line, so the lock is probably not free.
+    /// An earlier call for the lock was still in the line. The lock is then probably not free, so `send_unsubscribed`
+    /// does not try it first.
     follows_another_call: bool,
 }
 
@@ -33,7 +38,7 @@ impl Join {
         let Acquisition { context, spec, .. } = *acquisition;
         let mut join = Self { place: None, ready: Ok(()), follows_another_call: false };
         if !acquisition.is_first_request() {
-            // The call has its ticket, or has lost its place in an outage.
+            // The line orders only first requests. This call has its ticket, or has lost its place in an outage.
             join.ready = context.ready(&spec.keys).await;
             return join;
         }
@@ -50,6 +55,7 @@ impl Join {
         if let Some(connection) = connection {
             join.ready = connection.await;
         }
+        // Without a connection, nothing is sent, so there is no order to keep.
         if join.ready.is_ok() {
             context.until_attempted(&spec.keys, releases).await;
             context.until_attempted(&spec.keys, earlier_calls).await;
@@ -70,12 +76,15 @@ impl Join {
         .await;
     }
 
-    /// Sends the request of a client that has not subscribed yet.
+    /// Acquires the lock or joins its queue, for a client that has not subscribed to its push messages yet.
     pub(super) async fn send_unsubscribed(mut self, acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
         let Acquisition { context, spec, .. } = *acquisition;
-        // On a quorum, a try acquires a free lock in one round trip, and a request to wait needs two.
-        // Only a quorum sets `failed_attempts_end_owner`. `is_hold` is false for a caller that takes no share, such as
-        // one that only waits until the lock is free.
+        // A try is a request that never joins the queue. It comes first if all of these apply:
+        // - The backend is a quorum, which alone sets `failed_attempts_end_owner`. There, a try acquires a free lock in
+        //   one round trip, and a request to wait needs two.
+        // - The caller wants a hold, and does not only wait until the lock is free.
+        // - No earlier call suggests that the lock is busy.
+        // - The owner has no ticket. A try would not use its position in the queue.
         let tries_first = context.backend.capabilities().failed_attempts_end_owner
             && spec.share.is_hold()
             && !self.follows_another_call
@@ -92,7 +101,7 @@ impl Join {
             }
             acquisition.send_if_ready(Purpose::Try, self.ready.clone()).await;
             // The stage is still `Waiting` if the try found the lock busy. Any other stage is a result for the caller
-            // to handle.
+            // to handle. After the time limit, the caller reports the holder that the try found, and does not queue.
             if !matches!(acquisition.stage()?, Stage::Waiting) || acquisition.limit.has_passed() {
                 return Ok(());
             }
@@ -100,6 +109,8 @@ impl Join {
             // a later hold would depend on the remaining servers alone.
             acquisition.restart()?;
         }
+        // Unlike `Wait`, this queues the owner as one that polls, so the server does not expect it to receive a pushed
+        // grant. The caller repeats the request with `Wait` once it has subscribed.
         self.send(acquisition, Purpose::WaitUnsubscribed).await;
         Ok(())
     }
@@ -120,8 +131,8 @@ fn conflicting_releases(context: &Context, spec: &Spec) -> Option<tokio_util::sy
         // The call has to queue in any case.
         return None;
     }
-    // The call would queue behind this client's dropped guard, or be refused because of another kind's waiter.
-    // A departure is the release of a call that never got a guard. Only departures from a lock of the same kind are not
-    // awaited.
+    // The call must wait for the release of a dropped guard, or it would queue behind that hold. It must also wait for
+    // a waiter of another kind of primitive with this name, or the server would refuse it. It need not wait for a
+    // *departure* from the same kind, which is the release of a call that never got a guard.
     context.releases.attempted_except_departures(&spec.keys)
 }

@@ -1,4 +1,6 @@
 //! The requests behind listing locks and jobs.
+//!
+//! A *scan* goes through the keys of one server in steps, each of which returns a *page* of keys.
 
 use super::retry::send_with_retries;
 use crate::backend::api::{BackendError, Describe, Key, Page, Position, ScanStep};
@@ -30,7 +32,8 @@ pub(crate) async fn servers(context: &Context) -> Result<Vec<(String, Position)>
         .map_err(|error| annotate(context, error, context.backend.address(), started))
 }
 
-/// Makes one step of a scan. The address of an error is that of the scanned server.
+/// Makes one step of a scan. Returns the page, and an error if access to one of its keys was denied. The address of an
+/// error is that of the scanned server.
 pub(crate) async fn scan(context: &Context, step: ScanStep<'_>) -> Result<(Page, Option<Error>), Error> {
     context.ensure_not_forked()?;
     let started = context.now();

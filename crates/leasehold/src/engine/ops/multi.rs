@@ -5,6 +5,9 @@
 //!
 //! A hold's *terms* are its lease kind (renewed or fixed), its limits (`max_hold` and `stall_after`) and its
 //! `min_hold`. *Provisional* terms are a renewed lease with no limit and no minimum.
+//!
+//! A *guard* is the value through which the user has a hold. To *restart* is to release an owner and continue as a new
+//! one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +31,7 @@ pub(crate) async fn try_acquire_all(
     context: &Context,
     specs: &[Arc<Spec>],
 ) -> Result<Acquired<Vec<Arc<Record>>>, Error> {
+    // The locks share one request, so the first also stands for all of them in errors that concern no particular lock.
     let Some(first) = specs.first() else { return Ok(Acquired::Held(Vec::new())) };
     // Fails on a quorum, because one server must acquire all locks atomically.
     let backend = context.backend.require_extended()?;
@@ -78,6 +82,8 @@ pub(crate) async fn try_acquire_all(
                 Err(_) if may_retry(retry) => all.iter_mut().try_for_each(Acquisition::restart)?,
                 Err(too_late) => return Err(too_late),
             },
+            // `contention` describes what blocks the lock at `index`. Here and below, an index that is out of range
+            // falls back to the first lock, so that a malformed reply cannot cause a panic.
             Ok(AcquireAllReply::Busy(index, contention)) => {
                 // The key holds another program's value that is not a lock or never expires, so waiting is useless.
                 if let Some(message) = foreign_data_error(&contention) {
@@ -118,10 +124,13 @@ pub(crate) fn start_terms<'a>(context: &Context, records: impl Iterator<Item = &
             record.set_min_hold(spec.min_hold);
         });
     }
+    // The new terms may need the renewal task's attention before it plans to wake.
     context.wake_renewal.notify_one();
 }
 
 /// Starts all holds or none. The inner error means that the reply came too late, which is worth a retry.
+///
+/// For each acquisition, `sent` has the time of its request, and `leases` has its token and remaining lease.
 fn accept_all(
     context: &Context,
     acquisitions: &mut [Acquisition<'_>],
@@ -142,7 +151,9 @@ fn accept_all(
 
 /// Releases holds that have no guard yet after an error or a panic. They would otherwise be renewed indefinitely.
 struct UnguardedHolds<'a> {
+    /// The client that sends the releases.
     context: &'a Context,
+    /// The holds to release on drop. Emptied once all have started.
     records: Vec<Arc<Record>>,
 }
 

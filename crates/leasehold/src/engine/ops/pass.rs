@@ -3,6 +3,8 @@
 //! A waiter *passes* when the server reports that this has happened. A *party* is a waiter at a barrier. In this file,
 //! `Kind::Lock` means a caller that waits until an exclusive lock is free. The *grace period* is the time after the
 //! limit in which the client still waits for replies.
+//!
+//! A *latch* opens when its count reaches zero, and a *barrier* when enough parties have arrived.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -18,7 +20,8 @@ use crate::engine::context::Context;
 use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Win};
 use crate::types::Error;
 
-/// Waits until the server lets the caller pass, which the result reports as `Held(())`.
+/// Waits until the server lets the caller pass, which the result reports as `Held(())`. `patience` says how long the
+/// caller waits. `on_wait` is called when the holder or the caller's place in the queue changes.
 pub(crate) async fn pass(
     context: &Context,
     spec: &Arc<Spec>,
@@ -35,6 +38,7 @@ pub(crate) async fn pass(
         if patience.max_wait() == Some(Duration::ZERO) {
             return Box::pin(pass_now(&mut acquisition)).await;
         }
+        // `&mut 0` is the retry counter for the backoff, which this call does not need afterwards.
         if let Some(win) = wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut 0).await? {
             return finish(&acquisition, win).await;
         }
@@ -86,6 +90,7 @@ async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>,
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // True if one of the owner's requests may still reach the server after the release.
     let needs_tombstone = acquisition.with_pending(|pending| pending.needs_tombstone())?;
+    // `is_hold` means that the server has stored a hold for this owner, which is the exception described above.
     if spec.keys.kind() == Kind::Lock && win.is_hold() {
         let job = ReleaseJob::for_owner(&spec.keys, owner, needs_tombstone);
         if Box::pin(async move { send_release(context, &job).await }).await.is_err() {
@@ -93,7 +98,8 @@ async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>,
             return Ok(Acquired::Held(()));
         }
     } else if spec.keys.kind() == Kind::Lock && context.backend.capabilities().failed_attempts_end_owner {
-        // A quorum remembers each owner, and may have queued it on several servers, until it is released.
+        // Only a quorum sets that flag. It remembers each owner, and may have queued it on several servers. Returning
+        // here leaves the owner registered, so that dropping the acquisition releases it.
         return Ok(Acquired::Held(()));
     }
     acquisition.leave_without_release().map(Acquired::Held)

@@ -7,6 +7,10 @@
 //! caller must handle. A waiter that wants no hold *passes* when its lock is free, or when its latch or barrier opens.
 //! A *party* is a waiter at a barrier. A *sighting* is what the latest reply showed of the holder. To *restart* is to
 //! release the owner and continue as a new one with the same ticket.
+//!
+//! A client *subscribes* to the channel on which the server sends its push messages, such as grants. A client that
+//! *polls* gets no such messages, and learns of a grant from its rechecks. The *table* is the client's record of its
+//! owners, indexed by `OwnerId::count`.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -24,7 +28,9 @@ use crate::types::{Busy, ClientHolder, Error, ErrorKind, Holder, Phase};
 /// A callback that reports who holds the lock while the caller waits.
 pub(crate) type OnWait = dyn Fn(&Busy) + Send + Sync;
 
-/// Joins the queue and sleeps until it is the owner's turn. Returns `None` at the time limit.
+/// Joins the queue and sleeps until it is the owner's turn. Returns how the owner has won, or `None` at the time limit.
+///
+/// `retry` counts the call's backoffs. The caller keeps it, so that the delay still grows if it has to queue again.
 pub(super) async fn wait_for_turn(
     acquisition: &mut Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
@@ -46,6 +52,7 @@ pub(super) async fn wait_for_turn(
                 return acquisition.take_over(owner, *grant).map(|()| Some(Win::Granted(*grant)));
             }
             Stage::Withdrawn => return Ok(None),
+            // A failure or a refusal. The wait continues with a new request, unless `recover` returns an error.
             stage => Box::pin(recover(acquisition, stage, retry)),
         };
         recovery.await?;
@@ -63,14 +70,16 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
     // The phase only labels errors.
     acquisition.phase = Phase::Acquire;
     while !is_out_of_time(acquisition)? {
+        // Waits for a connection, and keeps this call behind the client's earlier calls for the lock.
         let join = Join::after_earlier_calls(acquisition).await;
-        // `None` means that there is no subscription to wait for, so one request is enough.
+        // `None` means that the client is already subscribed or has to poll, so one request is enough.
         if subscribe().is_none() {
             // A grant can arrive before the reply, and is ignored unless the owner is registered as a waiter.
             acquisition.become_waiter();
             join.send(acquisition, Purpose::Wait).await;
             break;
         }
+        // Only a stage of `Waiting` afterwards means that the lock is busy, and that a subscription is worth opening.
         join.send_unsubscribed(acquisition).await?;
         if !matches!(acquisition.stage()?, Stage::Waiting) {
             break;
@@ -91,6 +100,7 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
                 back_off_or_fail(acquisition, error, &mut retry).await?;
             }
         }
+        // This comes before the phase is reset, so that an error from closing the client names `Subscribe`.
         let stage = acquisition.stage().map_err(|closed| acquisition.annotate(closed))?;
         acquisition.phase = Phase::Acquire;
         if !matches!(stage, Stage::Waiting) {
@@ -115,9 +125,9 @@ async fn withdraw_at_limit(
     if acquisition.limit.run(next_stage(acquisition, progress)).await.is_some() {
         return Ok(());
     }
-    // The reply to a withdrawal does not show whether a waiter that wants no hold has passed, and the push message that
-    // says so may have been lost. A party that a barrier has counted must not report a timeout, so the waiter repeats
-    // its acquire request first.
+    // A waiter that wants no hold may have passed without knowing it, if the push message was lost. A party that a
+    // barrier has counted must not report a timeout. A withdrawal would not reveal the pass, so the waiter repeats its
+    // acquire request. It skips that if its latest request has failed, because the call then reports that error.
     if !acquisition.spec.share.is_hold() && acquisition.last_error().is_none() {
         acquisition.send(Purpose::Wait).await;
         // Nothing was sent if a recheck is in flight.
@@ -146,7 +156,7 @@ async fn until_no_request_is_in_flight(acquisition: &Acquisition<'_>) -> Result<
     .await
 }
 
-/// Sleeps until the owner's stage needs action, and returns that stage.
+/// Sleeps until the owner's stage needs action, and returns that stage. Meanwhile, it tells `progress` of the holder.
 fn next_stage(
     acquisition: &Acquisition<'_>,
     mut progress: Option<&mut Progress<'_>>,
@@ -211,6 +221,7 @@ fn fail_if_forgotten(acquisition: &Acquisition<'_>, stage: &Stage) -> Result<(),
     }
     let message =
         "this party was out of contact with the server for too long to learn whether the barrier opened";
+    // `may_have_run` tells the user that the barrier may have counted this party.
     Err(acquisition.annotate(Error::lost_with(LostReason::Unreachable, message).with_may_have_run(true)))
 }
 
@@ -237,8 +248,10 @@ async fn back_off_or_fail(
 
 /// Calls the `on_wait` callback when the holder or the waiter's place changes.
 pub(super) struct Progress<'a> {
+    /// The user's `on_wait` callback.
     callback: &'a OnWait,
-    /// Whether the lock had a holder, the holder's token, and the waiter's place.
+    /// The previous report, so that it is not repeated: whether the lock had a holder, the holder's token, and the
+    /// waiter's place in the queue. `None` before the first report.
     reported: Option<(bool, Option<u64>, Option<u64>)>,
 }
 

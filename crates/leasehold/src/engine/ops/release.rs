@@ -2,6 +2,10 @@
 //!
 //! `loss::hold_state` returns a hold's state, and first marks the hold as lost if it is past its deadline or a limit.
 //! `panic::contain` catches and logs a panic, which must not escape from a destructor.
+//!
+//! A *guard* is the value through which the user has a hold. `ReleaseGuard` is unrelated to it. The *cleanup task*
+//! sends the releases that no caller waits for. `min_hold` is the time after its acquisition for which a lock stays
+//! unavailable, even if it is released.
 
 use tracing::{debug, trace, warn};
 
@@ -17,6 +21,7 @@ use crate::types::{Error, Phase};
 /// over.
 pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcome, Error> {
     let started = context.now();
+    // The client releases a lost hold in the background, so nothing is sent here.
     if let HoldState::Lost(reason) = loss::hold_state(context, record) {
         return Ok(Outcome::Lost(reason));
     }
@@ -67,6 +72,7 @@ pub(crate) fn release_in_background(context: &Context, record: &Record) {
     }
     // The `ReleaseGuard` is dropped at once, which passes the release to the cleanup task.
     let was_held = ReleaseGuard::begin(context, record).is_some();
+    // A hold that had already ended is not released by this drop, so it gets no warning.
     if was_held && abandoned == Some(IfAbandoned::ReleaseAndWarn) {
         // Counts the abandoned work and logs a warning.
         panic::contain("drop", || work::report_abandoned(context, record));
@@ -97,6 +103,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
     let reply = context.backend.release(request, context.settings.command_timeout).await?;
     if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal) {
         // The reply to an earlier request may still report a grant for this owner. This time identifies it as outdated.
+        // A withdrawal does not set it, because it leaves a grant valid.
         lock.released_at = context.now();
     }
     match &reply.body {
@@ -104,7 +111,8 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         ReleaseReply::Released { broken_key: Some(broken), .. } => {
             warn!(lock = keys.name(), %owner, broken, "the lock was released, but its waiters could not be notified");
         }
-        // `min_hold` delays the hand-over. If the next waiter belongs to this client, it gets no other notice.
+        // `min_hold` delays the hand-over. If the next waiter belongs to this client, it gets no other notice, so it
+        // must recheck when the delay ends.
         ReleaseReply::Released { min_hold_remaining: delay, .. } if !delay.is_zero() => {
             timers::recheck_within(context, &mut context.table(), keys, *delay);
         }
@@ -143,8 +151,11 @@ pub(crate) fn report_late_loss(class: &Class, keys: &Keys, owner: OwnerId, reaso
 
 /// A release in progress. Dropping it before the server has answered passes the release to the cleanup task.
 struct ReleaseGuard<'a> {
+    /// The client whose cleanup task takes over.
     context: &'a Context,
+    /// The hold that is being released.
     record: &'a Record,
+    /// Decides whether the cleanup task must send a release, and whether a missing hold then counts as lost.
     progress: Progress,
 }
 
@@ -176,10 +187,12 @@ impl Drop for ReleaseGuard<'_> {
     fn drop(&mut self) {
         let Self { context, record, .. } = *self;
         if self.progress == Progress::Answered {
+            // The client forgets the owner, which it has kept only to ignore messages about it.
             context.table().end_release(record.owner.count);
         } else {
-            // Once a release has been sent, a missing hold no longer proves a loss.
             // With `report_loss`, the cleanup task reports a loss if it finds the hold missing before the deadline.
+            // That is right only if no release has been sent, which could itself have removed the hold. The class
+            // labels the metric.
             let report_loss =
                 (self.progress == Progress::NotSent).then(|| (record.class.clone(), record.deadline()));
             context.queue_release(ReleaseJob { report_loss, ..ReleaseJob::for_hold(record) });

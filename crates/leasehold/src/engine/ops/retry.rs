@@ -40,7 +40,8 @@ pub(super) async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
     }
 }
 
-/// Sends a request after this client's pending releases of the lock, and retries temporary failures.
+/// Sends a request, and retries temporary failures. It first waits for this client's background releases of the lock,
+/// so that the request does not see a hold that the caller has dropped. `phase` only labels errors.
 pub(crate) async fn send_with_retries<'a, T>(
     context: &Context,
     keys: &Keys,

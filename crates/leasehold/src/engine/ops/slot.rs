@@ -13,7 +13,7 @@ use crate::engine::events::loss;
 use crate::engine::state::Record;
 use crate::types::{Error, Phase};
 
-/// Sends a request that needs no hold.
+/// Sends a request that needs no hold, and returns the records that the server has for the job and the slot.
 pub(crate) async fn slot_request(
     context: &Context,
     keys: &Keys,

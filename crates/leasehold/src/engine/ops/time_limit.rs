@@ -48,6 +48,7 @@ impl Patience {
     }
 }
 
+/// The instant at which a call stops waiting for its lock, or `None` if it has no limit.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct TimeLimit(Option<Instant>);
 
@@ -67,7 +68,7 @@ impl TimeLimit {
         self.0.is_some_and(|limit| Instant::now() >= limit)
     }
 
-    /// Runs `step` until the limit. It is polled at least once.
+    /// Runs `step`, and returns `None` if the limit passes first. `step` is polled at least once.
     pub(super) async fn run<F: Future>(self, step: F) -> Option<F::Output> {
         match self.0 {
             Some(limit) => timeout_at(limit, step).await.ok(),
@@ -75,7 +76,8 @@ impl TimeLimit {
         }
     }
 
-    /// Runs `call` until the end of the grace period.
+    /// Runs `call`, and returns `None` if the grace period ends first. That period has three parts: `GRACE`, the time
+    /// for the remaining round trips, and up to one command timeout while the server of `keys` answers other requests.
     pub(crate) async fn run_with_grace<F: Future>(
         self,
         context: &Context,

@@ -2,6 +2,8 @@
 //!
 //! The *grace period* is the time after a call's limit in which the client still waits for replies. To *restart* is to
 //! release the owner and continue as a new one.
+//!
+//! An owner's *stage* is the result of its latest request, or `Waiting` if it has none to handle.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,7 +21,8 @@ use crate::types::{Error, ErrorKind};
 
 /// Acquires the lock if it is free, and otherwise reports its holder.
 ///
-/// `within` is `Some` for a call that has no time left, which gets only the grace period for its requests.
+/// `within` is `Some` for a call with a time limit of zero, which gets only the grace period for its requests. With
+/// `None`, each request gets its full timeout and its retries.
 pub(crate) async fn try_acquire(
     context: &Context,
     spec: &Arc<Spec>,
@@ -43,6 +46,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
     let Acquisition { context, spec, .. } = *acquisition;
     let mut retry = 0;
     loop {
+        // `Try` never joins the queue.
         acquisition.send(Purpose::Try).await;
         match acquisition.stage()? {
             // A reply that finds the lock busy records the holder and leaves the stage unchanged. `confirm_busy`
@@ -52,6 +56,7 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 let busy = acquisition.busy().ok_or_else(malformed)?;
                 return acquisition.confirm_busy(busy).await;
             }
+            // The server has made the owner the holder. `accept_win` starts the hold, after a claim if it needs one.
             Stage::Won(win) => match accept_win(acquisition, win).await? {
                 Accepted::Held(record) => return Ok(Acquired::Held(record)),
                 // The reply was too slow, or a claim did not succeed. The same owner repeats its request.
@@ -78,7 +83,8 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
             Stage::Foreign(message) => {
                 return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
             }
-            // The owner has a tombstone. Only a waiter reaches the other stages.
+            // The stage is `Tombstoned`, because only a waiter reaches the others. The server ignores this owner from
+            // now on, so the retry needs a new one.
             _ => {
                 acquisition.restart()?;
                 context.back_off(retry).await;

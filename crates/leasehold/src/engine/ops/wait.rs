@@ -16,7 +16,8 @@ use crate::engine::context::Context;
 use crate::engine::state::{GrantSharing, Record, Spec};
 use crate::types::Error;
 
-/// Waits for the lock in queue order. Without a time limit, an unreachable server is retried indefinitely.
+/// Waits for the lock in queue order. Without a time limit (`within`), an unreachable server is retried indefinitely.
+/// `on_wait` is called when the holder or the caller's place in the queue changes.
 pub(crate) async fn wait(
     context: &Context,
     spec: &Arc<Spec>,
@@ -55,8 +56,10 @@ async fn wait_within_limit(
         if let Some(record) = wait_for_hold(acquisition, progress).await? {
             return Ok(Acquired::Held(record));
         }
+        // The limit has passed. `busy` is the holder that a reply from about that time has shown.
         if let Some(busy) = acquisition.busy_at_limit()? {
             if !is_heir {
+                // Keeps the ticket for an heir, if smaller holds have blocked this call at the head of the queue.
                 inherit::leave_ticket(acquisition, &busy);
             }
             // Reports the lock as busy, unless the replicas that must acknowledge holds are missing.

@@ -1,4 +1,7 @@
 //! One watcher's view of a watched lock, and a single read of the same state.
+//!
+//! The client's *watch task* reads each watched lock when it may have changed, and publishes the result to all watchers
+//! of that lock. A *forked child* is a process that has inherited the client through `fork`, without that task.
 
 use std::sync::Arc;
 
@@ -11,7 +14,7 @@ use crate::engine::context::Context;
 use crate::engine::state::Latest;
 use crate::types::{Error, Phase};
 
-/// Reads a lock once, with its holder's value.
+/// Reads a lock once, with the value that its holder has published as a leader.
 pub(crate) async fn observe(context: &Context, keys: &Keys) -> Result<Observation, Error> {
     // A single read needs no notification of later changes, so it does not ask for tracking.
     let request = Observe { locks: std::slice::from_ref(keys), track: false };
@@ -22,9 +25,12 @@ pub(crate) async fn observe(context: &Context, keys: &Keys) -> Result<Observatio
 
 /// Keeps a lock watched until it is dropped.
 pub(crate) struct Watcher {
+    /// The client whose watch task reads the lock.
     context: Arc<Context>,
+    /// The watched lock, which `drop` must unregister.
     keys: Keys,
-    /// The first read that began after this watcher was created, and the results. `None` if the client was closed.
+    /// The number of the first read that is recent enough for this watcher, and the receiver of the watch task's
+    /// results. `None` if the watcher was created after the client was closed, or in a forked child.
     results: Option<(u64, watch::Receiver<Latest>)>,
 }
 
