@@ -62,8 +62,9 @@ impl Planner {
     pub(super) fn new(lock: Lock, mut slot: Slot, schedule: Schedule) -> Self {
         let shares_clock = lock.driver.context.backend.shares_clock();
         let poll_interval = if shares_clock { SHARED_CLOCK_POLL_INTERVAL } else { POLL_INTERVAL };
-        // `loop_time` tells the server that a loop uses this schedule, and for how long after each request. During
-        // that time, an attempt of `Lock::once` with another schedule does not replace it.
+        // `loop_time` tells the server that a loop uses this schedule, and for how long after each request. During that
+        // time, an attempt of `Lock::once` with another schedule does not replace it. Two intervals allow for a late
+        // poll.
         slot.rules.loop_time = Some(poll_interval * 2);
         let max_lateness = Duration::from_secs(3600);
         Self { lock, max_lateness, slot, schedule, poll_interval, due: None, pause: None }
@@ -99,7 +100,8 @@ impl Planner {
             // The slot has succeeded or allows no more attempts.
             _ => None,
         };
-        // If another instance is running the last allowed attempt, this one could not take over after a failure.
+        // If another instance is running the last allowed attempt, no retry can follow, so waiting for the lock is
+        // useless.
         let has_attempts =
             |open: &OpenSlot| open.running().is_none_or(|run| run.number() < self.slot.rules.attempts);
         self.due = Some(match open.filter(has_attempts) {
@@ -134,8 +136,9 @@ impl Planner {
         // Registering a slot makes the job due at the following occurrence, so `at` selects the last one before `due`.
         // `fix` computes that slot's ID and `next_run`. Its argument is unused here, because `at` has set the time.
         let slot = self.slot.clone().at(due - MICROSECOND).fix(due.into())?;
-        // `replaces: true` overwrites another schedule in the record, unless a loop is running the job right now.
-        // The server stores `pause` only if the record has none. `None` does not end a pause.
+        // `replaces: true` overwrites another schedule in the record, unless another loop is in a run, during which it
+        // cannot restore its own schedule. The server stores `pause` only if the record has none. Resuming leaves the
+        // ended pause in the record, so this cannot undo it. `None` does not end a pause.
         let register = SlotOp::Register { slot: &slot, replaces: true, pause: self.pause.as_ref() };
         // Registering creates the record if there is none, so the default is not expected to be used.
         Ok(status(*self.lock.slot_request(register).await?).unwrap_or_default())
@@ -147,7 +150,8 @@ impl Planner {
         let (latest, next) = self.occurrences_around(job.read_at())?;
         let attempts = [job.running(), job.last_failure().map(FailedAttempt::attempt)];
         // A host with other zone rules has another time for the latest occurrence, and its attempts carry that time.
-        // The record's `start` is that time if the record has this schedule and its next occurrence is not due yet.
+        // The record's `start` is that time if the record has this schedule. Once the record's `due` has passed,
+        // `start` is no longer the latest occurrence.
         let current = job
             .next_run
             .as_ref()
@@ -157,7 +161,8 @@ impl Planner {
         // starts with the latest, so that it can take over or retry.
         let is_unfinished =
             attempts.into_iter().flatten().any(|attempt| attempt.scheduled_at() == Some(start));
-        // Otherwise it starts at the recorded due time, which is in the past if an occurrence has had no attempt.
+        // Otherwise it starts at the recorded due time, which is in the past if an occurrence has had no attempt. That
+        // time can also be after `next`, as when the server's clock was set back, and the loop must not skip `next`.
         let first =
             if is_unfinished { latest } else { self.recorded_due(&job).map_or(next, |due| due.min(next)) };
         let name = self.lock.name();
@@ -177,7 +182,8 @@ impl Planner {
     /// Returns the first occurrence without an attempt, by this host's zone rules, if the record has this schedule.
     fn recorded_due(&self, job: &JobStatus) -> Option<SystemTime> {
         let known = job.next_run.as_ref().filter(|known| known.fingerprint == self.schedule.fingerprint())?;
-        // `next_after` excludes its argument, so the microsecond lets `known.due` itself be the result.
+        // A host with other zone rules may have written `known.due`, so it need not be an occurrence here. `next_after`
+        // excludes its argument, so the microsecond lets `known.due` itself be the result.
         self.schedule.next_after(SystemTime::from(known.due) - MICROSECOND)
     }
 

@@ -65,8 +65,9 @@ impl Lock {
     /// After cancellation the schedule may or may not be recorded. Calling this again is safe.
     pub async fn register_job(&self, slot: &Slot) -> Result<JobStatus, Error> {
         let before = self.slot_request(SlotOp::Read(None)).await?;
-        // `at` selects the period or occurrence that has begun by the server's time, even if the caller has set another
-        // time or the next occurrence is about to begin. `fix` then computes its ID, and does not use its own argument.
+        // Registering a slot makes the job due at the following one, so this needs the slot that has begun by the
+        // server's time. `at` replaces any time that the caller has set, and keeps `fix` from choosing an occurrence
+        // that is about to begin. `fix` then computes the slot's ID, and does not use its own argument.
         let slot = slot.clone().at(before.read_at.into()).fix(before.read_at)?;
         // `next_run` has the schedule and the next due time. Only a named slot has none.
         if slot.next_run.is_none() {
@@ -127,6 +128,7 @@ impl Lock {
         // `keep` makes the record outlast the pause by the 30 days for which an overdue job's record is kept.
         let pause = SlotOp::Pause { duration, reason, keep: length + KEEP_JOB, is_overdue };
         let before = self.slot_request(pause).await?;
+        // The server pauses only a job that it knows, so nothing has changed if this fails.
         let before =
             status(*before).ok_or_else(|| self.invalid("no job is recorded under this name".to_owned()))?;
         if let Some(earlier) = before.pause() {
@@ -173,7 +175,8 @@ impl Lock {
 
 /// Returns the job's status from a reply, or `None` if the job has neither a record nor a last success.
 ///
-/// Clients of release 0.2.0 write only the last success, so `combine` applies that to the record.
+/// Clients of release 0.2.0 write only the last success, so `combine` updates the status as a newer client would have:
+/// it ends the job's failed state and advances its due time.
 pub(super) fn status(records: SlotRecords) -> Option<JobStatus> {
     JobStatus::combine(records.job, records.last_success.as_ref())
 }

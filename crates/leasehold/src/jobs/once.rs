@@ -1,7 +1,8 @@
 //! Runs work once per slot.
 //!
-//! A call within the work of another call on the same lock re-enters that hold. `Guard::take_turn` makes such a call
-//! wait until concurrent ones leave room for its work. It does nothing for any other guard.
+//! A call within the work of another call on the same lock re-enters that hold, so the server cannot keep two such
+//! nested calls from running concurrently. They take *turns* in this process instead: `Guard::take_turn` waits until no
+//! other one is running its work. It does nothing for a guard that has its turn, or that has not re-entered a hold.
 //!
 //! A slot is *open* until a success is recorded in it, and then *closed*. A `Held` is a *view* of a hold: it lets the
 //! work observe the hold, while the `Guard` owns and releases it.
@@ -96,7 +97,8 @@ impl Lock {
         let mut slot = slot.clone();
         let mut retry = 0_u32;
         // This is the `max_wait` limit for all steps together, not a hold's deadline. `reply` allows a request a grace
-        // period beyond it, `cut_off` returns `None` when it passes, and `apply` gives a handle the time that is left.
+        // period beyond it, so that even a very short limit gets an answer. `cut_off` returns `None` when the limit
+        // passes, and `apply` gives a handle the time that is left.
         let deadline = Deadline::start(self);
         let open = loop {
             // `check_and_pin` ties `slot` to one period or occurrence, so that a retry checks the same one.
@@ -123,6 +125,7 @@ impl Lock {
                 tokio::time::sleep(delay).await;
             }
             let mut guard = deadline.apply(lock).acquire().await?;
+            // The turn comes first, so that `start` sees the result of a concurrent nested call in the same slot.
             guard.take_turn().await?;
             // The slot was checked without the lock. Another caller may have succeeded or failed in it since, so
             // `start` checks it again.
@@ -175,7 +178,7 @@ impl SlotRun {
     where
         W: Future<Output = Result<T, E>>,
     {
-        // `enter_slot` has taken the turn already, but a scheduler's run has not. A second call does nothing.
+        // `run_work` requires the turn. `enter_slot` has taken it already, but `Scheduler::next` has not.
         self.guard.take_turn().await?;
         let held = self.held();
         // The outer error means that the hold ended and the work was dropped. The inner result is the work's own.
@@ -198,7 +201,8 @@ impl SlotRun {
                 Ok(Once::Failed(error))
             }
             Err(reason) => {
-                // The hold has ended, so there is nothing to release. The server accepts a failure without the lock.
+                // The hold has ended, so there is nothing to release. The server records a failure without the lock,
+                // because losing the lock is one way to fail.
                 let error = Error::lost(reason);
                 self.slot.record_failure_or_warn(&self.attempt, &error.to_string()).await;
                 Err(error.with_lock(held.lock()))
@@ -221,7 +225,8 @@ pub(crate) async fn record_completion(
     attempt: &SlotAttempt,
     held: &Held,
 ) -> Result<Success, Error> {
-    // There is a message only if a request to stop has arrived and the work has looked for one.
+    // There is a message only if a request to stop has arrived and the work has looked for one. Work that never looks
+    // cannot have returned early because of it.
     let Some(message) = held.stop_message() else { return slot.record_success(held).await };
     slot.record_failure_or_warn(attempt, &message).await;
     Err(Error::new(ErrorKind::Stopped, message).with_lock(held.lock()))

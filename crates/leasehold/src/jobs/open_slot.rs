@@ -66,7 +66,8 @@ impl Lock {
             ServerTime(0)
         };
         let mut fixed = slot.fix(now).map_err(|error| error.with_lock(self.name()))?;
-        // `scheduled_at` also parses a name that is a timestamp. The test of `next_run` keeps such a slot unpinned.
+        // `scheduled_at` also parses a name that is a timestamp. The test of `next_run` excludes such a slot: a name
+        // needs no pinning, and the warning of an earlier run below is only for periods and schedules.
         let scheduled_at = fixed.next_run.as_ref().and_then(|_| fixed.id.scheduled_at());
         if let Some(time) = scheduled_at {
             *slot = slot.clone().at(time);
@@ -101,7 +102,8 @@ impl Lock {
             Some(Refusal::Stopped | Refusal::NoAttemptsLeft) if open.running().is_none() => {
                 return Err(open.exhausted(&open.0.records));
             }
-            // `start` decides the remaining cases under the lock.
+            // The slot is reported as open during the delay after a failure, or while its last attempt is running.
+            // `start` decides these cases under the lock.
             _ => {}
         }
         if let Some(time) = scheduled_at {
@@ -184,7 +186,8 @@ impl OpenSlot {
     #[must_use]
     pub fn retry_in(&self) -> Duration {
         match self.refusal(&self.0.records) {
-            // The delay does not apply yet while an attempt is running, because that attempt has not failed.
+            // `refusal` takes a running attempt for a crashed one, and counts the delay from its start. This one still
+            // had the lock and has not failed, so no delay applies yet.
             Some(Refusal::TooSoon(delay)) if self.running().is_none() => delay,
             _ => Duration::ZERO,
         }
@@ -238,12 +241,13 @@ impl OpenSlot {
         // The attempt is recognized by its ID and owner, because a request whose reply was lost may have started it.
         let is_own = |attempt: &mut SlotAttempt| attempt.id == *id && attempt.holder.owner == held.owner_id();
         if let Some(mut attempt) = records.attempts.running.take_if(is_own) {
-            // The reply may have arrived after the hold's deadline.
+            // The reply may have arrived after the hold's deadline, and the work must not start without the lock.
             engine::ensure_held(context, record)?;
             // The job's record is used only for the reports below, and the default has nothing to report.
             let job = records.job.unwrap_or_default();
-            // Several instances can find the same missed occurrences. Only the first attempt reports them, and only if
-            // the server has recorded them.
+            // Several instances can find the same missed occurrences, which should be reported once. Only the slot's
+            // first attempt reports them. The server has not recorded them if some have started after all, and they are
+            // then not reported.
             attempt.missed = missed.filter(|missed| attempt.number == 1 && job.missed == Some(*missed));
             let name = lock.name().escape_debug();
             if let Some(missed) = attempt.missed {
@@ -257,8 +261,8 @@ impl OpenSlot {
                 let slot = crash.attempt.slot();
                 warn!(target: SCHEDULE_LOG, lock = lock.name(), "the last run of {name}, for {slot:?}, failed: {crash}");
             }
-            // `resend_failure` skips a failure without an error text, so this one is not sent while the work is
-            // running.
+            // The attempt is kept, so that it can be recorded as failed later if its result does not reach the server.
+            // `resend_failure` skips a failure without an error text, so it is not sent while the work is running.
             let failure = FailedAttempt { attempt: attempt.clone(), error: None, exit_code: None };
             *unrecorded.lock() = Some((failure, record.stop().token()));
             return Ok(Start::Attempt(attempt));
@@ -331,7 +335,8 @@ impl OpenSlot {
         held.progress();
         let record = self.hold(held)?;
         let op = SlotOp::Succeed { slot, worker: self.worker(record) };
-        // Set before the request. If the request fails or is cancelled, a scheduler records this failure later.
+        // Set before the request. If the request fails or is cancelled, a scheduler records this failure later. If the
+        // success did reach the server, the slot stays closed despite that.
         if let Some((failure, _)) = &mut *self.0.unrecorded.lock() {
             failure.error = Some("the work succeeded, but its success could not be recorded".to_owned());
         }
@@ -424,7 +429,8 @@ impl OpenSlot {
 
     /// Returns the error for a slot that `pause` skips.
     fn paused(&self, pause: &Pause, now: ServerTime) -> Error {
-        // A pause that has ended still skips its occurrences, and earlier ones that had not started.
+        // A job does not catch up after a pause. One that has ended therefore still skips the occurrences within it,
+        // and earlier ones that were late and had not started.
         let message = if pause.lasts_past(now) {
             format!("the job is {pause}")
         } else {
@@ -452,7 +458,8 @@ impl OpenSlot {
 
     /// Returns the error for a slot whose attempts have all failed, or whose last attempt was asked to stop.
     fn exhausted(&self, records: &SlotRecords) -> Error {
-        // The caller holds the lock or has found it free, so no attempt is still running.
+        // No attempt is still running: `start` calls this under the lock, and `check_and_pin` only if it has found
+        // none.
         let mut attempts = records.attempts.clone();
         // This turns an attempt that is recorded as running into a failure. `false` says that it has no hold.
         attempts.settle(|_| false);

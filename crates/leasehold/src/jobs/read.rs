@@ -30,7 +30,8 @@ impl Lock {
         fixed: &mut FixedSlot,
     ) -> Result<Box<SlotRecords>, Error> {
         let records = self.slot_request(SlotOp::Read(Some(fixed))).await?;
-        // A forced run never counts as a use of its schedule, so it records no conflict.
+        // A forced run is a person's one-off rerun. It does not count as a use of its schedule, so it records no
+        // conflict.
         if self.warn_of_other_schedule(fixed, records.job.as_ref()) && !slot.rules.force {
             // Record that this schedule is in use. If a host with the other schedule always closes the slots first,
             // this host never starts an attempt, and the job's status would not show the conflict.
@@ -53,8 +54,9 @@ impl Lock {
     pub(super) async fn slot_request(&self, op: SlotOp<'_>) -> Result<Box<SlotRecords>, Error> {
         let mut records = engine::slot_request(&self.driver.context, &self.spec.keys, op).await?;
         if let Some(job) = &mut records.job {
-            // The server counts a crash only at the next start, so this counts it now if its slot allows no retry.
-            // `None` says that no later slot is starting, which would also make the failure a lost run.
+            // The server counts a crash as a lost run only at the next start, so this counts it now if its slot allows
+            // no retry. The start of a later slot would also make it a lost run, but none is starting, so the argument
+            // is `None`.
             job.count_failure(None, job.read_at);
             // The server cannot evaluate a schedule, so each reader moves the due time past the pause.
             job.skip_pause();
@@ -71,7 +73,8 @@ impl Lock {
                 format!("the earlier run for {} by {}", run.slot(), run.holder.name().escape_debug())
             }
             // Clients of release 0.2.0, and holders without a slot, record no attempt.
-            // A run for this slot may start up to `EARLY_START` early, so only an older hold is an earlier run.
+            // A run for this slot may start up to `EARLY_START` before `time`, because its host's clock may be ahead of
+            // the server's. Only an older hold is therefore an earlier run.
             (None, Some(since)) if since + EARLY_START < time.into() => {
                 format!("an earlier run that started at {}", timestamp(since.into()))
             }

@@ -36,7 +36,8 @@ impl Lock {
         let before = own.start;
         let is_new = records.success.is_none() && records.attempts.latest().is_none();
         // `shared_run` returns `None` if this host's own occurrence is the right one. An unused slot (`is_new`) can
-        // always be given up. One with an attempt or a success is given up only for the job's latest slot.
+        // always be given up. Leaving one with an attempt or a success could repeat its work, so it is given up only
+        // for the job's latest slot.
         if let Some(shared) = zone_rules::shared_run(schedule, own, known, records.read_at)
             && (is_new || shared.start == known.start)
         {
@@ -71,7 +72,8 @@ impl Lock {
         // This moves the recorded due time past a pause, so that paused occurrences do not count as missed.
         records.job.iter_mut().for_each(JobStatus::skip_pause);
         let known = recorded_run(schedule, &records);
-        // The check has already called `share_occurrence` for the record that it read.
+        // The check has already called `share_occurrence` for the record that it read. If the slot changes here, its
+        // records need not be read, because the request that starts the attempt checks them.
         if known != recorded_run(schedule, checked) {
             self.share_occurrence(schedule, &mut slot, &records);
         }
@@ -90,7 +92,8 @@ pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) 
     let known = records.job.as_ref()?.next_run.as_ref()?;
     // This fails if the job runs in periods, or if this host cannot evaluate the recorded schedule.
     let schedule = Schedule::from_record(&known.schedule, &known.zone).ok()?;
-    // This selects the latest occurrence at or before `time`. With `true`, it could select one just after `time`.
+    // This selects the latest occurrence at or before `time`. `false` turns off the tolerance for an early start, which
+    // could select an occurrence just after `time`.
     let own = occurrence::select(&schedule, time.into(), false).ok()?;
     // With other zone rules than the job's hosts, this host would record a wrong due time.
     let has_same_rules = own.fingerprint == known.fingerprint && zone_rules::occurs(&schedule, known.due);
@@ -104,7 +107,8 @@ pub(super) fn recognize_occurrence(slot: &mut FixedSlot, records: &SlotRecords) 
 
 /// Returns the next run in the job's record, unless it belongs to another schedule or its slot has not begun.
 ///
-/// A slot that has not begun is in the record if the server's clock was set back, or a caller chose a future slot.
+/// A slot that has not begun is in the record if the server's clock was set back, or a caller chose a future slot. It
+/// does not show which occurrences have run so far.
 fn recorded_run<'a>(schedule: &Schedule, records: &'a SlotRecords) -> Option<&'a NextRun> {
     let known = records.job.as_ref()?.next_run.as_ref()?;
     (known.fingerprint == schedule.fingerprint() && !known.is_premature(records.read_at)).then_some(known)

@@ -30,7 +30,8 @@ use crate::types::{Error, ErrorKind};
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(50);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// Timers are accurate to a millisecond, so a smaller limit would miss occurrences that are on time.
+/// The smallest `max_lateness`. A loop always starts a little after an occurrence, because of its timer and its
+/// requests, so a limit near zero would skip occurrences that are on time.
 const MIN_LATENESS: Duration = Duration::from_secs(1);
 
 impl Lock {
@@ -294,7 +295,8 @@ impl Scheduler {
         while let Some(slot) = &self.last_run {
             // This sends nothing if the server already has the result.
             match slot.resend_failure().await {
-                // A foreign value at the key of one slot must not block the later ones. The run has logged it.
+                // Retrying does not remove a foreign value from the slot's key, and would block the later slots, so the
+                // result is then dropped.
                 Err(error) if error.kind() != ErrorKind::Foreign => {
                     self.back_off(error)?;
                     sleep(self.delay).await;
@@ -349,7 +351,8 @@ impl Scheduler {
                 }
                 Ok(None)
             }
-            // With no time left, the client would try the lock again and again without waiting.
+            // `limit` can be zero or nearly so. Without a minimum, the loop would try a busy lock again and again
+            // without waiting.
             Step::Acquire(slot, limit) => match self.acquire(limit.max(FIRST_RETRY_DELAY)).await {
                 Ok(guard) => Ok(Some((slot, guard))),
                 // The limit has passed, so the loop plans again. A full queue is reported at once, and is treated as an
@@ -376,8 +379,8 @@ impl Scheduler {
     }
 }
 
-/// Converts an error or a panic of the work to text, and makes that the description that is recorded. A panic
-/// also cancels the hold's token.
+/// Converts an error or a panic of the work to text, and makes that the description that is recorded. A panic also
+/// cancels the hold's `cancellation_token`, so that the tasks that the work has spawned stop.
 pub(crate) fn describe(
     held: &Held,
     result: std::thread::Result<Result<(), impl Display>>,
@@ -387,8 +390,8 @@ pub(crate) fn describe(
         // The alternate form of an `anyhow::Error` includes its causes.
         Ok(Err(error)) => format!("{error:#}"),
         Err(payload) => {
-            // The panic was caught here, so the guard does not see it and would not cancel the token. If the hold was
-            // re-entered in a scope, the enclosing work still uses the token, so it is left alone.
+            // The panic was caught here, so the guard does not see it and would not cancel the token. A count above one
+            // means that the hold was re-entered. Other work then still uses the token, so it is left alone.
             if held.hold_count() == 1 {
                 held.cancellation_token().cancel();
             }
