@@ -151,25 +151,26 @@ impl Context {
         tokio::time::sleep(self.retry_delay(retry)).await;
     }
 
-    /// Waits for a connection during an outage. Callers do this before they record a request as sent, so that
-    /// cancelling the wait needs no cleanup.
+    /// Waits for a connection during an outage. Callers do this before they mark a request as in flight in the table,
+    /// because a call that is cancelled after that must send a release, in case the request has reached the server.
     pub(super) async fn ready(&self, keys: &Keys) -> Result<(), BackendError> {
         let Some(reconnect) = self.backend.ready(keys, self.settings.command_timeout) else { return Ok(()) };
         reconnect.await
     }
 
-    /// Passes a release to the cleanup task. The table must not be locked.
+    /// Passes a release to the cleanup task. The table must not be locked, because a runtime that is shutting down
+    /// drops the new hook at once, and its destructor locks the table.
     pub(super) fn queue_release(&self, mut job: ReleaseJob) {
         // A forked child has only a copy of the hold. The parent process still uses the lock.
         if self.is_forked() {
             return;
         }
-        // Register the release before it is queued, so that the caller's next request waits for it. A job with
-        // `pending` is registered already. Requests do not wait for a release that `not_before` delays, or for a
-        // withdrawal, which never ends a hold.
+        // Register the release before it is queued, so that the caller's next request waits for it and does not find
+        // the old hold. A job with `pending` is registered already. Requests do not wait for a withdrawal, which never
+        // ends a hold, or for a release that `not_before` delays on purpose until a lost quorum hold's deadline.
         if job.pending.is_none() && job.not_before.is_none() && !job.is_withdrawal {
-            // A departure is the release of a call that never got a guard. It is marked so that a request can choose
-            // not to wait for it.
+            // A departure is the release of a call that never got a guard. It is marked because a new wait for the same
+            // primitive does not have to wait for it.
             let pending = if job.is_departure {
                 self.releases.register_departure(&job.keys)
             } else {
@@ -188,7 +189,8 @@ impl Context {
         self.until_attempted(keys, self.releases.attempted(keys)).await;
     }
 
-    /// Waits for a token from [`PendingRequests`], for about one command timeout at most.
+    /// Waits until the requests behind a token from [`PendingRequests`] have been attempted. The wait ends after a
+    /// command timeout plus two round trips, so that a request that is stuck does not block the caller as well.
     pub(super) async fn until_attempted(&self, keys: &Keys, attempted: Option<CancellationToken>) {
         // There is no token if no request is pending. Otherwise it is cancelled once they have been attempted.
         let Some(attempted) = attempted else { return };

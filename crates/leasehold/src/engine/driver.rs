@@ -76,7 +76,8 @@ impl Driver {
                 async move {
                     while panicked("cleanup", cleanup::run(&context, &mut jobs, &stop)).await {}
                     drop(finished);
-                    // The guards that were dropped with the last handle have now been released.
+                    // This task closes the connections because it needs them longest: it sends the remaining releases
+                    // after the other tasks have stopped.
                     context.backend.close(context.settings.command_timeout).await;
                 }
             }),
@@ -151,13 +152,15 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     drop(watches);
     let graceful = async {
         let waiters = cancel_pending(context);
-        // Queues the releases of the abandoned owners. `idle` below waits until all releases have finished.
+        // Queues the releases of the abandoned owners, which may still be in a queue on the server.
         withdrawal::release_all(context);
-        // Half of the time is reserved for the holds, which matter more.
+        // `idle` waits until all queued releases have finished, so the waiters have then left the server's queues. Half
+        // of the time is reserved for the holds, since an unreleased hold blocks its lock for the rest of its lease.
         let _ = tokio::time::timeout(within / 2, context.cleanup.idle()).await;
         let holds = end_holds(context);
         debug!(waiters, holds, "closing");
-        // This also waits for the work under the holds, which are renewed meanwhile.
+        // `end_holds` has counted each hold's release as unfinished, even if it must wait for work. So this also waits
+        // for that work, while the holds are still renewed.
         context.cleanup.idle().await;
         driver.stop().await;
     };
@@ -196,7 +199,8 @@ fn end_holds(context: &Context) -> usize {
     records.len()
 }
 
-/// Ends the holds whose work has outlasted the time for closing, and leaves their locks to expire.
+/// Ends the holds whose work has outlasted the time for closing. Their locks are left to expire, because a release
+/// would let the next holder start while that work is still running.
 fn leave_unfinished_work(context: &Context) {
     let records = context.table().held_records();
     for record in &records {

@@ -58,7 +58,8 @@ impl ShutdownHooks {
         }
     }
 
-    /// Gives the current runtime a hook, if there is a runtime and it has none. The table must not be locked.
+    /// Gives the current runtime a hook, if there is a runtime and it has none. The table must not be locked, because a
+    /// runtime that is shutting down drops the hook during this call, and its destructor locks the table.
     pub(super) fn install(self: &Arc<Self>) {
         let Ok(runtime) = Handle::try_current() else { return };
         // `insert` returns `false` if the runtime already has a hook or needs none.
@@ -93,8 +94,9 @@ impl Drop for Hook {
             Some((runtime, waited)) if runtime == self.runtime => waited,
             _ => Duration::ZERO,
         };
-        // A runtime drops its tasks one by one, and each guard's hook waits a round trip. While holds remain, the hooks
-        // use only half of the time. The last guard's hook can then still wait for all remaining releases.
+        // A runtime drops its tasks one by one. Each guard in them installs a new hook, which waits a round trip for
+        // that guard's release, so many guards could use up the time. While holds remain, the hooks therefore use only
+        // half of it. The other half lets the last guard's hook wait for all remaining releases at once.
         let limit = if hooks.table.lock().holders.is_empty() { SHUTDOWN_WAIT } else { SHUTDOWN_WAIT / 2 };
         let started = Instant::now();
         hooks.releases.block_until_attempted(limit.saturating_sub(waited));

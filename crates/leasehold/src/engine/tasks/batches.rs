@@ -10,13 +10,13 @@ use crate::base::Kind;
 use crate::engine::context::Context;
 use crate::engine::state::MAX_BATCH;
 
-/// The shortest time after which a reply is overdue.
+/// The shortest time after which a reply is overdue, so that a short lease does not make ordinary replies overdue.
 pub(super) const MIN_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Splits `holds` into batches that each fit one script call on this client's backend.
 pub(super) fn batches(context: &Context, holds: Vec<Renew>) -> Vec<Vec<Renew>> {
     // One script may use keys with different hash tags only on a server that is known to be a single process, since a
-    // cluster or a proxy may keep them on different shards. The status of the first hold's server is used for all.
+    // cluster or a proxy may keep them on different shards. Such a server has all keys, so asking about one is enough.
     let mix_hash_tags = holds.first().is_some_and(|one| context.backend.status(&one.keys).can_mix_hash_tags);
     split(holds, context.settings.command_timeout, mix_hash_tags)
 }
@@ -26,8 +26,8 @@ pub(super) fn reply_timeout(request: &Renew, command_timeout: Duration) -> Durat
     (request.lease / 10).max(MIN_TIMEOUT).min(command_timeout)
 }
 
-/// Groups renewals that have the same timeout and script and, unless `mix_hash_tags`, the same hash tag. The batches
-/// with the shortest timeout come first, and none is empty.
+/// Groups renewals that have the same timeout and script and, unless `mix_hash_tags`, the same hash tag. No batch is
+/// empty. Those with the shortest timeout come first, because their holds have the shortest leases.
 fn split(mut renewals: Vec<Renew>, command_timeout: Duration, mix_hash_tags: bool) -> Vec<Vec<Renew>> {
     let group = |request: &Renew| {
         // Exclusive locks, numbered permits and the other shared holds are renewed by three different calls.

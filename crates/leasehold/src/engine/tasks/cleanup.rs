@@ -1,7 +1,8 @@
 //! The cleanup task, which sends withdrawals, and the releases that no caller waits for.
 //!
-//! A release is retried for as long as the client exists. Expiry is not enough: a lease may end later than the client
-//! knows, and a queue entry stays alive while the client has other waiters.
+//! A release is retried for as long as the client exists, because the client cannot tell when expiry has made it
+//! unnecessary. A renewal whose reply was lost may have extended the lease, and the server keeps a queue entry for as
+//! long as its client has other waiters.
 //!
 //! A *job* here is one queued release or withdrawal. `backlog` has the jobs that have not been tried, and `failing`
 //! those that wait for a retry or for their server. An *abandoned* owner belongs to a call that has ended, and is kept
@@ -25,8 +26,8 @@ use crate::engine::state::ReleaseJob;
 /// The most releases in flight. A low limit would make releasing many locks on a distant server slow.
 const MAX_IN_FLIGHT: usize = 1_024;
 
-/// The most releases that wait to be sent, which bounds memory during a long outage. Newer ones are dropped and left
-/// to expire, because the older ones are more likely to have reached the server.
+/// The most releases that wait to be sent, which bounds memory during a long outage. Newer ones are dropped and left to
+/// expire: an older owner is more likely to have acquired or queued before the outage, and so to need its release.
 const MAX_BACKLOG: usize = 100_000;
 
 /// Releases for failing servers start only while fewer than this are in flight. The remaining capacity keeps a failed
@@ -59,7 +60,8 @@ pub(crate) async fn run(
             biased;
             Some(result) = in_flight.next() => match result {
                 Some(Next::Retry(active)) => failing.push_back(active),
-                // The client is stopping, so the retries and the jobs for unreachable servers are dropped.
+                // The client is stopping and a release has failed repeatedly. Each further attempt could take a command
+                // timeout, so all waiting retries are dropped, as are the new jobs for unreachable servers.
                 Some(Next::GiveUp) => {
                     // Dropping a job counts it as finished, so these jobs no longer delay the closing.
                     failing.clear();
@@ -81,7 +83,8 @@ pub(crate) async fn run(
                 jobs.close();
                 stopping = true;
             }
-            // The channel is closed and empty, and no job is in flight.
+            // The channel is closed and empty, and no job is in flight. `backlog` and `failing` are then empty too, or
+            // the loop above would have started a job.
             else => return,
         }
     }
@@ -109,7 +112,8 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
         return Next::Done;
     }
     let result = send_release(context, job).await;
-    // A withdrawal is not retried. If it has failed, a release removes the owner from the queue later.
+    // A withdrawal is not retried, because its call has already reached its time limit or been dropped. If it has
+    // failed, a release removes the owner from the queue later.
     if job.is_withdrawal {
         // This reply means that the owner had no grant, and that the server has removed it from the queue.
         active.left_queue = matches!(result, Ok(ReleaseReply::NotHeld { queued: true, .. }));
@@ -123,7 +127,8 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     let error = match result {
         Ok(reply) => {
             // This task reports that the hold was already gone if:
-            // - no caller has sent a release for it, in which case `report_loss` has its metrics class and deadline;
+            // - its guard was dropped, so no caller sees the reply. `report_loss` then has its metrics label and
+            // deadline;
             // - the deadline has not passed, since after it the lease may simply have expired while the job waited;
             // - `outcome` finds a loss. Its second argument marks a retry, which never proves a loss because the first
             //   attempt may have released the hold.
@@ -138,8 +143,9 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
         Err(error) => error,
     };
     debug!(lock = job.keys.name(), owner = %job.owner, fault = %error, attempt, "a background release failed");
-    // Only a temporary error or a refused login is worth a retry. A client that is stopping gives up only after a
-    // second attempt, because the first may have used a dead connection.
+    // Only a temporary error is worth a retry, or a refused login, which often lasts only while a password is changed.
+    // A client that is stopping gives up only after a second attempt, because the first may have used a dead
+    // connection.
     if !error.may_recover() {
         return Next::Done;
     } else if stop.is_cancelled() && attempt > 0 {

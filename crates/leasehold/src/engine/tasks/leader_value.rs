@@ -42,13 +42,16 @@ pub(crate) async fn run(context: Arc<Context>, record: Arc<Record>, value: Leade
     }
 }
 
-/// Publishes the leader's value again if the server has a different one. It reads first, because a write would notify
-/// every observer and end the tracking of the key.
+/// Publishes the leader's value again if the server has a different one. It reads first, because even a write of the
+/// same value would make every observer read the lock again, and stop the server from reporting the key's next change
+/// to this client.
 async fn restore(context: &Context, record: &Record, value: &LeaderValue) -> Result<(), Error> {
     // `None` if the lock has no holder, or its holder has no value.
     let published = observe(context, &record.keys).await?.value;
     let value = value.lock().await;
     if published.as_ref() != Some(&*value) {
+        // This is safe even if the lock is free or has another holder. The script writes only if this owner holds the
+        // lock, and otherwise `proclaim` ends the hold as lost.
         proclaim(context, record, &value).await?;
     }
     Ok(())

@@ -1,4 +1,5 @@
-//! The tasks that each client runs on the background thread. The driver restarts a task that panics.
+//! The tasks that each client runs on the background thread. The driver restarts the renewal, recheck, watch or cleanup
+//! task if it panics.
 
 mod batches;
 pub(super) mod cleanup;

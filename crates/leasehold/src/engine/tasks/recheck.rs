@@ -20,13 +20,14 @@ use crate::engine::state::Purpose;
 /// The most rechecks in flight. This is enough for 100,000 awaited locks on a server that is 200 ms away.
 const MAX_IN_FLIGHT: usize = 1_024;
 
-/// When a due lock is visited again if no reply resets its timer first, as when none of its waiters is idle.
+/// The delay to which a lock's timer is set when it fires. The reply to the recheck normally sets the timer again, so
+/// this applies only if there is no reply by then, for example because no waiter was idle and nothing was sent.
 const FALLBACK_DELAY: Duration = Duration::from_secs(1);
 
 /// Sends rechecks as they become due, until `stop` is cancelled.
 pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
     // After a panic, this function starts again. The requests of the previous run were dropped, and their owners could
-    // never send another one while those count as in flight.
+    // never send another one while those count as in flight. Their callers are woken, as a reply would have done.
     let wakers = context.table().abandon_rechecks();
     wakers.into_iter().for_each(Waker::wake);
     let mut in_flight = FuturesUnordered::new();
@@ -66,7 +67,8 @@ fn next_owner(context: &Context, requeueing: &mut Vec<Keys>) -> Option<u64> {
         if let Some(owner) = table.next_requeue(requeueing.last()?) {
             return Some(owner);
         }
-        // This lock has no idle waiter left that must rejoin.
+        // No waiter of this lock is left to rejoin. `next_requeue` skips those that are not idle, since they already
+        // have a request in flight or a result.
         requeueing.pop();
     }
 }

@@ -25,7 +25,7 @@ use crate::engine::state::{Due, Record, ReleaseJob, Spec};
 /// Renewals that are due within this time are sent early, together with those that are due now.
 const HORIZON: Duration = Duration::from_millis(10);
 
-/// The longest time after which the reply to a claim is overdue.
+/// The longest time after which the reply to a claim is overdue. It leaves time for a retry within a grant of 1 s.
 const MAX_CLAIM_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The longest time for which an overdue reply is still awaited.
@@ -46,7 +46,7 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
             biased;
             () = stop.cancelled() => return,
             Some(rejected) = in_flight.next() => {
-                // These are the requests of a batch that failed as a whole. Each is now sent alone.
+                // The server has rejected these as a batch, perhaps because of only one key. Each is now sent alone.
                 for request in rejected {
                     in_flight.push(renew(context, vec![request]).left_future());
                 }
@@ -62,13 +62,13 @@ pub(crate) async fn run(context: &Context, stop: &CancellationToken) {
         }
         let now = context.now();
         // `take_due` marks the renewals and claims as in flight. `expired` has the holds that have reached their
-        // deadline, `max_hold` or `stall_after`, and `expired_hand_offs` the handed-off holds whose deadline has
-        // passed.
+        // deadline, their longest allowed duration (`max_hold`) or their longest time without reported progress
+        // (`stall_after`). `expired_hand_offs` has the handed-off holds whose deadline has passed.
         let Due { renewals, claims, expired, expired_hand_offs } =
             context.table().take_due(now, now + HORIZON);
         for record in expired_hand_offs {
-            // This frees the lock if the hold was not adopted, and otherwise has no effect. `needs_tombstone` is set if
-            // an acquire request of the owner may still arrive.
+            // This frees the lock if the hold was not adopted. An adopted hold has a new owner, so the release does not
+            // affect it. `needs_tombstone` is set if an acquire request of the old owner may still arrive.
             context.queue_release(ReleaseJob::for_owner(&record.keys, record.owner, record.needs_tombstone));
         }
         for (record, reason) in expired {
@@ -145,9 +145,11 @@ async fn await_reply<'a, T>(
         // If all the holds have ended, no time remains.
         deadlines.max().unwrap_or(sent).since(sent)
     };
-    // The backend checks the connection after `overdue_after`, and accepts the reply for `grace` longer.
+    // After `overdue_after`, the backend checks whether the connection is dead. It accepts the reply for `grace`
+    // longer, because a late renewal can still save a hold until its deadline.
     let mut reply = call(Timeout { overdue_after: within, grace: remaining.min(MAX_GRACE) });
-    // On a slow link every reply takes a round trip. Half of the remaining time is kept for a retry.
+    // Two round trips are added, or every reply on a slow link would be overdue. The addition must not use the second
+    // half of the remaining time, which is kept for a retry. It never shortens `within`.
     let overdue = (within + context.backend.status(keys).round_trip * 2).min(remaining / 2).max(within);
     if let Ok(result) = tokio::time::timeout(overdue, &mut reply).await {
         return Some(result);

@@ -6,7 +6,8 @@
 //!
 //! A *shared hold* is a hold of a read-write lock, a semaphore or a numbered permit. Its *record* is the key in which
 //! the server stores all holders of that primitive. A hold is *marked* when its record may have changed, which makes
-//! the next round check it. An invalidation marks it, and so does a write by this client, which ends the tracking.
+//! the next round check it. An invalidation marks it. So does a write by this client: any write ends the tracking of a
+//! key, the server need not report a client's own writes, and the check starts the tracking again.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -51,7 +52,8 @@ async fn check(context: &Context, batch: &[Renew]) -> Option<BackendError> {
     let now = context.now();
     let mut table = context.table();
     match result {
-        // Only a renewal decides whether a hold is lost. It also delivers a request to stop.
+        // The check only schedules a renewal, whose reply ends a hold that is lost or delivers a request to stop. Both
+        // are thus handled in one place.
         Ok(states) => {
             for (request, state) in batch.iter().zip(states).filter(|(_, state)| *state != ShareState::Held) {
                 table.update_hold(request.owner.count, |hold| {

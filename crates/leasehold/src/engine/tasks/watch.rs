@@ -1,12 +1,14 @@
 //! The watch task, which reads the watched locks when they are due.
 //!
 //! Locks that are due together share a request. A lock is due when it changes, when its holder's lease ends, after a
-//! reconnect or failover, and every 30 s, which keeps the push connection open.
+//! reconnect or failover, and at least every 30 s. Each read counts as a use of the push connection, which would close
+//! after an idle minute.
 //!
-//! The server forgets a tracked key only when the key is written. When the last watch of a free lock ends, the task
-//! therefore writes and deletes the key in one script, if it may, and other watchers read it again. If the client
-//! closes or stays disconnected first, the entry remains until the next write. `tracking-table-max-keys` limits these
-//! entries.
+//! The server forgets a tracked key only when the key changes. A held lock's key changes at its release or expiry, but
+//! a free lock's may never change. When the last watch of a free lock ends, the task therefore writes and deletes the
+//! key in one script. Other clients that watch the lock see a change, and read it again. If the server refuses the
+//! write, or the client closes or stays disconnected first, the key remains in the server's tracking table until the
+//! next write. `tracking-table-max-keys` limits that table.
 //!
 //! A lock is *watched* while a caller follows its state without acquiring it. Such a caller is a *watcher*. To
 //! *untrack* a lock is to make the server stop tracking its key.
@@ -34,7 +36,7 @@ const MAX_BATCH: usize = 128;
 /// period is read at once.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// The time between two reads of an untracked lock that has no holder.
+/// The time between two reads of a lock that is free or held by another program, if the server does not report changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Reads the watched locks as they become due, and untracks those without watchers, until `stop` is cancelled.
@@ -116,7 +118,8 @@ async fn read_batch(context: &Context, batch: Vec<Read>) {
         Err(error) => vec![Err(error); locks.len()],
     };
     for (read, result) in batch.iter().zip(results) {
-        // `read.failures` counts the lock's failed reads in a row before this one.
+        // `read.failures` counts the lock's failed reads in a row before this one. `MIN_INTERVAL` prevents a busy loop
+        // if the backoff delay is very short.
         let delay = match &result {
             Ok(observation) => next_read(observation),
             Err(_) => context.retry_delay(read.failures).max(MIN_INTERVAL),
@@ -147,7 +150,8 @@ fn next_read(observation: &Observation) -> Duration {
     let longest = match lease {
         // The server will report the next change, so no polling is needed.
         _ if observation.tracked => MAX_INTERVAL,
-        // Without tracking, the lock is polled, but no more often than a waiter polls.
+        // Without tracking, the lock is polled no more often than a waiter polls. That is about every third of the
+        // claim time, which is a sixth of the lease and between 1 and 5 s.
         Some(lease) => (lease / 18).clamp(Duration::from_millis(350), Duration::from_millis(1_700)),
         None => POLL_INTERVAL,
     };
