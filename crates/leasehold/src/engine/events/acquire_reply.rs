@@ -33,13 +33,15 @@ pub(crate) struct AcquireCall {
     spec: Arc<Spec>,
     /// Whether the owner joins the queue if the lock is held.
     mode: Mode,
-    /// The time within which the server may expect this client's next recheck.
+    /// The time within which this client promises its next recheck. After it, a hand-over may skip the client's waiters
+    /// as dead.
     liveness_interval: Duration,
     /// When this request was sent, or the first of the earlier ones whose outcome is still unknown. A lease in the
     /// reply may have begun with any of them, so its deadline counts from this time.
     first_sent: Moment,
-    /// The server process that will reply, or an earlier one whose grants have expired. The reply's clock anchor is
-    /// stored for this process.
+    /// The server process that will reply. The reply's clock anchor is stored for it, and applies only to the grants
+    /// that it pushes. If this still names an earlier process, the anchor is of no use, and grants from the new process
+    /// are claimed before they are used.
     run_id: Option<RunId>,
     /// The measured round-trip time, which the claim time must allow for.
     round_trip: Duration,
@@ -132,8 +134,9 @@ impl AcquireCall {
             let is_finished = table.get(owner).is_none();
             drop(table);
             if is_finished && matches!(result, Ok(Reply { body: AcquireReply::Held { .. }, .. })) {
-                // The owner left during the request, which has acquired the lock. It has queued a release already, but
-                // another is cheap. `true` asks for a tombstone.
+                // The owner left during the request, which has acquired the lock. The release that it queued on leaving
+                // normally frees the lock. This one is a safeguard: if that release has failed, the lock would stay
+                // taken for a whole lease. `true` asks for a tombstone.
                 context.queue_release(ReleaseJob::for_owner(keys, self.owner, true));
             }
             return;
@@ -223,9 +226,9 @@ impl AcquireCall {
                     RecheckPolicy::of(context, table, keys).delay(remaining, *position == 0, &context.rng)
                 };
                 // Another library does not respect the queue. If its clients keep taking the lock first, the waiter
-                // sends a *burst* of requests without a pause. `continue_burst` returns `true` during one, and its
-                // second argument lets the first waiter in the queue take part more often. `is_foreign` is stored so
-                // that an invalidation of the key causes a recheck.
+                // sends a *burst* of requests without a pause, during which `continue_burst` returns `true`. The first
+                // waiter in the queue joins every burst. The others join only some, in case the first has crashed.
+                // `is_foreign` is stored so that an invalidation of the key causes a recheck.
                 let in_burst = table.waiters.get_mut(keys).is_some_and(|lock| {
                     lock.is_foreign = contention.is_foreign();
                     lock.is_foreign && lock.lost_races.continue_burst(context.now(), *position == 0)
@@ -267,8 +270,8 @@ impl AcquireCall {
         // A waiter keeps its ticket through an outage, and while the server is out of memory. An owner without a ticket
         // is never rechecked, so its caller must handle the error.
         let keeps_waiting = match error.kind {
-            // The owner holds the lock on the primary, but too few replicas have confirmed it. Its task must release
-            // it.
+            // Too few replicas have confirmed the hold, so a failover could lose it. It may exist on the primary, so
+            // the owner's task must see the error and release it.
             BackendErrorKind::Unacknowledged => false,
             kind => {
                 pending.ticket.is_some() && (error.is_temporary() || kind == BackendErrorKind::OutOfMemory)
@@ -287,7 +290,8 @@ impl AcquireCall {
 
     /// Sets the lock's recheck timer to `delay` from now, and wakes the recheck task if it would sleep past that.
     fn schedule_recheck(&self, context: &Context, table: &mut Table, delay: Duration) {
-        // Only a reply to the client's first waiter can postpone the timer. Any other can only bring it forward.
+        // Only a reply to the client's first waiter can postpone the timer, because that waiter's rechecks detect a
+        // lost queue. Otherwise a stream of new waiters could postpone them indefinitely.
         if table.waiters.recheck_after_reply(&self.spec.keys, self.owner.count, context.now() + delay) {
             context.wake_recheck.notify_one();
         }
@@ -299,8 +303,9 @@ impl AcquireCall {
         let (AcquireReply::Queued { contention, .. } | AcquireReply::Busy(contention)) = body else {
             return None;
         };
-        // A `Resting` holder has released the lock, which stays reserved for its `min_hold`. An anchor serves only
-        // grants with a higher token than its own. Unreadable metadata yields token 0, which would match every grant.
+        // An anchor must predate the grant that it is used for. The holder's token proves that for every grant with a
+        // higher token. This includes a `Resting` holder, which has released the lock but keeps it reserved for its
+        // `min_hold`. Unreadable metadata yields token 0, which proves nothing, although every grant's token is higher.
         let (Holder::Client(holder) | Holder::Resting(holder)) = contention.holder()? else { return None };
         (holder.token > 0).then_some(Anchor { sent: self.first_sent, server_time: at.0, token: holder.token })
     }

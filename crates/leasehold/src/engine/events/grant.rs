@@ -84,8 +84,8 @@ fn handle(context: &Context, grant: &Grant, source: GrantSource) {
 /// Returns the lock of a grant that must be released because its owner has finished. If that release is lost, the
 /// grant expires after its claim time.
 fn orphaned_lock(table: &Table, grant: &Grant, source: GrantSource) -> Option<Keys> {
-    // The server stores nothing for a waiter that only passes, and reports the token 0. An owner that is still in the
-    // table has not finished, or its release is already under way.
+    // An owner that is still in the table has not finished, or its release is already under way. A grant with token 0
+    // only tells a waiter at a latch or barrier that it has passed, so there is no hold to release.
     if table.get(grant.owner.count).is_some() || grant.token == 0 {
         return None;
     }

@@ -16,7 +16,8 @@ use crate::types::Error;
 /// The release is needed because a late renewal could keep the lock taken for another lease. This function needs no
 /// runtime, since any thread may notice that a deadline has passed.
 pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
-    // Registered before the loss is visible, so that an acquisition that reacts to it waits for the release.
+    // A caller may react to the loss by acquiring the lock again, and could then find it taken by the lost hold.
+    // Registering the release before the loss is visible makes that acquisition wait for the release.
     let pending = context.releases.register(&record.keys);
     // A renewal, a push message, a guard and a release can all end the hold at the same time. Only the first of them
     // continues.
@@ -28,7 +29,8 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
     record.publish_end();
     let mut job = ReleaseJob::for_hold(record);
     // Only a quorum sets `lost_holds_need_release`. Its release is delayed if the servers have reported the loss, which
-    // they can do before the deadline. New requests do not wait for a delayed release, so `pending` is not kept.
+    // they can do before the deadline. The delay can last almost a lease, so new requests do not wait for it, and
+    // `pending` is dropped.
     let reported_by_server = matches!(reason, LostReason::Gone | LostReason::Taken);
     if reported_by_server && context.backend.capabilities().lost_holds_need_release {
         // A minority of servers may still have the hold. The holder may not have noticed the loss yet, so they
@@ -45,10 +47,11 @@ pub(crate) fn lose(context: &Context, record: &Record, reason: LostReason) {
 }
 
 /// Returns the current state of a hold. A hold past its deadline is marked lost here, even if no timer has fired. So is
-/// the copy of a hold in a forked child, which would not learn of its release.
+/// the copy of a hold in a forked child, which would not notice when the parent process releases the lock.
 pub(crate) fn hold_state(context: &Context, record: &Record) -> HoldState {
     let now = context.now();
-    // A live hold is one that is still renewed. `expired` also covers the limits `max_hold` and `stall_after`.
+    // A live hold is one that is still renewed. `expired` also covers the user's limits on the length of the hold
+    // (`max_hold`) and on the time without reported progress (`stall_after`).
     if record.is_live()
         && let Some(reason) =
             record.expired(now).or_else(|| context.is_forked().then_some(LostReason::Closed))

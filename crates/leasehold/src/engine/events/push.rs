@@ -7,8 +7,9 @@
 //! - A *tracked* hold is one whose key the server reports changes to.
 //! - A *shared* hold is a hold of any kind but `Kind::Lock`, the exclusive lock. A *check* reads whether it still
 //!   exists. Unlike a renewal, it writes nothing, and so does not notify the other holders.
-//! - `Schedule::invalidate` makes an extra renewal due, to find out whether a hold still exists, but only a few times
-//!   in a row. `Schedule::recheck` does the same regardless of that limit.
+//! - An invalidation does not say what has changed, so `Schedule::invalidate` makes an extra renewal due, whose reply
+//!   shows whether the hold still exists. It does so only a few times in a row, to bound the cost of spurious
+//!   invalidations. `Schedule::recheck` resets that limit first.
 //! - A *requeue* makes each of the client's waiters for a lock repeat its request, to rejoin the queue at its ticket.
 
 use std::sync::Arc;
@@ -43,15 +44,16 @@ fn handle(context: &Context, push: Push) {
     match push {
         // The backend reports this client's own writes, because the server does not always do so.
         Push::Written(keys) => {
-            // For an exclusive lock, this message only serves the watches, which were handled above.
+            // For an exclusive lock, the backend sends this message only for the watches, which were handled above.
             if keys.kind() != Kind::Lock {
                 check_shares(context, &keys);
             }
         }
         Push::StopRequested { lock, owner, reason } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
-            // If the hold has not started yet, its first renewal repeats the request. The table looks up only the
-            // counter in the owner ID, so the whole ID and the lock's name must match too.
+            // The message is ignored if it arrives before the table has the hold. The request is not lost, because the
+            // reply to every renewal repeats it. The table looks up only the counter in the owner ID, so the whole ID
+            // and the lock's name must match too.
             if let Some(record) = record.filter(|record| record.owner == owner && record.keys.name() == lock)
                 // `request` stores the reason and wakes the holder. It returns `false` for a repeated request.
                 && record.stop().request(&reason)
@@ -67,7 +69,8 @@ fn handle(context: &Context, push: Push) {
         Push::Evicted { lock, owner, token } => {
             let record = context.table().hold(owner.count).map(|hold| hold.record.clone());
             // As above, the whole owner ID and the lock's name must match. A lower `token` is not that of the current
-            // hold. A higher one is, if the reply that raised the token has not arrived yet.
+            // hold. A higher one is: the holder can ask the server to raise its token, and the reply to that request
+            // may not have arrived yet.
             if let Some(record) = record
                 && record.owner == owner
                 && record.keys.name() == lock
@@ -95,8 +98,8 @@ fn handle(context: &Context, push: Push) {
                 passing::handle(context, &keys, passed);
             }
         }
-        // The lock was released but stays reserved for the rest of its `min_hold`. This client has the next waiter,
-        // which can acquire it after `remaining`.
+        // The lock was released, but stays reserved for the rest of its `min_hold`, or is left free for Redisson's
+        // waiters. No hand-over happens by itself when `remaining` has passed, so a recheck must cause one.
         Push::MinHoldPending { lock, remaining } => {
             if let Some(keys) = Keys::from_key(&lock) {
                 timers::recheck_within(context, &mut context.table(), &keys, remaining);
@@ -159,8 +162,9 @@ fn recheck(context: &Context, filter: impl Fn(&Keys) -> bool) {
     timers::recheck_now(context, filter);
 }
 
-/// Schedules a check of the tracked shared holds of a name. This client's own write has ended the tracking of the key,
-/// and the check starts it again.
+/// Schedules a check of the tracked shared holds of a name, after this client has written to its key. The server stops
+/// tracking a key once it changes, and does not report a write from the tracking connection itself. The check reads the
+/// key, which starts the tracking again.
 fn check_shares(context: &Context, keys: &Keys) {
     // `mark_shares_changed` marks the holds for the next check, and returns `false` if this client has no tracked
     // shared hold of the name. If the server does not track changes, there is no tracking to start again.

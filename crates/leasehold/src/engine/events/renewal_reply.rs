@@ -3,7 +3,7 @@
 //! A hold's `schedule` decides when it is renewed. Its `record` is the state that its guards see, and its *observers*
 //! are the tasks that wait for a change of that state. The state is *at risk* from a failed renewal until the next
 //! successful one, and *safe* otherwise. A *background claim* is the claim of a grant whose caller already has its
-//! guard.
+//! guard. A *fixed* lease ends at a set time, whereas a *renewed* lease is extended by each renewal.
 
 use tracing::{debug, trace, warn};
 
@@ -53,8 +53,8 @@ fn apply(
 ) -> Result<bool, LostReason> {
     // The reply may be read after the deadline, but before the renewal task has expired the hold.
     if now >= schedule.deadline() {
-        // Even a successful reply does not revive an expired hold. The reason is `Unreachable` if a renewed lease ran
-        // out after a failed renewal, and otherwise `Expired`.
+        // Even a successful reply does not revive the hold, because its guards treat it as lost from the deadline on.
+        // The reason is `Unreachable` if a renewed lease ran out after a failed renewal, and otherwise `Expired`.
         return Err(record.expiry_reason());
     }
     let lock = record.keys.name();
@@ -70,7 +70,8 @@ fn apply(
             // Tracking must then start if the client wants it for this hold (`tracked`) and the server offers it
             // (`tracks_changes`).
             if unclaimed.take().is_some() && *tracked && context.backend.status(&record.keys).tracks_changes {
-                // A claim does not start tracking, so a renewal must follow.
+                // A claim does not start tracking, so a renewal must follow. The delay saves that request for the many
+                // holds that end sooner.
                 schedule.renew_by(sent + TRACKING_DELAY);
             }
             trace!(lock, %owner, token, ?remaining, "renewed");

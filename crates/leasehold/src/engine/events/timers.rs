@@ -59,7 +59,8 @@ impl RecheckPolicy {
         }
     }
 
-    /// Returns the time within which the server may expect the next recheck.
+    /// Returns the time within which this client promises its next recheck. After it, a hand-over may skip the client's
+    /// waiters as dead. A polling client rechecks at least three times within it, so one lost request does no harm.
     pub(crate) fn liveness_interval(self) -> Duration {
         match self {
             Self::Push => MAX_INTERVAL,
@@ -85,7 +86,7 @@ impl RecheckPolicy {
 pub(super) fn time_until_free(keys: &Keys, remaining: Remaining) -> Duration {
     match remaining {
         Remaining::For(remaining) => remaining,
-        // The lock is already free, but the server has not chosen its next holder.
+        // The lock is free, but the request did not hand it over. A prompt recheck makes the server try again.
         Remaining::Undecided => Duration::ZERO,
         Remaining::NoExpiry => {
             warn!(lock = keys.name(), "the lock has no expiry; waiting for its holder to release it");
@@ -94,8 +95,9 @@ pub(super) fn time_until_free(keys: &Keys, remaining: Remaining) -> Duration {
     }
 }
 
-/// Returns the longest delay until the next recheck of a lock that another library holds. If the server cannot
-/// report the release, the first waiter polls.
+/// Returns the longest delay until the next recheck of a lock that another library holds. If the server cannot report
+/// the release, the first waiter in the queue polls. One waiter is enough, because any recheck that finds the lock free
+/// causes a hand-over.
 pub(super) fn foreign_interval(context: &Context, keys: &Keys, first_in_queue: bool) -> Duration {
     if first_in_queue && !context.backend.status(keys).tracks_changes {
         MIN_INTERVAL + context.rng.below(MIN_INTERVAL / 2)
@@ -122,8 +124,9 @@ pub(super) fn recheck_foreign(context: &Context, table: &mut Table, keys: &Keys)
 
 /// Makes sure that a lock that may become free in `remaining` is rechecked then, if it has waiters.
 pub(crate) fn recheck_within(context: &Context, table: &mut Table, keys: &Keys, remaining: Duration) {
-    // A short delay, such as the pause that lets a Redisson client take its turn, gets no jitter, which would be
-    // several times as long as the delay itself. Passing `is_short` as `first_in_queue` turns the jitter off.
+    // A short delay gets no jitter, which could be several times as long as the delay itself. An example is the 50 ms
+    // for which a release leaves the lock free for Redisson's waiters, which are not in the queue. Passing `is_short`
+    // as `first_in_queue` turns the jitter off.
     let is_short = remaining <= MIN_INTERVAL;
     let delay = RecheckPolicy::of(context, table, keys).delay(remaining, is_short, &context.rng);
     if table.waiters.recheck_by(keys, context.now() + delay) {

@@ -32,8 +32,8 @@ pub(crate) fn begin(context: &Context, owner: OwnerId) {
     else {
         return;
     };
-    // A withdrawal is useful only if the owner is queued for a hold and its latest request has succeeded. Any other
-    // owner gives up at once.
+    // Only an owner that is queued for a hold can get a grant that is worth saving. If its latest request has failed,
+    // the server is unlikely to answer a withdrawal either. In these cases, the owner gives up at once.
     if !pending.can_withdraw() {
         return table.set_stage(owner.count, Stage::Withdrawn);
     }
@@ -63,8 +63,8 @@ pub(crate) fn note_blocker(context: &Context, owner: OwnerId, blocker: Option<&B
     }
 }
 
-/// Applies the result of a withdrawal. `removed` means that the server has removed the owner from the queue. Otherwise,
-/// an owner without a grant still needs a release.
+/// Applies the result of a withdrawal. `removed` means that the server has removed the owner from the queue. Without
+/// that confirmation, as after a failed withdrawal, the owner may still be queued, so it needs a release.
 ///
 /// The grants in the reply must have been handled first. An owner that has received a grant is left unchanged here.
 pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
@@ -89,7 +89,8 @@ pub(crate) fn finish(context: &Context, owner: u64, removed: bool) {
 }
 
 /// Cleans up after a pending owner whose call has ended. If `may_offer` is set and another waiter could use the owner's
-/// grant, the owner becomes abandoned. Otherwise its release is queued.
+/// grant, the owner becomes abandoned. Otherwise its release is queued. `may_offer` is `false` if the call is starting
+/// again under a new owner ID.
 ///
 /// `table` must have stayed locked since `pending` was removed. A grant that arrived in between would find no owner and
 /// be released, and could then be offered as well.
@@ -113,8 +114,9 @@ pub(crate) fn abandon(
         drop(table);
         return context.queue_release(job);
     }
-    // The release is queued later, if at all. It counts as pending from now on, so that the requests that must not
-    // overtake it already wait. A departure is the release of a call that never got a guard.
+    // The release is queued later, if at all, but is registered now as a *departure*: the release of a call that never
+    // got a guard. Some new calls wait for it, such as those with a limit on the queue's length, which would otherwise
+    // count this owner.
     job.pending = Some(context.releases.register_departure(&job.keys));
     table.abandon(owner.count, Abandoned { spec: pending.spec.clone(), release: job, is_offered: false });
     if let Some(grant) = grant {
@@ -129,9 +131,10 @@ pub(crate) fn abandon(
 pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: u64, grant: GrantedLease) {
     // The same grant can arrive in a push message and in the withdrawal's reply. Only one waiter may get it.
     let Some(abandoned) = table.abandoned(owner).filter(|abandoned| !abandoned.is_offered) else { return };
-    // `newest_waiter_like` returns the last queued waiter that has no request in flight and asks for the same share,
-    // lease and holder information (`spec`). `Stage::Offered` makes its caller continue under the abandoned owner's ID.
-    // The recheck lets the other waiters notice if the grant expires unclaimed.
+    // `newest_waiter_like` returns the last queued waiter that asks for the same share, lease and holder information
+    // (`spec`), since the server has stored those with the grant. It skips a waiter with a request in flight, which may
+    // get its own result. `Stage::Offered` makes the waiter's caller continue under the abandoned owner's ID. The
+    // recheck lets the other waiters notice if the grant expires unclaimed.
     abandoned.is_offered = true;
     let spec = abandoned.spec.clone();
     let Some(waiter) = table.newest_waiter_like(&spec) else { return release(context, table, owner) };

@@ -45,7 +45,7 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
         return;
     }
     // `usage` is still locked, so work that begins on another thread is either counted below or sees the loss. Users
-    // now see the hold as lost, but the client keeps renewing it.
+    // now see the hold as lost, but the client keeps renewing it, so that no other holder starts before the work stops.
     record.mark_closing();
     let has_work = usage.has_work();
     // While work remains, the flag makes `end_work` call this function again. Otherwise it is cleared, so that work
@@ -62,7 +62,8 @@ fn continue_closing(context: &Context, record: &Record, mut usage: MutexGuard<'_
     }
 }
 
-/// Ends a hold without releasing it, because its work may still have effects. Returns `false` if it had already ended.
+/// Ends a hold without releasing it, because its work may still have effects: closing has timed out during the work, or
+/// the runtime has dropped its spawned work. Returns `false` if the hold had already ended.
 pub(crate) fn leave_to_expire(context: &Context, record: &Record) -> bool {
     if !record.mark_lost(LostReason::Closed) {
         return false;
