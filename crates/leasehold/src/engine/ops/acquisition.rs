@@ -92,7 +92,7 @@ impl<'a> Acquisition<'a> {
         Ok(acquisition)
     }
 
-    /// Sets a time limit that counts from now.
+    /// Sets the time limit. Callers do this directly after `new`, so that `limit` and `limit_at` start together.
     pub(super) fn limit_to(&mut self, within: Option<Duration>) {
         self.limit = TimeLimit::after(within);
         self.limit_at = within.map_or(Moment::NEVER, |within| self.started + within);
@@ -122,8 +122,8 @@ impl<'a> Acquisition<'a> {
         withdrawal::abandon(self.context, table, self.owner, &pending, may_offer);
         // `cleanup` returns a release only if the owner may have left something on the server.
         self.changed_server |= pending.cleanup(self.owner).is_some();
-        // The call has ended before it could take over a grant that was offered to it. A grant is offered only once, so
-        // it must be released.
+        // The call has ended before it could take over a grant that was offered to it. That grant is released instead
+        // of offered again, or a client whose calls are all dropped could keep the lock.
         if let Stage::Offered { owner, .. } = pending.stage {
             withdrawal::release(self.context, self.context.table(), owner);
         }
@@ -149,8 +149,8 @@ impl<'a> Acquisition<'a> {
         let previous = std::mem::replace(&mut self.owner, self.context.owner_id(owner));
         // The previous owner is still queued. `true` lets another waiter use a grant that it may get.
         withdrawal::abandon(self.context, table, previous, &current, true);
-        // Dropping this entry wakes the calls that wait for its release. It must follow `abandon`, which unlocks the
-        // table.
+        // Dropping this entry wakes the calls that wait for its release. Tasks are woken only with the table unlocked,
+        // so this follows `abandon`, which unlocks it.
         drop(abandoned);
         Ok(())
     }
@@ -163,10 +163,10 @@ impl<'a> Acquisition<'a> {
 
     /// Releases the current owner, and continues as a new owner with the same ticket.
     ///
-    /// If the old owner may hold the lock, the caller must back off before its next request. Otherwise that request
-    /// could overtake the release and find the lock taken.
+    /// If the old owner may hold the lock, the caller must back off or wait for the release before its next request.
+    /// Otherwise that request could overtake the release and find the lock taken.
     pub(crate) fn restart(&mut self) -> Result<(), Error> {
-        // `false` releases any grant of the old owner instead of offering it.
+        // `false` releases any grant of the old owner instead of offering it to another waiter.
         let previous = self.unregister(false);
         self.owner = self.context.new_owner();
         // A successor keeps the ticket and the latest holder and error. `previous` is `None` if the owner had already
@@ -250,8 +250,9 @@ impl<'a> Acquisition<'a> {
         self.with_pending(|pending| pending.error.as_deref().cloned()).ok()?
     }
 
-    /// Starts the hold for a lease that was requested at `sent`, unless less than half of the lease is left. `token`,
-    /// the `remaining` lease and the `number` of a numbered permit come from the server's reply.
+    /// Starts the hold for a lease that was requested at `sent`, unless less than half of the lease is left. A hold is
+    /// renewed after a third of its lease, so it needs that long and time for the reply. `token`, the `remaining` lease
+    /// and the `number` of a numbered permit come from the server's reply.
     pub(crate) fn accept(
         &mut self,
         sent: Moment,
@@ -300,8 +301,8 @@ impl<'a> Acquisition<'a> {
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
         // Only a numbered permit has a number.
         record.set_number(number);
-        // Logged before the hold is in the table. If a subscriber panicked later, the hold would have no guard and
-        // be renewed indefinitely.
+        // Logged before the hold is in the table. If a `tracing` subscriber panicked after that, the hold would have no
+        // guard and be renewed indefinitely.
         debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");
         let mut table = context.table();
         // `close` may have begun since the reply arrived. It ends only the holds that are in the table by then.
@@ -336,7 +337,7 @@ impl<'a> Acquisition<'a> {
 
     /// Converts a backend error, taking into account that earlier requests may have run.
     pub(crate) fn error(&self, mut error: BackendError) -> Error {
-        // The fallback applies if the owner is no longer pending in the table.
+        // The fallback applies if the owner has left or its hold has started. `changed_server` covers both cases.
         let outcome_unknown = self.with_pending(|pending| pending.needs_tombstone()).unwrap_or(false);
         error.may_have_run |= outcome_unknown || self.changed_server;
         self.annotate(error.into())

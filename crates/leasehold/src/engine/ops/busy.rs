@@ -7,9 +7,9 @@
 //! is the time after the limit in which the client still waits for replies. An owner *needs a tombstone* if one of its
 //! requests may still reach the server.
 //!
-//! Replicas are *required* if the client counts a hold only once they have acknowledged it. Without them, a contender
-//! can hold the lock on the primary for a moment and then fail. It looks like a holder, although nobody can use the
-//! lock.
+//! Replicas are *required* if the client counts a hold only once they have acknowledged it. While required replicas are
+//! missing, each contender holds the lock on the primary until its request fails. It looks like a holder, although
+//! nobody can use the lock.
 
 use std::time::Duration;
 
@@ -106,7 +106,7 @@ impl Acquisition<'_> {
             // Releases the current owner and continues as a new one.
             self.restart()?;
         }
-        // The owner gets no further grants or rechecks.
+        // The owner gets no further grants, and no rechecks, which would queue it again.
         self.context.table().stop_waiting(self.owner.count);
         Ok(())
     }

@@ -26,7 +26,7 @@ pub(crate) fn change_share(
     // IDs is used only because it always increases.
     let number = context.new_owner().count;
     // A smaller share takes effect locally before it is sent, because the server may apply it even if the reply is lost
-    // or the future is dropped.
+    // or the future is dropped. The holder must not count on capacity that others may already have.
     record.request_share(share.count, number);
     async move {
         loss::ensure_held(context, record)?;

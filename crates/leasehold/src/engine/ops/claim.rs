@@ -1,7 +1,8 @@
 //! Turns a grant into a hold. The hold starts at once if its deadline is certain, and otherwise after a claim.
 //!
-//! An *anchor* is an earlier reply that named a previous holder. It relates the server's clock to the client's, so that
-//! the client can compute the deadline of a pushed grant without another request.
+//! An *anchor* is a reply that named a previous holder of the lock, and so is known to precede the grant. It relates
+//! the server's clock to the client's, so that the client can compute the deadline of a pushed grant without another
+//! request.
 //!
 //! A hold *starts early* if the caller gets it before the claim, which the renewal task then sends in the background. A
 //! *fixed* hold has a lease that is not renewed.
@@ -40,8 +41,8 @@ pub(super) async fn accept_win(acquisition: &mut Acquisition<'_>, win: Win) -> R
 fn may_start_early(spec: &Spec, backend: &dyn Backend) -> bool {
     let is_renewed_lock = spec.keys.kind() == Kind::Lock && spec.lease_kind == lease::LeaseKind::Renewed;
     // With `confirm_first`, the caller has asked for the claim to come first. An anchor is valid only for the clock of
-    // one server process, which `run_id` identifies. It is `None` if that process is unknown, if there are several, or
-    // if replicas must acknowledge holds.
+    // one server process, which `run_id` identifies. It is `None` if that process is unknown or there are several. It
+    // is also `None` if replicas must acknowledge holds, because only a claim waits for them.
     is_renewed_lock && !spec.confirm_first && backend.status(&spec.keys).run_id.is_some()
 }
 
@@ -61,7 +62,8 @@ fn early_start(
     // `None` if the anchors give no safe deadline, or if less than half of the claim time is left.
     let start =
         context.table().waiters.get_mut(&spec.keys)?.anchors.early_start(grant, claim_time, now, margin)?;
-    // The claim's reply must have time to arrive, or the work would start only to be stopped.
+    // The claim's reply must arrive before the deadline, or the work would start only to be stopped. It needs one round
+    // trip, and the other two are a margin.
     let round_trip = context.backend.status(&spec.keys).round_trip;
     (start.deadline.since(start.claim_at.max(now)) > round_trip * 3).then_some(start)
 }

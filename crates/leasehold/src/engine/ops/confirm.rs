@@ -1,8 +1,9 @@
 //! Requests that a holder sends about its own hold: confirm it, extend it, get a higher token, or attach a value.
 //!
-//! `Record::verify` treats a reply with another permit number as `NotHeld`, because it describes another hold of the
-//! same owner. `loss::lose` marks a hold as lost, notifies its observers and queues its release.
-//! `Record::expiry_reason` is `Unreachable` if the latest renewal of a renewed lease failed, and otherwise `Expired`.
+//! `Record::verify` treats a reply with another permit number as `NotHeld`, because it describes another hold: a
+//! failover can put the owner back in the queue, from which it gets any number. `loss::lose` marks a hold as lost,
+//! notifies its observers and queues its release. `Record::expiry_reason` is `Unreachable` if the latest renewal of a
+//! renewed lease failed, and otherwise `Expired`.
 //!
 //! A `Record` is the state that a hold's users and the client's tasks share. Its *observers* are the tasks that wait
 //! for a change of that state. A *fixed* hold has a lease that is not renewed. A hold is *at risk* from a failed
@@ -34,8 +35,9 @@ pub(crate) async fn confirm(
     while_held(context, record, || renew(context, record, extend_to)).await
 }
 
-/// Gets a token greater than `above`, which a store has seen because the lock's counter lost its state. If the
-/// future is dropped, the server may still issue the token, and the next renewal reports it.
+/// Gets a token greater than `above`, the highest token that a store has seen. A hold's token can be lower than that if
+/// the server has lost the lock's token counter. If the future is dropped, the server may still issue the token, and
+/// the next renewal reports it.
 pub(crate) async fn reissue(context: &Context, record: &Record, above: u64) -> Result<Token, Error> {
     let token = while_held(context, record, || raise_token(context, record, above)).await?;
     metrics::reissued(&record.class);
@@ -101,7 +103,8 @@ async fn renew(context: &Context, record: &Record, extend_to: Option<Duration>) 
     let now = context.now();
     let deadline = lease::deadline(sent, remaining, context.margin(now));
     let changed = context.table().update_hold(owner.count, |hold| {
-        // A reply that arrives after the old deadline does not revive the hold.
+        // A reply that arrives after the old deadline does not revive the hold, because its users may already have seen
+        // it as lost.
         (now < hold.schedule.deadline()).then(|| {
             // Tells the renewal task's schedule about the new deadline. This never postpones a renewal. The second
             // argument matters only for a fixed hold, whose lease grows to `extend_to`.

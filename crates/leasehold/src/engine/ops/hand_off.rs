@@ -1,8 +1,9 @@
 //! Transfers a hold to another process: one client hands it off, and another adopts it.
 //!
 //! A hand-off sends no request, because the adoption checks the hold anyway. The client that hands off stops renewing,
-//! and sends a release only after its deadline. The adoption leaves a tombstone for the previous owner. It also sets
-//! the full lease, so that no renewal has to follow at once.
+//! and sends a release only at its deadline, in case no client has adopted the hold. The adoption leaves a tombstone,
+//! so that a late acquire request of the previous owner cannot get the lock. It also sets the full lease, so that no
+//! renewal has to follow at once.
 //!
 //! The *table* is the client's record of its owners, indexed by `OwnerId::count`. A *guard* is the value through which
 //! the user has a hold. *Re-entry* gives a holder further guards for the same hold.
@@ -38,7 +39,8 @@ pub(crate) fn hand_off(context: &Context, record: &Record) -> Result<HandOff, Er
             "less than a third of the lease is left; call `confirm` to renew it before the hand-off",
         );
     }
-    // This fails if the hold has other guards, has ended, or is being ended by `close`.
+    // This fails if the hold has ended or is being ended by `close`. It also fails if the hold has other guards, whose
+    // users still rely on it.
     if !record.mark_handed_off() {
         // `ensure_held` locks the table if it finds the hold expired.
         drop(table);

@@ -73,7 +73,7 @@ async fn read(backend: &dyn Backend, keys: &Keys, limit: Duration) -> Result<boo
         // `None` means that the client is already subscribed or has to poll. `delivery` below tells which.
         let Some(subscribe) = backend.subscribe(keys, limit) else { return true };
         // A subscription that fails or is slow means only that the shard does not push. The read decides whether it is
-        // reachable.
+        // reachable. Half of the limit keeps a slow subscription from using up the overall timeout of `read_shards`.
         matches!(timeout(limit / 2, subscribe).await, Ok(Ok(())))
     };
     let (seen, subscribed) = tokio::join!(backend.inspect(keys, limit), subscribe);

@@ -10,7 +10,8 @@
 //!
 //! Two rules keep the heirs from starving the other waiters. A ticket is inherited only once, because large requests
 //! that never fit would otherwise block the queue indefinitely. And a ticket is kept only if smaller requests hold the
-//! lock, because each heir's hold would otherwise produce the next heir.
+//! lock, because large requests could otherwise keep the lock among themselves: while one heir held it, the next large
+//! request would give up at the head and leave another ticket.
 
 use super::acquisition::Acquisition;
 use crate::types::Busy;
@@ -36,7 +37,7 @@ pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
 pub(super) fn leave_ticket(acquisition: &Acquisition<'_>, busy: &Busy) {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // Places count from one. `has_smaller_holders` means that the withdrawal found the holds to be smaller, on average,
-    // than this request.
+    // than this request. Only a large request can have such holders.
     if busy.place() != Some(1) || !busy.has_smaller_holders {
         return;
     }

@@ -75,7 +75,8 @@ pub(crate) async fn evict_hold(context: &Context, keys: &Keys, seen: &SeenHold) 
 async fn release_by_force(context: &Context, keys: &Keys, target: Target<'_>) -> Result<Evicted, Error> {
     let timeout = context.settings.command_timeout;
     let sent = context.now();
-    // A forced release leaves no tombstone, and frees the lock at once, without the holder's minimum hold time.
+    // A forced release frees the lock at once, without the holder's minimum hold time. It leaves no tombstone, because
+    // only the holder's own client knows whether one of its requests may still arrive.
     let request = Release { keys, target, tombstone: None, min_hold: Duration::ZERO };
     // Set if an attempt has failed but may have run. A later `NotHeld` could then be the result of that attempt.
     let reply_lost = AtomicBool::new(false);

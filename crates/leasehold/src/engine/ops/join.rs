@@ -4,8 +4,9 @@
 //! for a connection or for a release, takes a place in a line. Later calls for the same lock then line up behind it.
 //!
 //! The line is `Context::delayed_calls`, and `Context::releases` is a similar list of background releases. For either,
-//! `attempted` returns a token that is cancelled once the lock's current entries have been attempted, or `None` if
-//! there are none. `until_attempted` waits for such a token, for about one command timeout at most.
+//! `attempted` returns a token that is cancelled once the lock's current entries have been attempted, whether or not
+//! they succeeded. It returns `None` if there are none. `until_attempted` waits for such a token, for about one command
+//! timeout at most.
 //!
 //! A client *subscribes* to the channel on which the server sends its push messages, such as grants. It does so only
 //! once a call has to wait, because most calls find their lock free. A *party* is a waiter at a barrier. A *guard* is
@@ -38,7 +39,8 @@ impl Join {
         let Acquisition { context, spec, .. } = *acquisition;
         let mut join = Self { place: None, ready: Ok(()), follows_another_call: false };
         if !acquisition.is_first_request() {
-            // The line orders only first requests. This call has its ticket, or has lost its place in an outage.
+            // The line orders only first requests. This call has sent one already or has had an error. If it got a
+            // ticket, that keeps its order on the server.
             join.ready = context.ready(&spec.keys).await;
             return join;
         }
@@ -110,7 +112,8 @@ impl Join {
             acquisition.restart()?;
         }
         // Unlike `Wait`, this queues the owner as one that polls, so the server does not expect it to receive a pushed
-        // grant. The caller repeats the request with `Wait` once it has subscribed.
+        // grant. A reply that reports the owner as queued also registers it as a waiter. The caller repeats the request
+        // with `Wait` once it has subscribed.
         self.send(acquisition, Purpose::WaitUnsubscribed).await;
         Ok(())
     }
@@ -133,6 +136,7 @@ fn conflicting_releases(context: &Context, spec: &Spec) -> Option<tokio_util::sy
     }
     // The call must wait for the release of a dropped guard, or it would queue behind that hold. It must also wait for
     // a waiter of another kind of primitive with this name, or the server would refuse it. It need not wait for a
-    // *departure* from the same kind, which is the release of a call that never got a guard.
+    // *departure* from the same kind, which is the release of a call that never got a guard. That usually removes only
+    // a queue entry.
     context.releases.attempted_except_departures(&spec.keys)
 }

@@ -14,8 +14,8 @@ pub(crate) async fn describe(context: &Context, request: Describe<'_>) -> Result
     if let Key::Lock(keys) = request.key {
         return send_with_retries(context, keys, Phase::Inspect, send).await;
     }
-    // The key is not one that this library's locks can have, so there are no pending releases to wait for. It is read
-    // once, without retries.
+    // No lock of this library can have this key, so there is no `Keys` value for `send_with_retries` and no pending
+    // release to wait for. The key is read once.
     context.ensure_not_forked()?;
     let started = context.now();
     send().await.map_err(|error| annotate(context, error, context.backend.address(), started))

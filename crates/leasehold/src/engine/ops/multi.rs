@@ -1,7 +1,8 @@
 //! Acquires several locks with one script, or starts their terms together after separate acquisitions.
 //!
-//! Locks that are acquired one by one are renewed meanwhile, even if their lease is fixed. Once all are held, a fixed
-//! lease is renewed for the last time, and `max_hold` starts.
+//! Locks that are acquired one by one are renewed meanwhile, even if their lease is fixed, so that the first does not
+//! expire while the call waits for the last. Once all are held, a fixed lease is renewed for the last time, and
+//! `max_hold` starts.
 //!
 //! A hold's *terms* are its lease kind (renewed or fixed), its limits (`max_hold` and `stall_after`) and its
 //! `min_hold`. *Provisional* terms are a renewed lease with no limit and no minimum.
@@ -98,7 +99,8 @@ pub(crate) async fn try_acquire_all(
             Ok(AcquireAllReply::Refused(index, error)) => {
                 return Err(all.get(index).unwrap_or(&all[0]).error(error));
             }
-            // One of the owners has a tombstone. The reply does not say which, so all are replaced.
+            // One of the owners has a tombstone. The reply does not say which, so all are replaced. New owners have no
+            // tombstones, so this does not count as a retry.
             Ok(AcquireAllReply::OwnerEnded) => {
                 all.iter_mut().try_for_each(Acquisition::restart)?;
                 continue;
@@ -114,7 +116,7 @@ pub(crate) async fn try_acquire_all(
 }
 
 /// Gives holds that were acquired on [provisional](Spec::provisional) terms the lease kind and limit of `spec`, from
-/// now. The caller must have just renewed them if the lease is fixed.
+/// now. This sends no request, so the caller must have just renewed a fixed lease for it to have its full length.
 pub(crate) fn start_terms<'a>(context: &Context, records: impl Iterator<Item = &'a Record>, spec: &Spec) {
     let limit = spec.limit(context.now());
     for record in records {

@@ -61,7 +61,8 @@ pub(crate) async fn pass(
 /// read the reply and left.
 async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Error> {
     let Acquisition { context, spec, .. } = *acquisition;
-    // A try does not join the queue. Latches and barriers use `Wait`, which does.
+    // A try does not join the queue. A barrier counts only queued parties, so it needs `Wait`, which does. A latch uses
+    // the same request.
     let purpose = if spec.keys.kind() == Kind::Lock { Purpose::Try } else { Purpose::Wait };
     // Waits for this client's background releases, so that the request does not see a hold or a party that has left.
     context.earlier_releases(&spec.keys).await;
@@ -94,7 +95,8 @@ async fn finish(acquisition: &Acquisition<'_>, win: Win) -> Result<Acquired<()>,
     if spec.keys.kind() == Kind::Lock && win.is_hold() {
         let job = ReleaseJob::for_owner(&spec.keys, owner, needs_tombstone);
         if Box::pin(async move { send_release(context, &job).await }).await.is_err() {
-            // Dropping the acquisition queues another release.
+            // The caller has passed even though the release has failed. Dropping the acquisition queues another
+            // release.
             return Ok(Acquired::Held(()));
         }
     } else if spec.keys.kind() == Kind::Lock && context.backend.capabilities().failed_attempts_end_owner {

@@ -61,8 +61,9 @@ pub(super) async fn wait_for_turn(
 
 /// Acquires the lock or joins its queue, at the old ticket if there is one.
 ///
-/// A client that has not subscribed yet joins at once, as a client that polls. It subscribes only if it has to wait.
-/// It then repeats the request, which asks for messages from now on and reports a grant that was made meanwhile.
+/// A client that has not subscribed yet joins at once, as a client that polls, so that later calls cannot overtake it
+/// while it subscribes. It subscribes only if it has to wait. It then repeats the request, which asks for messages from
+/// now on and reports a grant that was made meanwhile.
 async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
     let Acquisition { context, spec, .. } = *acquisition;
     let subscribe = || context.backend.subscribe(&spec.keys, context.settings.command_timeout);
@@ -111,7 +112,7 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
 }
 
 /// Returns `true` if the call must not queue again: its time limit has passed, and it has a holder or an error to
-/// report. A call that has neither sends a request even after its limit.
+/// report. A call that has neither would have no result, so it sends a request even after its limit.
 fn is_out_of_time(acquisition: &Acquisition<'_>) -> Result<bool, Error> {
     Ok(acquisition.limit.has_passed()
         && acquisition.with_pending(|pending| pending.sighting.is_some() || pending.error.is_some())?)
@@ -168,7 +169,8 @@ fn next_stage(
         };
         match pending.stage {
             Stage::Waiting | Stage::Withdrawing => {}
-            // The reply to the request in flight may make the claim unnecessary.
+            // The call waits for the reply to its request in flight. That reply may give the grant a safe deadline, so
+            // that the hold can start without waiting for a claim.
             Stage::Won(Win::Granted(_)) if pending.in_flight.is_some() => {}
             _ => return Poll::Ready(Ok(pending.stage.clone())),
         }
@@ -213,7 +215,8 @@ pub(super) async fn recover(
     }
 }
 
-/// Fails for a barrier party that may or may not have passed. If it queued again, it could count towards two groups.
+/// Fails for a barrier party that may or may not have passed. If it queued again, it could count towards two openings
+/// of the barrier.
 fn fail_if_forgotten(acquisition: &Acquisition<'_>, stage: &Stage) -> Result<(), Error> {
     // At a barrier, `Tombstoned` means that the server no longer knows whether the party has passed.
     if !matches!(stage, Stage::Tombstoned) || acquisition.spec.keys.kind() != Kind::Barrier {

@@ -57,10 +57,10 @@ pub(crate) async fn release(context: &Context, record: &Record) -> Result<Outcom
 
 /// Queues the release of a hold whose last guard was dropped. Never blocks or panics, and needs no runtime.
 pub(crate) fn release_in_background(context: &Context, record: &Record) {
-    // Report a loss that has not been noticed yet. That logs an event, and the subscriber may panic.
+    // Report a loss that has not been noticed yet. That logs an event, and the `tracing` subscriber may panic.
     panic::contain("drop", || loss::hold_state(context, record));
-    // Set if work under this hold was dropped before it completed. `IfAbandoned::Release` needs only the cancellation
-    // below and an ordinary release.
+    // `Some` if work under this hold was dropped before it completed. The value says whether to release the lock, to
+    // release it with a warning, or to let it expire.
     let abandoned = record.abandoned_work();
     if abandoned.is_some() {
         // The tasks and threads of the work must be told before the next holder can start.
@@ -102,12 +102,13 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
     let sent = context.now();
     let reply = context.backend.release(request, context.settings.command_timeout).await?;
     if let Some(lock) = context.table().waiters.get_mut(keys).filter(|_| !job.is_withdrawal) {
-        // The reply to an earlier request may still report a grant for this owner. This time identifies it as outdated.
-        // A withdrawal does not set it, because it leaves a grant valid.
+        // The reply to a request that was sent before `released_at` may still report a grant for this owner. The client
+        // then knows that the grant needs no second release. A withdrawal does not set the time, because it leaves a
+        // grant valid.
         lock.released_at = context.now();
     }
     match &reply.body {
-        // A side key of the wrong type, or a denied channel, has prevented the hand-over.
+        // A side key of the wrong type, or a channel that the ACL denies, has prevented the hand-over.
         ReleaseReply::Released { broken_key: Some(broken), .. } => {
             warn!(lock = keys.name(), %owner, broken, "the lock was released, but its waiters could not be notified");
         }
@@ -175,7 +176,8 @@ impl<'a> ReleaseGuard<'a> {
         }
         // Makes `close` wait for this release.
         context.cleanup.release_started();
-        // Stops the renewals. Messages about this owner are ignored from now on.
+        // Stops the renewals. Messages about this owner are ignored from now on, so that a late copy of its grant does
+        // not cause a second release.
         context.table().begin_release(record.owner.count);
         // Wakes the tasks that wait for the end of the hold.
         record.publish_end();

@@ -45,7 +45,8 @@ pub(crate) async fn stop_attempt(context: &Context, keys: &Keys, owner: &str) ->
     Ok(())
 }
 
-/// Sends a request of the lock's holder, and retries temporary failures until the hold ends.
+/// Sends a request of the lock's holder, and retries temporary failures until the hold ends. There is no limit of
+/// attempts, because a success that is not recorded lets the work run again.
 pub(crate) async fn slot_request_while_held(
     context: &Context,
     record: &Record,
@@ -83,7 +84,8 @@ pub(crate) async fn slot_request_while_held(
     Err(context.annotate(error.with_may_have_run(may_have_run), &record.keys, phase(op), started))
 }
 
-/// Returns the phase that the errors of `op` report.
+/// Returns the phase that the errors of `op` report. `Start` counts as an inspection, because it checks whether the
+/// slot allows an attempt.
 fn phase(op: SlotOp<'_>) -> Phase {
     if matches!(op, SlotOp::Read(_) | SlotOp::Start { .. }) { Phase::Inspect } else { Phase::Record }
 }

@@ -56,7 +56,8 @@ impl TimeLimit {
     /// Returns a limit that counts from now. A duration too long for the clock means no limit.
     pub(crate) fn after(within: Option<Duration>) -> Self {
         let limit = within.and_then(|within| Instant::now().checked_add(within));
-        // tokio rounds a deadline up, which must not overflow.
+        // tokio rounds a deadline up to the next millisecond, which must not overflow. `GRACE` only serves as an ample
+        // margin for that.
         Self(limit.filter(|limit| limit.checked_add(GRACE).is_some()))
     }
 

@@ -61,8 +61,8 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        // True if this was the last watcher and the server still tracks the free lock. The watch task then frees what
-        // the server stores for that.
+        // True if this was the last watcher, and the server still tracks the key of a free lock. The watch task then
+        // ends that tracking, which would otherwise leave an entry in the server's tracking table.
         let must_untrack = self.context.watches.lock().remove(&self.keys);
         if must_untrack {
             self.context.wake_watch.notify_one();
