@@ -14,20 +14,22 @@ pub(crate) struct ReleaseJob {
     pub(crate) owner: OwnerId,
     /// The release leaves a tombstone, because a request of this owner may still arrive.
     pub(crate) tombstone: bool,
-    /// Only a queue entry is removed, and a grant is reported instead of released. It is attempted once.
+    /// Only a queue entry is removed, and a grant is reported instead of released. It is attempted once, because a
+    /// release follows if it fails.
     pub(crate) is_withdrawal: bool,
-    /// The owner never got a guard, so a new wait for the lock does not have to wait for this release.
+    /// The owner never got a guard, so it usually has only a queue entry. A new wait can then often be sent without
+    /// waiting for this release.
     pub(crate) is_departure: bool,
     /// The server keeps the lock unavailable until this long after its acquisition.
     pub(crate) min_hold: Duration,
     /// The metrics label and the deadline of a hold whose guard was dropped. If the release finds the hold missing
-    /// before that deadline, the cleanup task reports the loss.
+    /// before that deadline, the cleanup task reports the loss. After it, the lease may simply have expired.
     pub(crate) report_loss: Option<(Class, Moment)>,
     /// The release is not sent before this time. The remaining votes of a lost quorum hold thus keep other clients out
     /// until its deadline, because the holder may not have noticed the loss.
     pub(crate) not_before: Option<Moment>,
     /// Makes new requests for the lock wait for this release. It is kept until the release is answered or has failed
-    /// twice.
+    /// twice, because the first attempt may have used a dead connection.
     pub(crate) pending: Option<PendingRequest>,
 }
 
@@ -57,8 +59,9 @@ impl ReleaseJob {
 
     /// Releases a hold that has ended.
     pub(crate) fn for_hold(record: &Record) -> Self {
-        // `min_hold` does not apply to an expired lease, although the server still has it for a moment.
-        // `Unreachable` also means that the deadline has passed, in that case after a failed renewal.
+        // A lease that expires frees the lock regardless of `min_hold`. The server keeps the hold slightly beyond the
+        // client's deadline, so a release with `min_hold` could still reserve the lock. `Unreachable` also means that
+        // the deadline has passed, in that case after a failed renewal.
         let expired = matches!(record.lost_reason(), Some(LostReason::Expired | LostReason::Unreachable));
         let min_hold = if expired { Duration::ZERO } else { record.min_hold() };
         Self {

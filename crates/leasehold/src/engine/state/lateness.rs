@@ -1,4 +1,5 @@
-//! Measures how late the client's timers fire, so that deadlines can allow for it.
+//! Measures how late the client's timers fire. A new deadline is at least that long before the end of its lease, so
+//! that a late timer still reports the loss in time.
 
 use std::time::Duration;
 

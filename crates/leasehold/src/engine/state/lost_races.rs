@@ -19,8 +19,8 @@ const PATIENCE: Duration = Duration::from_millis(200);
 const BURST: Duration = Duration::from_millis(100);
 const BURST_REQUESTS: u32 = 500;
 
-/// A waiter that is not first in the queue joins only one in this many bursts. It cannot leave them all to the first,
-/// which may have crashed.
+/// A waiter that is not first in the queue joins only one in this many bursts, because each burst costs up to
+/// `BURST_REQUESTS` requests. It cannot leave them all to the first, which may have crashed.
 const LATER_WAITER_PERIOD: u32 = 4;
 
 #[derive(Debug, Default)]

@@ -67,7 +67,8 @@ pub(crate) enum GrantSharing {
     Never,
     /// The caller can use the grant of a dropped call, and other callers can use its own.
     Allowed,
-    /// The caller has taken this owner and its grant over from a dropped call. That grant is not passed on again.
+    /// The caller has taken this owner and its grant over from a dropped call. That grant is not passed on again, or a
+    /// client whose calls are all dropped could keep the lock. The caller can still use another dropped call's grant.
     TakenOver,
 }
 
@@ -81,9 +82,11 @@ pub(crate) struct Sighting {
 /// An owner whose call was dropped, and whose grant another waiter could use. No release has been sent for it.
 pub(crate) struct Abandoned {
     pub(crate) spec: Arc<Spec>,
-    /// Sent if the withdrawal fails or no waiter takes the grant. It counts as pending until that is known.
+    /// Sent if the withdrawal fails or no waiter takes the grant. Until that is known, it is registered as pending, so
+    /// that the requests that must not overtake it already wait.
     pub(crate) release: ReleaseJob,
-    /// A waiter has been offered the grant. The same grant can be reported twice, and must not go to a second waiter.
+    /// A waiter has been offered the grant. Both a push message and the withdrawal's reply can report that grant, and
+    /// it must not go to a second waiter.
     pub(crate) is_offered: bool,
 }
 
@@ -130,10 +133,11 @@ pub(crate) enum Stage {
     Withdrawn,
     /// A request failed, and the recheck task will not retry it.
     Failed(BackendError),
-    /// The server has a tombstone for this owner, so it can never acquire the lock. At a barrier, the server no longer
-    /// knows whether the owner has passed.
+    /// The server has a tombstone for this owner, so it can never acquire the lock. At a barrier, this means instead
+    /// that the server no longer knows whether the owner has passed, because it remembers a pass for only a minute.
     Tombstoned,
-    /// The key holds foreign data that is not worth waiting for. Contains the error message.
+    /// The key holds another program's value that is not a lock or never expires, so waiting would not help. Contains
+    /// the error message.
     Foreign(&'static str),
     /// The queue has reached `max_waiters`, so the owner did not join it.
     QueueFull,
@@ -255,14 +259,16 @@ impl PendingAcquire {
         self.sighting = Some(Box::new(Sighting { busy, at: sent }));
     }
 
-    /// Whether this owner has neither sent a request nor had an error.
+    /// Whether this owner has no ticket, no error and nothing on the server, as before its first request. Only that
+    /// request must keep its order among the client's other calls for the lock.
     pub(crate) fn is_new(&self) -> bool {
         self.ticket.is_none() && self.error.is_none() && self.residue == ServerResidue::None
     }
 
     /// Returns `true` if a withdrawal is useful, because the server may make a grant just as the owner leaves. That
-    /// requires an owner that has no result of its own, is queued, and asks for a hold. After a failed request, the
-    /// server is not expected to answer a withdrawal either.
+    /// requires an owner that has no result of its own, is queued, and asks for a hold. An `Offered` grant belongs to
+    /// another owner, so it does not count. After a failed request, the server is not expected to answer a withdrawal
+    /// either.
     pub(crate) fn can_withdraw(&self) -> bool {
         let is_waiting = matches!(self.stage, Stage::Waiting | Stage::Withdrawing | Stage::Offered { .. });
         is_waiting && self.is_queued() && self.error.is_none() && self.spec.share.is_hold()
@@ -322,12 +328,13 @@ impl PendingAcquire {
         }
     }
 
-    /// Returns since when this owner may have missed the message that lets it pass a latch or barrier. The result is
-    /// sent to the server with the next request.
+    /// Returns since when this owner may have missed the message that lets it pass a latch or barrier. The next request
+    /// carries the result. From it, the server decides whether a party may have passed too long ago to be remembered,
+    /// and whether a latch has opened and closed again since a waiter without a ticket arrived.
     pub(crate) fn last_contact(&self, now: Moment) -> LastContact {
-        // Without a time at which the owner was seen queued, the age of an unanswered request is used. That applies
-        // only if the owner can pass (it asks for no hold), no reply has given it a ticket, and there is such a request
-        // (`unanswered_since` is `NEVER` otherwise).
+        // A request whose reply was lost may have queued the owner, so its age stands in for the time of arrival. An
+        // owner with a ticket does not need that estimate, because a ticket gives the server time of its arrival. Nor
+        // does one that asks for a hold, because it never passes. `unanswered_since` is `NEVER` if no reply was lost.
         if self.queued_at > 0 {
             LastContact::QueuedAt(self.queued_at)
         } else if !self.spec.share.is_hold() && self.ticket.is_none() && self.unanswered_since <= now {

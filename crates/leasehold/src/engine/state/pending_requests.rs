@@ -2,7 +2,8 @@
 //!
 //! A client has two such lists. One has its background releases. A new acquisition of the same name waits for them, or
 //! it would find the lock held by its own client. A runtime that shuts down does too, or the process would exit before
-//! they are sent. The other list has the waits that could not send their first request at once.
+//! they are sent. The other list has the waits that could not send their first request at once. Later waits for the
+//! same name wait for them, so that the calls join the server's queue in the order in which they began.
 //!
 //! A *departure* is the release of a call that ended without a guard, such as a cancelled wait.
 //!
@@ -84,9 +85,10 @@ impl PendingRequests {
         Some(newest.removed.get_or_insert_default().clone())
     }
 
-    /// Like `attempted`, but does not wait for the latest departures from a lock of the same kind. A new wait needs
-    /// only the other releases: it would queue behind a dropped guard, or be refused because of a waiter of another
-    /// kind.
+    /// Like `attempted`, but ignores departures from a lock of the same kind, unless another release was registered
+    /// after them. Such a departure usually removes only a queue entry, which does not stop a new wait from joining the
+    /// queue. The other releases must come first: the wait would queue behind the hold of a dropped guard, or be
+    /// refused because of a waiter of another kind.
     pub(crate) fn attempted_except_departures(&self, keys: &Keys) -> Option<CancellationToken> {
         let mut state = self.state.lock();
         let entries = state.by_name.get_mut(keys.name())?;

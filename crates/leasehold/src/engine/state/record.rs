@@ -161,7 +161,8 @@ impl Record {
         self.status.lock().sequence
     }
 
-    /// Stores a token that the server reported, unless it is older than the current one or out of range.
+    /// Stores a token that the server reported, unless it is older than the current one or out of range. A hold's token
+    /// can be raised on request, and the reply to an earlier renewal may be read after that.
     pub(crate) fn update_token(&self, sequence: u64) {
         let mut status = self.status.lock();
         if sequence <= Token::MAX_SEQUENCE {
@@ -302,7 +303,7 @@ impl Record {
         self.transition(|_| Some(Phase::Closing));
     }
 
-    /// Ends the hold as released. Returns `false` if it had already ended.
+    /// Ends the hold as released. Returns `false`, and changes nothing, if it is closing or had already ended.
     pub(crate) fn mark_released(&self) -> bool {
         self.transition(|_| Some(Phase::Ended(HoldEnd::Released)))
     }
@@ -392,7 +393,8 @@ impl Record {
             // Created before the check, so that an end in between is not missed.
             let ended = self.observers().ended.notified();
             if let Some(end) = self.end() {
-                // The thread that ended the hold may not have updated the other observers yet.
+                // The thread that ended the hold may not have published that yet. Without this, the caller could still
+                // find the old state, or a cancellation token that is not cancelled.
                 self.publish_end();
                 return end;
             }
@@ -417,8 +419,8 @@ impl Record {
         token.clone()
     }
 
-    /// Sends the current state to the observers, if it has changed. Observers may call into the client, so the
-    /// table must not be locked.
+    /// Sends the current state to the observers, if it has changed. That runs their wakers, which may call into the
+    /// client, so the table must not be locked.
     pub(crate) fn publish(&self, now: Moment) {
         let Some(observers) = self.observers.get() else { return };
         observers.states.send_if_modified(|published| {

@@ -54,8 +54,9 @@ impl Spec {
         Limit::new(now, self.max_hold, self.stall_after)
     }
 
-    /// Returns the options for a lock that a multi-lock holds while it acquires its other locks. The lease is renewed,
-    /// and `max_hold`, `stall_after` and `min_hold` are off. The real options are applied once all locks are held.
+    /// Returns the options for a lock that a multi-lock holds while it acquires its other locks. That can take any
+    /// time, so the lease is renewed, and `max_hold` and `stall_after` are off. `min_hold` is off so that a failed
+    /// attempt reserves nothing. The real options are applied once all locks are held.
     pub(crate) fn provisional(&self) -> Self {
         Self {
             lease_kind: LeaseKind::Renewed,

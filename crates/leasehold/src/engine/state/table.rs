@@ -35,7 +35,8 @@ pub(crate) enum OwnerState {
     Pending(Box<PendingAcquire>),
     Abandoned(Box<Abandoned>),
     Held(Box<Hold>),
-    /// Another process may adopt the hold. Messages about it are ignored until its deadline, when it is released.
+    /// Another process may adopt the hold, under a new owner. Messages about this owner are ignored until its deadline,
+    /// when it is released in case no process has adopted it.
     HandedOff(Arc<Record>),
     /// A release is in progress, so messages about the owner are ignored.
     Releasing,
@@ -184,7 +185,8 @@ impl Table {
         Some((previous, abandoned))
     }
 
-    /// Returns the last idle waiter in the queue that could use a grant for `spec`.
+    /// Returns the last idle waiter in the queue that could use a grant for `spec`. The last is chosen because the
+    /// oldest calls are the next to be dropped, which would waste the grant.
     pub(crate) fn newest_waiter_like(&self, spec: &Spec) -> Option<u64> {
         let with_ticket = self.waiters.get(&spec.keys)?.waiting.range(..position(None, 0));
         // `GrantSharing::Never` marks a caller that does not wait for a hold. A waiter that is not queued may already
@@ -227,8 +229,10 @@ impl Table {
         self.update_pending(owner, |pending| pending.ticket = Some(ticket));
     }
 
-    /// Records that a barrier party was queued at the server's `time`. Only the client's first party is rechecked, but
-    /// parties pass in ticket order, so none of the others has passed either.
+    /// Records that a barrier party was still queued at the server's `time`. Its later requests carry that time,
+    /// because the server remembers a pass for only a minute, and fails a missing party that was last seen before that.
+    /// Only the client's first party is rechecked, but parties pass in ticket order, so none of the others has passed
+    /// either.
     pub(crate) fn confirm_queued(&mut self, keys: &Keys, owner: u64, time: u64) {
         // If `owner` is not the client's first party, the reply proves nothing about the earlier ones, so only `owner`
         // is updated. A party without a ticket is skipped, because it is not known to have joined the queue.
@@ -275,7 +279,8 @@ impl Table {
     }
 
     /// Returns the next waiter that must rejoin this lock's queue because the server has lost it. Waiters that have
-    /// left or are not idle are dropped from the list.
+    /// left or are not idle are dropped from the list. The latter have a result, or a request in flight that can queue
+    /// them.
     pub(crate) fn next_requeue(&mut self, keys: &Keys) -> Option<u64> {
         loop {
             let owner = self.waiters.get_mut(keys)?.requeue.pop()?;
@@ -438,8 +443,9 @@ fn advance(hold: &mut Hold, now: Moment, horizon: Moment, tracked: &mut Tracked,
     }
     match schedule.step(now) {
         Step::Expired => due.expired.push((record.clone(), record.expiry_reason())),
-        // The hold is not due by `horizon`, is waiting for a reply, or has a renewal that is delayed on purpose. If a
-        // reply is outstanding, `woke_idle` moves the next wake-up to the deadline.
+        // The hold is not due by `horizon`, is waiting for a reply, or must not renew early because its next request is
+        // a retry or follows an invalidation. If a reply is outstanding, `woke_idle` moves the next wake-up to the
+        // deadline, because nothing can be sent before that reply.
         Step::Wait(_) if !schedule.may_renew_early(horizon) => schedule.woke_idle(),
         // A hold in `Wait` is due by `horizon`, and renews early to join this batch.
         Step::Renew | Step::Wait(_) => {

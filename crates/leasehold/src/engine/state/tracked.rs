@@ -1,9 +1,10 @@
 //! The holds whose keys the server tracks, so that it reports changes to them.
 //!
 //! A *shared hold* is a hold of a read-write lock, a semaphore or a numbered permit. Its *record* is the key in which
-//! the server stores all holders of that primitive. An invalidation of a record *marks* the client's holds in it for a
-//! *check*, which is a read that shows whether they still exist or were asked to stop. An invalidation of an exclusive
-//! hold causes a renewal instead.
+//! the server stores all holders of that primitive. An invalidation of an exclusive hold causes a renewal. For a shared
+//! hold, that renewal would change the record, and make all other holders renew in turn. An invalidation of a record
+//! therefore *marks* the client's holds in it for a *check*, which is a read that shows whether they still exist or
+//! were asked to stop.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -11,8 +12,9 @@ use std::time::Duration;
 
 use crate::base::{Keys, Kind};
 
-/// Tracking starts with a hold's first renewal, which is therefore brought forward to this age. Most holds end
-/// before a third of their lease. A shorter delay would add a request to the many short holds.
+/// Tracking starts with a hold's first renewal, which is therefore brought forward to this age. Most holds would
+/// otherwise never be tracked, because they end before the usual renewal at a third of their lease. A shorter delay
+/// would add a request to the many short holds.
 pub(crate) const TRACKING_DELAY: Duration = Duration::from_secs(1);
 
 /// The most holds that one client tracks. All clients share the server's tracking table, which has a million keys

@@ -33,8 +33,9 @@ pub(crate) enum WorkKind {
     Spawned,
 }
 
-/// What the client does if work is dropped before it completes, and that ends the hold. It always cancels the hold's
-/// cancellation token first. If several calls are dropped, the greatest value applies.
+/// What the client does when a hold's last guard is dropped, if work under the hold was dropped before it completed. It
+/// always cancels the hold's cancellation token first, so that the work's tasks and threads are told before the next
+/// holder can start. If several pieces of work were dropped, the last of their variants in this list applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum IfAbandoned {
     /// Release the lock. This is the ordinary way to end a loop, and also applies to work that has panicked.

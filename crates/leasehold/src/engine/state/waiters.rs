@@ -65,17 +65,20 @@ impl AwaitedLock {
         self.waiting.range(..=position(Some(last), u64::MAX)).map(|(_, owner)| *owner)
     }
 
-    /// Returns the shortest claim time of the lock's waiters. A client that polls must find a grant within that time.
+    /// Returns the shortest claim time of the lock's waiters. A client that cannot receive push messages polls instead,
+    /// and must find a grant within that time.
     pub(crate) fn shortest_claim_time(&self) -> Option<Duration> {
         self.claim_times.first().map(|(claim_time, _)| *claim_time)
     }
 
-    /// Whether the reply to a request sent at `sent` may name an owner that this client has released since.
+    /// Whether the reply to a request sent at `sent` may report a grant for an owner that this client has released
+    /// since. Such a grant no longer exists, so it needs no second release.
     pub(crate) fn released_since(&self, sent: Moment) -> bool {
         self.released_at >= sent
     }
 
-    /// Whether a push may have been missed after `sent`. The reply to that request must not postpone the recheck.
+    /// Whether a push message may have been missed after `sent`. The reply to a request sent then may predate what that
+    /// message reported, so it must not postpone the recheck.
     pub(crate) fn missed_push_since(&self, sent: Moment) -> bool {
         self.missed_push_at >= sent
     }
@@ -156,8 +159,9 @@ impl Waiters {
         is_earlier && self.recheck_at(keys, due)
     }
 
-    /// Sets the lock's timer after a reply to `owner`. Only a reply to the first waiter postpones it, because only
-    /// its rechecks detect a lost queue. Otherwise a stream of new waiters could postpone them indefinitely.
+    /// Sets the lock's timer after a reply to `owner`. Only a reply to the first waiter postpones it. A lost queue
+    /// shows only when a waiter that was queued repeats its request, so the reply to a new waiter cannot replace a
+    /// recheck, and a stream of new waiters must not postpone it indefinitely.
     pub(crate) fn recheck_after_reply(&mut self, keys: &Keys, owner: u64, due: Moment) -> bool {
         let first = self.get(keys).and_then(|lock| lock.waiting().next());
         if first.is_none_or(|first| first == owner) {
@@ -186,7 +190,8 @@ impl Waiters {
         requeueing.map(|(keys, _)| keys.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// Cancels the requeues of the locks that match `filter`, so that each can restart from the beginning.
+    /// Cancels the requeues of the locks that match `filter`, so that each can restart from the beginning. After a
+    /// reconnect or a failover, the server may also have lost the waiters that had just rejoined.
     pub(crate) fn cancel_requeues(&mut self, filter: impl Fn(&Keys) -> bool) {
         for (_, lock) in self.locks.iter_mut().filter(|(keys, _)| filter(keys)) {
             // Some waiters have not rejoined yet. The flag restarts the requeue at the next reply that queues a waiter.

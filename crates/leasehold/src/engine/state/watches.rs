@@ -4,11 +4,13 @@
 //! within a thirtieth of the lease of an expected renewal is probably that renewal. Its read is delayed briefly, so
 //! that one request can read several locks. Any other change is read at once.
 //!
-//! A lock that cannot share its reads costs three reads per lease, whereas a waiter sends 1 to 1.5 rechecks.
+//! A holder renews three times per lease, so a lock that is read on its own costs three requests per lease. For
+//! comparison, a waiter sends 1 to 1.5 rechecks.
 //!
 //! A *watcher* is a caller that follows a lock's state without acquiring it. A *read* fetches that state, and asks the
 //! server to track the lock's key. The server stops tracking a key only when it is written, which may never happen to a
-//! free lock. When such a lock's last watcher leaves, the client therefore *untracks* it with a request.
+//! free lock, so the key would stay in the server's tracking table. When such a lock's last watcher leaves, the client
+//! therefore *untracks* it with a request.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -24,8 +26,8 @@ use crate::types::{Error, Remaining};
 /// Earlier than every reading of the clock.
 const AT_ONCE: Moment = Moment::from_micros(0);
 
-/// The longest delay of the read after a probable renewal grows by this much per watched lock. With a single lock,
-/// there is hardly any delay.
+/// The longest delay of the read after a probable renewal grows by this much per watched lock, because a delay helps
+/// only if other reads can join the request. With a single lock, there is hardly any delay.
 const WAIT_PER_LOCK: Duration = Duration::from_micros(500);
 const MAX_WAIT: Duration = Duration::from_millis(250);
 
@@ -89,7 +91,8 @@ impl Delivery {
             let is_new = match (&*latest, &result) {
                 // The newest watcher has not had a result that is recent enough, so it needs even an equal one.
                 (Some((number, _)), _) if *number < self.awaited_read => true,
-                // `differs_from` ignores the remaining lease and the length of the queue.
+                // `differs_from` ignores the remaining lease and the length of the queue, so a renewal or a new waiter
+                // wakes no watcher.
                 (Some((_, Ok(old))), Ok(new)) => new.differs_from(old),
                 _ => true,
             };
