@@ -189,8 +189,9 @@ impl Context {
         self.until_attempted(keys, self.releases.attempted(keys)).await;
     }
 
-    /// Waits until the requests behind a token from [`PendingRequests`] have been attempted. The wait ends after a
-    /// command timeout plus two round trips, so that a request that is stuck does not block the caller as well.
+    /// Waits until the requests behind a token from [`PendingRequests`] have been attempted. A release counts as
+    /// attempted when it has ended or has failed twice, and the first request of a wait when it has been sent. The wait
+    /// ends after a command timeout plus two round trips, so that a stuck request does not block the caller.
     pub(super) async fn until_attempted(&self, keys: &Keys, attempted: Option<CancellationToken>) {
         // There is no token if no request is pending. Otherwise it is cancelled once they have been attempted.
         let Some(attempted) = attempted else { return };

@@ -34,6 +34,7 @@ pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
 }
 
 /// Keeps the ticket of a call that ends with `busy`, if it was at the head of the queue and smaller holds blocked it.
+/// The caller does not call this for an heir, so a ticket is inherited only once.
 pub(super) fn leave_ticket(acquisition: &Acquisition<'_>, busy: &Busy) {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // Places count from one. `has_smaller_holders` means that the withdrawal found the holds to be smaller, on average,

@@ -44,6 +44,7 @@ impl LostRaces {
             self.requests_left = 0;
             self.bursts = 0;
         } else if now.since(self.since) >= PATIENCE {
+            // Until the burst ends, `now.since(self.since)` is zero, so no further burst starts.
             self.since = now + BURST;
             self.requests_left = BURST_REQUESTS;
             self.bursts = self.bursts.wrapping_add(1);
