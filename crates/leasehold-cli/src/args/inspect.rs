@@ -226,7 +226,7 @@ pub(crate) struct ForceRelease {
     #[arg(long, value_name = "TOKEN", value_parser = value::token, group = "which")]
     pub(crate) if_token: Option<TokenArg>,
 
-    /// Release the lock whoever holds it, unless it has several holders. If the key contains a value that is not a
+    /// Release the lock from its current holder, unless it has several. If the key contains a value that is not a
     /// lock, delete that value
     #[arg(long, group = "which")]
     pub(crate) seen: bool,

@@ -3,14 +3,14 @@
 //! When the queue is longer than the callers' time limits allow, every waiter reaches the head with almost no time
 //! left. That is enough for a request that needs one holder to leave. It is not enough for a *large* request: a writer,
 //! or a request for several permits. If a large request gives up at the head, the client's next call with a time limit
-//! and the same share inherits its ticket. That call is the *heir*.
+//! and the same share inherits its ticket.
 //!
-//! The heir is a new call and not an existing waiter, so it has its whole limit for the holders to leave. It therefore
-//! does not matter that smaller requests are served before it arrives.
+//! The ticket goes to a new call and not to an existing waiter, because a new call has its whole limit for the holders
+//! to leave. It therefore does not matter that smaller requests are served before it arrives.
 //!
-//! Two rules keep the heirs from starving the other waiters. A ticket is inherited only once, because large requests
+//! Two rules keep these calls from starving the other waiters. A ticket is inherited only once, because large requests
 //! that never fit would otherwise block the queue indefinitely. And a ticket is kept only if smaller requests hold the
-//! lock, because large requests could otherwise keep the lock among themselves: while one heir held it, the next large
+//! lock, because large requests could otherwise keep the lock among themselves: while one of them held it, the next large
 //! request would give up at the head and leave another ticket.
 
 use super::acquisition::Acquisition;
@@ -21,8 +21,8 @@ pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // A reader and an exclusive lock have a count of one. A writer's count is the whole capacity.
     let is_large = spec.share.count > 1;
-    // The server does not apply `max_waiters`, the limit on the queue's length, to a request with a ticket. An heir
-    // would thus bypass it. Zero means no limit.
+    // The server does not apply `max_waiters`, the limit on the queue's length, to a request with a ticket. An
+    // inherited ticket would thus bypass it. Zero means no limit.
     if !is_large || spec.max_waiters > 0 {
         return false;
     }
@@ -34,7 +34,7 @@ pub(super) fn take_ticket(acquisition: &Acquisition<'_>) -> bool {
 }
 
 /// Keeps the ticket of a call that ends with `busy`, if it was at the head of the queue and smaller holds blocked it.
-/// The caller does not call this for an heir, so a ticket is inherited only once.
+/// The caller skips this if the ticket was inherited, so that a ticket is inherited only once.
 pub(super) fn leave_ticket(acquisition: &Acquisition<'_>, busy: &Busy) {
     let Acquisition { context, spec, owner, .. } = *acquisition;
     // Places count from one. `has_smaller_holders` means that the withdrawal found the holds to be smaller, on average,

@@ -49,17 +49,17 @@ async fn wait_within_limit(
     progress: Option<&mut Progress<'_>>,
 ) -> Result<Acquired, Error> {
     let Acquisition { context, spec, limit, .. } = *acquisition;
-    // An heir takes the ticket of an earlier request for the same large share (a writer or several permits) that gave
-    // up at the head of the queue. A ticket is inherited only once, so an heir leaves none.
-    let is_heir = inherit::take_ticket(acquisition);
+    // A request for a large share (a writer or several permits) takes the ticket of an earlier one that gave up at the
+    // head of the queue. An inherited ticket is not passed on again.
+    let has_inherited_ticket = inherit::take_ticket(acquisition);
     let call = async {
         if let Some(record) = wait_for_hold(acquisition, progress).await? {
             return Ok(Acquired::Held(record));
         }
         // The limit has passed. `busy` is the holder that a reply from about that time has shown.
         if let Some(busy) = acquisition.busy_at_limit()? {
-            if !is_heir {
-                // Keeps the ticket for an heir, if smaller holds have blocked this call at the head of the queue.
+            if !has_inherited_ticket {
+                // Keeps the ticket for a later call, if smaller holds have blocked this one at the head of the queue.
                 inherit::leave_ticket(acquisition, &busy);
             }
             // Reports the lock as busy, unless the replicas that must acknowledge holds are missing.

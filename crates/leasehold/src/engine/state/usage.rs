@@ -34,7 +34,7 @@ pub(crate) enum WorkKind {
 }
 
 /// What the client does when a hold's last guard is dropped, if work under the hold was dropped before it completed. It
-/// always cancels the hold's cancellation token first, so that the work's tasks and threads are told before the next
+/// always cancels the hold's cancellation token first, so that the work's tasks and threads are notified before the next
 /// holder can start. If several pieces of work were dropped, the last of their variants in this list applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum IfAbandoned {

@@ -98,7 +98,7 @@ async fn renew(context: &Context, batch: Vec<Renew>) -> Vec<Renew> {
         Some(Ok(results)) if results.len() == batch.len() => results,
         // Results are matched to holds by position, so none can be used if their number is wrong.
         Some(Ok(_)) => vec![Err(BackendError::unexpected_reply("renew")); batch.len()],
-        // Resending singly helps only if one key may be the cause. That is not so for an error that may pass by itself,
+        // Resending singly helps only if one key may be the cause. That is not so for a temporary error,
         // such as an outage, or for a closed client.
         Some(Err(error))
             if batch.len() > 1 && !error.may_recover() && error.kind != BackendErrorKind::Closed =>

@@ -169,7 +169,7 @@ async fn assert_ticket_is_inherited_once(writer: &Client, other: &Client) {
         let limited_queue = writer.rw_lock(NAME).unwrap().max_waiters(1).unwrap().max_wait(ms(100));
         assert!(limited_queue.write().await.unwrap_err().busy().unwrap().is_queue_full());
         assert_eq!(last_place_of_writer(writer, ms(100)).await, Some(1), "the ticket is inherited");
-        assert_eq!(last_place_of_writer(writer, ms(100)).await, Some(2), "an heir leaves no ticket");
+        assert_eq!(last_place_of_writer(writer, ms(100)).await, Some(2), "a ticket is inherited once");
     };
     let other_writer = async {
         sleep(ms(50)).await;
