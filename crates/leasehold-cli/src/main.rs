@@ -25,6 +25,7 @@ mod exit;
 mod fence;
 #[cfg(target_os = "linux")]
 mod flock;
+#[cfg(target_os = "linux")]
 mod generate;
 #[cfg(target_os = "linux")]
 mod hold;
