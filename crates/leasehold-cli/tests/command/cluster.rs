@@ -20,6 +20,18 @@ async fn call(node: &Server, command: &[&str]) {
     assert_eq!(node.admin().await.call(command).await.error(), None, "{command:?}");
 }
 
+/// Returns the ACL rule with which `doctor` can see an atomic slot migration.
+fn migration_permission(node: &Server) -> &'static str {
+    let is_valkey_9 = node.version().starts_with("valkey") && node.version_number() >= (9, 0);
+    if is_valkey_9 { "+cluster|getslotmigrations" } else { "+cluster|info" }
+}
+
+async fn allow_migration_check(cluster: &Cluster) {
+    for node in cluster.nodes() {
+        call(node, &["ACL", "SETUSER", node.user(), migration_permission(node)]).await;
+    }
+}
+
 async fn start(replicas: usize) -> Option<(Cluster, Client)> {
     let cluster = Cluster::builder().replicas(replicas).nodes(inspectable()).start().await?;
     let client = Client::builder(&cluster.seeds_url()).prefix(cluster.prefix()).connect().await.unwrap();
@@ -139,6 +151,7 @@ async fn listings_merge_the_shards_and_name_an_unreachable_one() {
 #[tokio::test]
 async fn doctor_checks_each_shard() {
     let Some((cluster, _)) = start(1).await else { return };
+    allow_migration_check(&cluster).await;
     let [source, target, other, ..] = cluster.nodes() else { unreachable!() };
     let key = format!("{}{}", cluster.prefix(), cluster.name_on(source, "moving").await);
     let migration = cluster.begin_migration(&key, target).await;
@@ -199,8 +212,6 @@ async fn jobs_reports_an_atomic_migration_during_its_scan() {
 async fn doctor_sees_an_atomic_migration_or_names_the_missing_permission() {
     let Some(cluster) = start_with_atomic_migration(inspectable()).await else { return };
     let [source, target] = cluster.nodes() else { unreachable!() };
-    let is_valkey = source.version().starts_with("valkey");
-    let permission = if is_valkey { "+cluster|getslotmigrations" } else { "+cluster|info" };
     let key = format!("{}{}", cluster.prefix(), cluster.name_on(source, "moving").await);
     call(source, &["SET", &key, "1"]).await;
     // The migration stays open, because the source takes two minutes to send the key.
@@ -209,7 +220,7 @@ async fn doctor_sees_an_atomic_migration_or_names_the_missing_permission() {
 
     let denied = command(&cluster, &["doctor", "--json"]).await;
     assert_eq!(denied.finding("migrations", Some(source)), "warn: unknown");
-    assert!(denied.out.contains(permission), "{denied:?}");
+    assert!(denied.out.contains(migration_permission(source)), "{denied:?}");
 
     let wait_for_finding = async |expected: &str| {
         eventually(expected, TIMEOUT, async || {
@@ -218,11 +229,9 @@ async fn doctor_sees_an_atomic_migration_or_names_the_missing_permission() {
         })
         .await;
     };
-    for node in cluster.nodes() {
-        call(node, &["ACL", "SETUSER", node.user(), permission]).await;
-    }
+    allow_migration_check(&cluster).await;
     wait_for_finding("warn: an atomic slot migration is in progress").await;
-    if is_valkey {
+    if source.version().starts_with("valkey") {
         call(source, &["CLUSTER", "CANCELSLOTMIGRATIONS"]).await;
     } else {
         call(target, &["CLUSTER", "MIGRATION", "CANCEL", "ALL"]).await;
