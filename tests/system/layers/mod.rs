@@ -76,7 +76,7 @@ fn core_layers_import_only_downward() {
                 depth(module) <= depth(target)
             };
             if !allowed {
-                violations.push(format!("{module} imports crate::layers::{target}"));
+                violations.push(format!("{module} imports crate::{target}"));
             }
         }
     }
@@ -99,7 +99,7 @@ fn no_crate_has_an_import_cycle() {
             targets.retain(|target| !is_within(target, "client"));
         }
         let in_cycle = graph.keys().filter(|module| reaches(&graph, module, module, &mut BTreeSet::new()));
-        cycles.extend(in_cycle.map(|module| format!("{root}: crate::layers::{module}")));
+        cycles.extend(in_cycle.map(|module| format!("{root}: crate::{module}")));
     }
     assert!(cycles.is_empty(), "these modules are part of a cycle: {cycles:#?}");
 }
