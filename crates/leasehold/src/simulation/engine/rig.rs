@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use super::*;
 use crate::backend::api::Share;
 use crate::base::Kind;
-use crate::simulation::world::{Deployment, Process, Tap, World};
+use crate::simulation::world::{BoxedTest, Deployment, Process, Tap, World};
 use crate::{Client, ClientBuilder, Error, Lock};
 
 pub(in crate::simulation) const COMMAND_TIMEOUT: Duration = ms(2_000);
@@ -36,6 +36,10 @@ impl Rig {
         configure: fn(ClientBuilder) -> ClientBuilder,
         test: impl AsyncFn(Self),
     ) {
+        Self::run_boxed(layout, configure, &|rig| Box::pin(test(rig)));
+    }
+
+    fn run_boxed(layout: Layout, configure: fn(ClientBuilder) -> ClientBuilder, test: &BoxedTest<'_, Self>) {
         World::run(0, async |world| {
             let deployment = Deployment::start(&world, layout);
             let mut process = Process::start(&world, "client", 1.0);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use crate::simulation::history::History;
-use crate::simulation::world::{Deployment, Layout, Process, World};
+use crate::simulation::world::{BoxedTest, Deployment, Layout, Process, World};
 use crate::{AnyClient, Client, ClientBuilder, Error, ErrorKind, QuorumClient};
 
 /// More simulated time than any scenario takes.
@@ -28,10 +28,14 @@ pub(super) struct Scene {
 
 impl Scene {
     pub(super) fn run(layout: Layout, test: impl AsyncFn(Self)) {
+        Self::run_boxed(layout, &|scene| Box::pin(test(scene)));
+    }
+
+    fn run_boxed(layout: Layout, test: &BoxedTest<'_, Self>) {
         World::run(0, async |world| {
             let deployment = Deployment::start(&world, layout);
             let history = History::new(&world);
-            let test = Box::pin(test(Self { world, deployment, history }));
+            let test = test(Self { world, deployment, history });
             timeout(TIME_LIMIT, test).await.expect("the scenario hangs");
         });
     }

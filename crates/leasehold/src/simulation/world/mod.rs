@@ -15,6 +15,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 
 pub(super) use self::deployment::{Deployment, Failover, Layout};
@@ -25,6 +26,9 @@ pub(super) use self::process::Process;
 use self::scheduler::Scheduler;
 pub(super) use self::tap::{Fault, Tap};
 pub(super) use self::trace::Trace;
+
+/// A test without its type, so that the code that runs it is compiled once instead of once for each test.
+pub(super) type BoxedTest<'a, Fixture, T = ()> = dyn Fn(Fixture) -> LocalBoxFuture<'a, T> + 'a;
 
 /// One simulation. Cheap to clone.
 #[derive(Clone)]
@@ -37,8 +41,12 @@ pub(super) struct World {
 impl World {
     /// Runs `test` in a new world. If it fails, this runs it again to write a trace, and then panics.
     pub(super) fn run<T>(seed: u64, test: impl AsyncFn(Self) -> T) -> T {
+        Self::run_boxed(seed, &|world| Box::pin(test(world)))
+    }
+
+    fn run_boxed<T>(seed: u64, test: &BoxedTest<'_, Self, T>) -> T {
         let attempt = |trace: &Trace| {
-            catch_unwind(AssertUnwindSafe(|| trace.record(|| Self::run_once(seed, trace, &test))))
+            catch_unwind(AssertUnwindSafe(|| trace.record(|| Self::run_once(seed, trace, test))))
         };
         if std::env::var_os("LEASEHOLD_TEST_TRACE").is_some() {
             let trace = Trace::everything();
@@ -58,7 +66,7 @@ impl World {
         })
     }
 
-    fn run_once<T>(seed: u64, trace: &Trace, test: impl AsyncFn(Self) -> T) -> T {
+    fn run_once<T>(seed: u64, trace: &Trace, test: &BoxedTest<'_, Self, T>) -> T {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let output = runtime.block_on(async {
@@ -72,7 +80,7 @@ impl World {
                 rng: Arc::new(Mutex::new(rng)),
             };
             scheduler.spawn(scheduler.add_process("network"), Network::run(network));
-            scheduler.run(Box::pin(test(world))).await
+            scheduler.run(test(world)).await
         });
         // The client contains the panics of its tasks, and logs them as errors.
         assert_eq!(trace.errors(), [""; 0]);

@@ -122,7 +122,7 @@ impl Scheduler {
     }
 
     /// Runs all tasks until `main` completes. A panic in any task ends the run.
-    pub(super) async fn run<F: Future>(self: &Arc<Self>, main: Pin<Box<F>>) -> F::Output {
+    pub(super) async fn run<F: Future + ?Sized>(self: &Arc<Self>, main: Pin<Box<F>>) -> F::Output {
         tokio::select! {
             biased;
             Some(output) = self.in_turns(self.add_process("test"), main) => output,
@@ -177,7 +177,7 @@ impl Scheduler {
     }
 
     /// Polls `future` only in its turns. The output is `None` if its process is killed or it panics.
-    fn in_turns<F: Future>(
+    fn in_turns<F: Future + ?Sized>(
         self: &Arc<Self>,
         process: ProcessId,
         mut future: Pin<Box<F>>,

@@ -6,7 +6,7 @@ use leasehold_model::{ClientId, Server};
 use parking_lot::MutexGuard;
 
 use super::*;
-use crate::simulation::world::{Deployment, Process, Tap, World};
+use crate::simulation::world::{BoxedTest, Deployment, Process, Tap, World};
 use crate::{ClientBuilder, Error, QuorumClient};
 
 pub(super) struct Fixture {
@@ -17,11 +17,15 @@ pub(super) struct Fixture {
 
 impl Fixture {
     pub(super) fn run(layout: Layout, test: impl AsyncFn(Self)) {
+        Self::run_boxed(layout, &|fixture| Box::pin(test(fixture)));
+    }
+
+    fn run_boxed(layout: Layout, test: &BoxedTest<'_, Self>) {
         World::run(0, async |world| {
             let deployment = Deployment::start(&world, layout);
             let mut process = Process::start(&world, "client", 1.0);
             process.tap.get_or_insert_default();
-            within(LONG / 2, Box::pin(test(Self { world, deployment, process }))).await;
+            within(LONG / 2, test(Self { world, deployment, process })).await;
         });
     }
 
