@@ -12,10 +12,6 @@ on:
 permissions:
   contents: read
 
-env:
-  CARGO_INCREMENTAL: "0"
-  CARGO_PROFILE_DEV_DEBUG: "false"
-
 jobs:
   test:
     name: Tests on Linux
