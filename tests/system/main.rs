@@ -11,6 +11,7 @@ mod frozen_api;
 mod hand_over;
 mod layers;
 mod metrics;
+mod model;
 mod multi_lock;
 mod replication;
 mod runtimes;

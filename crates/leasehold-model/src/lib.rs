@@ -3,9 +3,10 @@
 //! A [`Server`] does no I/O and reads no clock. Its caller passes it requests and the time, and delivers its
 //! [output](Server::take_output) and its [changes](Server::take_changes). The same inputs always give the same outputs.
 //!
-//! Scripts run in Lua 5.1. Random programs, and the recorded requests of two simulation seeds, run on the model and on
-//! Redis 7.0 with a frozen clock, and their replies, messages and keys must agree. Unlike Redis, the model expires keys
-//! at once, keeps the fields of large hashes in order, and does not forward published messages to other nodes.
+//! Scripts run in Lua 5.1. Random programs in `tests/system/model`, and the recorded requests of two simulation seeds,
+//! run on the model and on Redis 7.0 with a frozen clock, and their replies, messages and keys must agree. Unlike Redis,
+//! the model expires keys at once, keeps the fields of large hashes in order, and does not forward published messages to
+//! other nodes.
 
 mod arguments;
 mod cluster;
@@ -19,8 +20,6 @@ mod sentinel;
 mod server;
 mod state;
 mod step;
-#[cfg(test)]
-mod tests;
 
 pub use cluster::{ClusterView, SlotRange};
 pub use connections::{ClientId, Output};

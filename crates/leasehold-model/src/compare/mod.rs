@@ -6,12 +6,12 @@ mod pair;
 
 use leasehold_testkit::{Clock, print_notice};
 
-pub(crate) use self::pair::Pair;
+pub use self::pair::Pair;
 use crate::Mode;
 pub use crate::step::Step;
 
 /// The time of both servers until a program sets it.
-pub(crate) const START: i64 = 1_800_000_000_000_000;
+pub const START: i64 = 1_800_000_000_000_000;
 
 /// Runs `program` on a new standalone model and a new real server, and returns the number of compared frames.
 ///
@@ -33,7 +33,7 @@ pub async fn replay(program: &[Step]) -> usize {
 }
 
 /// Starts a real server whose clock can be frozen. Returns `None` if the comparison must be skipped.
-pub(crate) async fn start() -> Option<(leasehold_testkit::Server, Clock)> {
+pub async fn start() -> Option<(leasehold_testkit::Server, Clock)> {
     // Redis keeps the fields of a larger hash in a random order, which scripts can observe.
     let builder = leasehold_testkit::Server::builder()
         .arg("hash-max-listpack-entries", "1000000")
@@ -42,7 +42,8 @@ pub(crate) async fn start() -> Option<(leasehold_testkit::Server, Clock)> {
 }
 
 /// Returns `true` for Redis 7.0, and otherwise prints a notice.
-pub(crate) fn is_modeled(server: &leasehold_testkit::Server) -> bool {
+#[must_use]
+pub fn is_modeled(server: &leasehold_testkit::Server) -> bool {
     let is_modeled = server.version().starts_with("redis 7.0.");
     if !is_modeled {
         print_notice(&format!("SKIPPED: the model follows Redis 7.0, not {}", server.version()));

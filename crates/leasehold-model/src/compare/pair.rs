@@ -16,11 +16,14 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// The argument of a `PING` whose reply marks the end of a connection's frames.
 const MARKER: &str = "leasehold-model:marker";
 
-pub(crate) struct Pair<'a> {
-    pub(crate) model: Server,
+/// A model and a real server. Its methods panic at the first difference between the two.
+pub struct Pair<'a> {
+    /// The model.
+    pub model: Server,
     /// A connection to the real server that the model does not have.
-    pub(crate) admin: Admin,
-    pub(crate) now: i64,
+    pub admin: Admin,
+    /// The time of both servers, in microseconds.
+    pub now: i64,
     real: &'a leasehold_testkit::Server,
     clock: Option<&'a Clock>,
     links: BTreeMap<ClientId, Admin>,
@@ -33,11 +36,7 @@ pub(crate) struct Pair<'a> {
 
 impl<'a> Pair<'a> {
     /// Without a `clock`, the program must not depend on the time.
-    pub(crate) async fn new(
-        real: &'a leasehold_testkit::Server,
-        clock: Option<&'a Clock>,
-        mode: Mode,
-    ) -> Self {
+    pub async fn new(real: &'a leasehold_testkit::Server, clock: Option<&'a Clock>, mode: Mode) -> Self {
         let mut admin = real.admin().await;
         let info = admin.call(&["INFO", "server"]).await.text();
         // Scripts store the run ID in keys.
@@ -50,7 +49,7 @@ impl<'a> Pair<'a> {
     }
 
     /// Runs a step on both servers, and returns the frames that both have sent.
-    pub(crate) async fn run(&mut self, step: &Step) -> Vec<Output> {
+    pub async fn run(&mut self, step: &Step) -> Vec<Output> {
         let mut reply = None;
         match step {
             Step::SetTime(micros) => {
@@ -85,12 +84,12 @@ impl<'a> Pair<'a> {
     }
 
     /// Compares the frames that follow from a change that the caller has made to both servers.
-    pub(crate) async fn settle(&mut self, change: &str) -> Vec<Output> {
+    pub async fn settle(&mut self, change: &str) -> Vec<Output> {
         self.compare(change, None, true).await
     }
 
     /// Compares the keys and any remaining frames, and returns the number of frames compared so far.
-    pub(crate) async fn finish(&mut self) -> usize {
+    pub async fn finish(&mut self) -> usize {
         let context = format!("{} steps", self.steps);
         self.subscribers.extend(self.links.keys());
         self.settle(&context).await;

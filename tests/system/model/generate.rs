@@ -1,7 +1,8 @@
 //! Seeded random commands and scripts.
 
+use leasehold_model::Bytes;
+
 use super::{eval, words};
-use crate::Bytes;
 
 /// `K` stands for a key, `F` for a field or member, `V` for a value, `I` for an index and `T` for a time to live.
 pub(super) const DATA: &[&str] = &[

@@ -1,7 +1,8 @@
 //! The features of `replay` that recorded traffic needs.
 
+use leasehold_model::compare::{Step, replay, start};
+
 use super::{eval, words};
-use crate::compare::{Step, replay, start};
 
 #[tokio::test]
 async fn translates_client_ids_and_ignores_closed_connections() {

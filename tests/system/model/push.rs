@@ -1,9 +1,11 @@
 //! Pub/sub and client tracking with several connections.
 
+use leasehold_model::Mode;
+use leasehold_model::compare::{Pair, Step, start};
+
 use super::Seen;
+use super::Steps as _;
 use super::generate::{DATA, EXPIRY, Random};
-use crate::Mode;
-use crate::compare::{Pair, Step, start};
 
 const KEYS: &[&str] = &["a", "b", "c"];
 const PUBLISH: &[&str] = &["PUBLISH K V", "SPUBLISH K V", "PUBSUB NUMSUB K K", "PUBSUB SHARDNUMSUB K"];

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use leasehold_model::compare::{Pair, is_modeled};
+use leasehold_model::{Mode, Monitored};
 use leasehold_testkit::Sentinel;
 
 use super::Seen;
+use super::Steps as _;
 use super::generate::Random;
-use crate::compare::{Pair, is_modeled};
-use crate::{Mode, Monitored};
 
 const QUESTIONS: &[&str] = &[
     "SENTINEL MASTER K",

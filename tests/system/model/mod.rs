@@ -1,4 +1,4 @@
-//! Compares the model with real servers. `LEASEHOLD_TEST_SEED=n` generates different programs.
+//! Compares `leasehold-model` with real servers. `LEASEHOLD_TEST_SEED=n` generates different programs.
 
 mod cluster;
 mod data;
@@ -9,8 +9,8 @@ mod replay;
 mod replica;
 mod sentinel;
 
-use crate::compare::{Pair, Step};
-use crate::{Bytes, ClientId, Output, Reply};
+use leasehold_model::compare::{Pair, Step};
+use leasehold_model::{Bytes, ClientId, Output, Reply};
 
 fn words(line: &str) -> Vec<Bytes> {
     line.split(' ').map(Bytes::from).collect()
@@ -20,7 +20,15 @@ fn eval(script: &str, keys: &[&str]) -> Vec<Bytes> {
     ["EVAL", script, &keys.len().to_string()].iter().chain(keys).map(|word| Bytes::from(*word)).collect()
 }
 
-impl Pair<'_> {
+/// Short forms of [`Pair::run`].
+trait Steps {
+    async fn send(&mut self, client: ClientId, command: Vec<Bytes>) -> Vec<Output>;
+    async fn call(&mut self, client: ClientId, line: &str) -> Vec<Output>;
+    async fn connect(&mut self, clients: impl IntoIterator<Item = ClientId>);
+    async fn advance(&mut self, micros: i64) -> Vec<Output>;
+}
+
+impl Steps for Pair<'_> {
     async fn send(&mut self, client: ClientId, command: Vec<Bytes>) -> Vec<Output> {
         self.run(&Step::Request(client, command)).await
     }

@@ -1,9 +1,11 @@
 //! Data commands, expiry and scripts on one server.
 
+use leasehold_model::Mode;
+use leasehold_model::compare::{Pair, START, Step, replay, start};
+
+use super::Steps as _;
 use super::generate::{DATA, EXPIRY, INVALID, Random};
 use super::{Seen, eval, words};
-use crate::Mode;
-use crate::compare::{Pair, START, Step, replay, start};
 
 const KEYS: &[&str] = &["a", "b", "c", "d"];
 

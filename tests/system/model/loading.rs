@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use leasehold_model::Mode;
+use leasehold_model::compare::{Pair, is_modeled};
 use leasehold_testkit::{Server, eventually};
 
 use super::Seen;
-use crate::Mode;
-use crate::compare::{Pair, is_modeled};
+use super::Steps as _;
 
 #[tokio::test]
 async fn the_same_commands_are_refused() {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use leasehold_model::compare::{Pair, START, start};
+use leasehold_model::{Mode, Output, Reply};
 use leasehold_testkit::scale_timeout;
 use tokio::time::timeout;
 
 use super::generate::{DATA, EXPIRY, Random};
 use super::{Seen, int};
-use crate::compare::{Pair, START, start};
-use crate::{Mode, Output, Reply};
 
 const KEYS: &[&str] = &["a", "b", "c", "d"];
 

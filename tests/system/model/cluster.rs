@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use leasehold_model::compare::{Pair, is_modeled};
+use leasehold_model::{ClusterView, Mode, SlotRange};
 use leasehold_testkit::{Cluster, eventually, slot_of};
 
+use super::Steps as _;
 use super::generate::{DATA, Random};
 use super::{Seen, eval};
-use crate::compare::{Pair, is_modeled};
-use crate::{ClusterView, Mode, SlotRange};
 
 /// The keys of the slot that moves. The first node owns it at the start.
 const KEYS: [&str; 4] = ["{b}1", "{b}2", "{b}3", "{b}4"];
