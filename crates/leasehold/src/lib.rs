@@ -68,10 +68,6 @@ macro_rules! behaves_like {
 #[doc = include_str!("../guide.md")]
 pub mod guide {}
 
-#[cfg(feature = "blocking")]
-#[cfg_attr(docsrs, doc(cfg(feature = "blocking")))]
-pub mod blocking;
-
 #[cfg(feature = "memory")]
 #[cfg_attr(docsrs, doc(cfg(feature = "memory")))]
 pub mod memory;
@@ -84,12 +80,17 @@ mod client;
 mod engine;
 mod guard;
 mod job_records;
-pub mod jobs;
 mod lease;
 mod primitives;
 #[cfg(test)]
 mod simulation;
 mod types;
+
+pub mod jobs;
+
+#[cfg(feature = "blocking")]
+#[cfg_attr(docsrs, doc(cfg(feature = "blocking")))]
+pub mod blocking;
 
 pub use base::Outcome;
 pub use client::{Client, ClientBuilder};

@@ -169,39 +169,6 @@ impl<DB: Dialect> SqlFence<DB> {
         }
     }
 
-    /// Sets the isolation level of the fence's transactions. The default is the database's own.
-    #[must_use]
-    pub fn isolation(mut self, isolation: Isolation) -> Self {
-        self.context.isolation = isolation;
-        self
-    }
-
-    /// Keeps the marks in the `fence_mark` table of `schema`, which must exist. In MySQL this names a
-    /// database, and in SQLite an attached one. The name is quoted, so pass it as the catalog spells it.
-    ///
-    /// Services fence each other only if they use the same table. By default, PostgreSQL finds the table
-    /// through `search_path`, which can differ between roles. The fence then logs a warning if the schema comes from
-    /// `$user` or the role's settings, or if the database has a second `fence_mark`. When you first set a schema, name
-    /// the one that has the marks.
-    ///
-    /// # Examples
-    ///
-    /// ```
-    /// # use leasehold_fencing::*;
-    /// # #[cfg(feature = "postgres")] {
-    /// let fence = PgFence::new("orders").schema("shop");
-    /// assert!(fence.migration().contains(r#"CREATE TABLE IF NOT EXISTS "shop".fence_mark"#));
-    /// # }
-    /// ```
-    #[must_use]
-    pub fn schema(mut self, schema: &str) -> Self {
-        self.context.table = MarkTable::in_schema(schema, DB::SYNTAX.quote);
-        // The claims that a clone has made are in another table.
-        self.context.cache = Arc::default();
-        self.context.turns = Arc::default();
-        self
-    }
-
     /// Claims the token's resource, unless this fence already has, and begins a transaction.
     ///
     /// A claim waits for the open transactions of earlier holds, including those of the calling task, so
@@ -283,6 +250,39 @@ impl<DB: Dialect> SqlFence<DB> {
         }
         let connection = pool.acquire().await.map_err(FenceError::Store)?;
         SqlClaim::begin_on(&claims, pool, connection, None).await
+    }
+
+    /// Sets the isolation level of the fence's transactions. The default is the database's own.
+    #[must_use]
+    pub fn isolation(mut self, isolation: Isolation) -> Self {
+        self.context.isolation = isolation;
+        self
+    }
+
+    /// Keeps the marks in the `fence_mark` table of `schema`, which must exist. In MySQL this names a
+    /// database, and in SQLite an attached one. The name is quoted, so pass it as the catalog spells it.
+    ///
+    /// Services fence each other only if they use the same table. By default, PostgreSQL finds the table
+    /// through `search_path`, which can differ between roles. The fence then logs a warning if the schema comes from
+    /// `$user` or the role's settings, or if the database has a second `fence_mark`. When you first set a schema, name
+    /// the one that has the marks.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")] {
+    /// let fence = PgFence::new("orders").schema("shop");
+    /// assert!(fence.migration().contains(r#"CREATE TABLE IF NOT EXISTS "shop".fence_mark"#));
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn schema(mut self, schema: &str) -> Self {
+        self.context.table = MarkTable::in_schema(schema, DB::SYNTAX.quote);
+        // The claims that a clone has made are in another table.
+        self.context.cache = Arc::default();
+        self.context.turns = Arc::default();
+        self
     }
 
     /// Fences a transaction that you have opened, with one token or several. Call it before any other statement.

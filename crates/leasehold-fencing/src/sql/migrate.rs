@@ -8,13 +8,6 @@ use super::finish_on_drop::FinishOnDrop;
 use super::mark_table::MarkTable;
 
 impl<DB: Dialect> SqlFence<DB> {
-    /// Returns [`Dialect::MIGRATION`] for this fence's [`schema`](Self::schema). It creates only the table; the
-    /// [`migration`](crate::migration) module also has the statement that installs `fence_check`.
-    #[must_use]
-    pub fn migration(&self) -> String {
-        self.context.table.qualify(DB::MIGRATION)
-    }
-
     /// Creates the `fence_mark` table and, except in SQLite, `fence_check`, if they do not exist.
     ///
     /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
@@ -51,6 +44,13 @@ impl<DB: Dialect> SqlFence<DB> {
             }
             result => result,
         }
+    }
+
+    /// Returns [`Dialect::MIGRATION`] for this fence's [`schema`](Self::schema). It creates only the table; the
+    /// [`migration`](crate::migration) module also has the statement that installs `fence_check`.
+    #[must_use]
+    pub fn migration(&self) -> String {
+        self.context.table.qualify(DB::MIGRATION)
     }
 
     /// Like [`migrate`](Self::migrate), but also fails if `fence_check` is missing and cannot be installed.

@@ -281,15 +281,6 @@ impl<DB: Dialect> FencedTx<DB> {
         Self { tx: Some(tx), claim, contains_claim, commit_checks, used: false }
     }
 
-    /// Returns the claim of this transaction. Clone it to open further transactions of the same hold.
-    ///
-    /// After [`begin_all`](crate::SqlFence::begin_all), this is the claim of only the first token. Call `begin_all`
-    /// again instead.
-    #[must_use]
-    pub fn claim(&self) -> &SqlClaim<DB> {
-        &self.claim
-    }
-
     /// Commits the transaction.
     ///
     /// # Errors
@@ -365,6 +356,15 @@ impl<DB: Dialect> FencedTx<DB> {
     /// Returns the connection without setting `used`.
     fn connection(&mut self) -> &mut DB::Connection {
         self.tx.as_mut().unwrap_or_else(|| unreachable!("the transaction is only taken when it ends"))
+    }
+
+    /// Returns the claim of this transaction. Clone it to open further transactions of the same hold.
+    ///
+    /// After [`begin_all`](crate::SqlFence::begin_all), this is the claim of only the first token. Call `begin_all`
+    /// again instead.
+    #[must_use]
+    pub fn claim(&self) -> &SqlClaim<DB> {
+        &self.claim
     }
 }
 

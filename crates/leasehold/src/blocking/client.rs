@@ -72,26 +72,6 @@ impl Client {
         crate::Client::builder(url).cast()
     }
 
-    /// Returns a builder that copies the address, login and TLS settings of a fred client.
-    pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder<Self> {
-        crate::Client::builder_from_fred(client).cast()
-    }
-
-    /// Returns a handle to several locks that are held together or not at all. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`Client::all`](crate::Client::all).
-    pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
-        self.0.all(names).map(AllLocks)
-    }
-
-    /// Returns the async view of this client, which shares its connections and holds.
-    #[must_use]
-    pub fn as_async(&self) -> &crate::Client {
-        &self.0
-    }
-
     forward! { Client:
         /// Returns a handle to the lock `name`. Sends nothing.
         handle fn lock(name: &str) -> Lock;
@@ -119,6 +99,27 @@ impl Client {
         wait fn primaries() -> Vec<ConnectionInfo>;
     }
 
+    /// Ends all waits and holds and disconnects, taking at most `within`. It waits for work that other threads run
+    /// under a lock, so do not call it from such work. See
+    /// [`Client::close_within`](crate::Client::close_within).
+    pub fn close_within(&self, within: Duration) {
+        block_on(self.0.close_within(within));
+    }
+
+    /// Checks that the server replies. See [`Client::health`](crate::Client::health).
+    pub fn health(&self) -> Health {
+        block_on(self.0.health())
+    }
+
+    /// Returns a handle to several locks that are held together or not at all. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`Client::all`](crate::Client::all).
+    pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
+        self.0.all(names).map(AllLocks)
+    }
+
     /// Returns an iterator over the names in use. See [`Client::list`](crate::Client::list).
     pub fn list(&self, pattern: Option<&str>) -> Listing<Inspection> {
         Listing(self.0.list(pattern))
@@ -129,22 +130,21 @@ impl Client {
         Listing(self.0.list_jobs(pattern))
     }
 
+    /// Returns a builder that copies the address, login and TLS settings of a fred client.
+    pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder<Self> {
+        crate::Client::builder_from_fred(client).cast()
+    }
+
+    /// Returns the async view of this client, which shares its connections and holds.
+    #[must_use]
+    pub fn as_async(&self) -> &crate::Client {
+        &self.0
+    }
+
     /// Returns the scan behind [`list`](Self::list). See [`Client::scan`](crate::Client::scan).
     #[must_use]
     pub fn scan(&self, pattern: Option<&str>) -> Scan {
         Scan(self.0.scan(pattern))
-    }
-
-    /// Checks that the server replies. See [`Client::health`](crate::Client::health).
-    pub fn health(&self) -> Health {
-        block_on(self.0.health())
-    }
-
-    /// Ends all waits and holds and disconnects, taking at most `within`. It waits for work that other threads run
-    /// under a lock, so do not call it from such work. See
-    /// [`Client::close_within`](crate::Client::close_within).
-    pub fn close_within(&self, within: Duration) {
-        block_on(self.0.close_within(within));
     }
 }
 

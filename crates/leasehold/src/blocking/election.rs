@@ -16,31 +16,7 @@ use crate::{Done, Error, Leader, Outcome};
 #[derive(Debug, Clone)]
 pub struct Election(pub(super) crate::Election);
 
-hold_options!(Election);
-
 impl Election {
-    forward! { Election:
-        /// Returns the name, including the prefix.
-        get fn name() -> &str;
-        /// Starts no new term until `minimum` after the start of this candidate's.
-        checked fn min_hold(minimum: Duration);
-        /// Makes a candidate that has waited confirm its full lease before it leads.
-        option fn confirm_first();
-        /// Waits to become the leader, and publishes `value`.
-        wait fn campaign(value: &str) -> Leadership;
-        /// Reads the current leader, if there is one.
-        wait fn leader() -> Option<Leader>;
-        /// Asks `leader` to step down.
-        wait fn request_stop(leader: &Leader, reason: &str) -> crate::StopOutcome;
-    }
-
-    /// Returns an iterator over the leader: the current one first, and then each change.
-    ///
-    /// See [`Election::observe`](crate::Election::observe).
-    pub fn observe(&self) -> Watch<Option<Leader>> {
-        Watch(self.0.observe())
-    }
-
     /// Runs `work` whenever this candidate leads, until `work` returns while it still leads. It then resigns.
     ///
     /// `work` cannot be interrupted, so it should return once [`Held::is_held`] is `false` or
@@ -67,6 +43,35 @@ impl Election {
                 });
             }
         }
+    }
+
+    forward! { Election:
+        /// Waits to become the leader, and publishes `value`.
+        wait fn campaign(value: &str) -> Leadership;
+    }
+}
+
+hold_options!(Election);
+
+impl Election {
+    forward! { Election:
+        /// Returns the name, including the prefix.
+        get fn name() -> &str;
+        /// Starts no new term until `minimum` after the start of this candidate's.
+        checked fn min_hold(minimum: Duration);
+        /// Makes a candidate that has waited confirm its full lease before it leads.
+        option fn confirm_first();
+        /// Reads the current leader, if there is one.
+        wait fn leader() -> Option<Leader>;
+        /// Asks `leader` to step down.
+        wait fn request_stop(leader: &Leader, reason: &str) -> crate::StopOutcome;
+    }
+
+    /// Returns an iterator over the leader: the current one first, and then each change.
+    ///
+    /// See [`Election::observe`](crate::Election::observe).
+    pub fn observe(&self) -> Watch<Option<Leader>> {
+        Watch(self.0.observe())
     }
 }
 

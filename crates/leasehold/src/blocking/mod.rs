@@ -89,6 +89,8 @@ macro_rules! forward {
     };
 }
 
+mod primitives;
+
 mod client;
 mod deprecated;
 mod election;
@@ -97,7 +99,6 @@ mod listing;
 mod multi;
 mod numbered;
 mod once;
-mod primitives;
 #[cfg(feature = "schedule")]
 mod scheduler;
 mod watch;

@@ -17,14 +17,14 @@ use crate::{Done, Error, HoldEnd, HoldState, LostReason, Token, Tokens};
 #[derive(Debug, Clone)]
 pub struct AllLocks(pub(super) crate::AllLocks);
 
-hold_options!(AllLocks);
-
 impl AllLocks {
-    forward! { AllLocks:
-        /// Keeps each lock taken for at least `minimum`, even if it is released earlier.
-        checked fn min_hold(minimum: Duration);
-        /// Returns the keys in the order in which they are acquired.
-        get fn names() -> impl Iterator<Item = &str>;
+    /// Runs `work` with all of the locks, like [`Lock::run`].
+    ///
+    /// # Errors
+    ///
+    /// See [`acquire`](Self::acquire). `work` has not run then.
+    pub fn run<T>(&self, work: impl FnOnce(AllHeld) -> T) -> Result<Done<T>, Error> {
+        self.wait_for(self.0.acquire_for_work())?.run_if_held(work)
     }
 
     /// Waits for all of the locks. If one stays busy, the others are released before this returns.
@@ -46,19 +46,21 @@ impl AllLocks {
             }
         })
     }
+}
+
+hold_options!(AllLocks);
+
+impl AllLocks {
+    forward! { AllLocks:
+        /// Keeps each lock taken for at least `minimum`, even if it is released earlier.
+        checked fn min_hold(minimum: Duration);
+        /// Returns the keys in the order in which they are acquired.
+        get fn names() -> impl Iterator<Item = &str>;
+    }
 
     /// Returns a handle to each lock, in the order of [`names`](Self::names).
     pub fn locks(&self) -> impl Iterator<Item = Lock> {
         self.0.locks().cloned().map(Lock)
-    }
-
-    /// Runs `work` with all of the locks, like [`Lock::run`].
-    ///
-    /// # Errors
-    ///
-    /// See [`acquire`](Self::acquire). `work` has not run then.
-    pub fn run<T>(&self, work: impl FnOnce(AllHeld) -> T) -> Result<Done<T>, Error> {
-        self.wait_for(self.0.acquire_for_work())?.run_if_held(work)
     }
 }
 

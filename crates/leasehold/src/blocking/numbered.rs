@@ -12,24 +12,7 @@ use crate::{Done, Error, Evicted, Outcome, Owner, SeenHold, SeenShares, StopOutc
 #[derive(Debug, Clone)]
 pub struct NumberedPermits(pub(super) crate::NumberedPermits);
 
-hold_options!(NumberedPermits);
-
 impl NumberedPermits {
-    named_lock!(NumberedPermits);
-
-    forward! { NumberedPermits:
-        /// Returns the number of permits that this handle was created with.
-        get fn size() -> u32;
-        /// Waits for any number.
-        wait fn acquire() -> Permit;
-        /// Reads who holds which number, and how many wait.
-        wait fn inspect() -> SeenShares;
-        /// Asks the holder of one inspected hold to finish.
-        wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
-        /// Ends the one hold that was seen.
-        wait fn force_release(seen: &SeenHold) -> Evicted;
-    }
-
     /// Waits for any number and runs `work` with it, like [`Lock::run`](super::Lock::run).
     ///
     /// # Errors
@@ -38,6 +21,28 @@ impl NumberedPermits {
     pub fn run<T>(&self, work: impl FnOnce(u32, Held) -> T) -> Result<Done<T>, Error> {
         let Permit { number, guard } = self.acquire()?;
         guard.run_if_held(|held| work(number, held))
+    }
+
+    forward! { NumberedPermits:
+        /// Waits for any number.
+        wait fn acquire() -> Permit;
+    }
+}
+
+hold_options!(NumberedPermits);
+
+impl NumberedPermits {
+    named_lock!(NumberedPermits);
+
+    forward! { NumberedPermits:
+        /// Returns the number of permits that this handle was created with.
+        get fn size() -> u32;
+        /// Reads who holds which number, and how many wait.
+        wait fn inspect() -> SeenShares;
+        /// Asks the holder of one inspected hold to finish.
+        wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
+        /// Ends the one hold that was seen.
+        wait fn force_release(seen: &SeenHold) -> Evicted;
     }
 }
 

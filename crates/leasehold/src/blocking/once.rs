@@ -9,23 +9,6 @@ use crate::jobs::once::{Entry, describe_failure, record_completion};
 use crate::{Error, FailedAttempt, JobStatus, Once, Ran, Slot, SlotAttempt, SlotRun, Start, Success};
 
 impl Lock {
-    forward! { Lock:
-        /// Reads whether a slot is open.
-        wait fn check_slot(slot: &Slot) -> SlotState;
-        /// Reads the most recently recorded success of any slot.
-        wait fn last_success() -> Option<Success>;
-        /// Reads the state of the job that runs in this lock's slots.
-        wait fn job_status() -> Option<JobStatus>;
-        /// Records the schedule or period of `slot` without running the job.
-        wait fn register_job(slot: &Slot) -> JobStatus;
-        /// Pauses the job on all machines.
-        wait fn pause_job(reason: &str, duration: Option<Duration>) -> ();
-        /// Ends the job's pause.
-        wait fn resume_job() -> bool;
-        /// Deletes the record of a retired job.
-        wait fn forget_job() -> bool;
-    }
-
     /// Runs `work` under the lock, unless it has already succeeded in this slot on any machine.
     ///
     /// `work` is not interrupted if the lock is lost. [`Ran::record`] then reports the loss, and the
@@ -43,6 +26,23 @@ impl Lock {
             Entry::Started(run) => execute(run, work),
             Entry::Closed(success) => Ok(Once::AlreadyDone(success)),
         }
+    }
+
+    forward! { Lock:
+        /// Reads whether a slot is open.
+        wait fn check_slot(slot: &Slot) -> SlotState;
+        /// Reads the most recently recorded success of any slot.
+        wait fn last_success() -> Option<Success>;
+        /// Reads the state of the job that runs in this lock's slots.
+        wait fn job_status() -> Option<JobStatus>;
+        /// Records the schedule or period of `slot` without running the job.
+        wait fn register_job(slot: &Slot) -> JobStatus;
+        /// Pauses the job on all machines.
+        wait fn pause_job(reason: &str, duration: Option<Duration>) -> ();
+        /// Ends the job's pause.
+        wait fn resume_job() -> bool;
+        /// Deletes the record of a retired job.
+        wait fn forget_job() -> bool;
     }
 }
 

@@ -95,6 +95,20 @@ macro_rules! run {
 #[derive(Debug, Clone)]
 pub struct Lock(pub(super) crate::Lock);
 
+impl Lock {
+    run! {
+        /// Waits for the lock, runs `work` and releases the lock, also if `work` panics.
+        ///
+        /// `work` is not interrupted if the lock is lost. [`Done::into_result`] and [`Done::into_output`] then fail.
+        fn run() with acquire -> Held
+    }
+
+    forward! { Lock:
+        /// Waits for the lock. Waiters are served in order of arrival.
+        wait fn acquire() -> Guard;
+    }
+}
+
 hold_options!(Lock);
 
 impl Lock {
@@ -105,8 +119,6 @@ impl Lock {
         checked fn min_hold(minimum: Duration);
         /// Makes a waiter confirm its full lease with the server before it gets the guard.
         option fn confirm_first();
-        /// Waits for the lock. Waiters are served in order of arrival.
-        wait fn acquire() -> Guard;
         /// Takes over a hold that another process has handed off.
         wait fn adopt(hand_off: &HandOff) -> Guard;
         /// Waits until the current holder and all earlier waiters are done.
@@ -118,37 +130,13 @@ impl Lock {
         /// Ends the hold that was seen, unless the lock has changed hands since.
         wait fn force_release(seen: &Seen) -> Evicted;
     }
-
-    run! {
-        /// Waits for the lock, runs `work` and releases the lock, also if `work` panics.
-        ///
-        /// `work` is not interrupted if the lock is lost. [`Done::into_result`] and [`Done::into_output`] then fail.
-        fn run() with acquire -> Held
-    }
 }
 
 /// A blocking read-write lock. Cheap to clone. See [`RwLock`](crate::RwLock).
 #[derive(Debug, Clone)]
 pub struct RwLock(pub(super) crate::RwLock);
 
-hold_options!(RwLock);
-
 impl RwLock {
-    named_lock!(RwLock);
-
-    forward! { RwLock:
-        /// Waits for shared access.
-        wait fn read() -> Guard;
-        /// Waits for exclusive access.
-        wait fn write() -> Guard;
-        /// Reads who holds the lock and how many wait for it.
-        wait fn inspect() -> SeenShares;
-        /// Asks the holder of one inspected hold to finish.
-        wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
-        /// Ends the one hold that was seen.
-        wait fn force_release(seen: &SeenHold) -> Evicted;
-    }
-
     run! {
         /// Runs `work` with shared access, like [`Lock::run`].
         fn run_reading() with read -> Held
@@ -158,11 +146,52 @@ impl RwLock {
         /// Runs `work` with exclusive access, like [`Lock::run`].
         fn run_writing() with write -> Held
     }
+
+    forward! { RwLock:
+        /// Waits for shared access.
+        wait fn read() -> Guard;
+        /// Waits for exclusive access.
+        wait fn write() -> Guard;
+    }
+}
+
+hold_options!(RwLock);
+
+impl RwLock {
+    named_lock!(RwLock);
+
+    forward! { RwLock:
+        /// Reads who holds the lock and how many wait for it.
+        wait fn inspect() -> SeenShares;
+        /// Asks the holder of one inspected hold to finish.
+        wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
+        /// Ends the one hold that was seen.
+        wait fn force_release(seen: &SeenHold) -> Evicted;
+    }
 }
 
 /// A blocking semaphore. Cheap to clone. See [`Semaphore`](crate::Semaphore).
 #[derive(Debug, Clone)]
 pub struct Semaphore(pub(super) crate::Semaphore);
+
+impl Semaphore {
+    run! {
+        /// Runs `work` with one permit, like [`Lock::run`].
+        fn run() with acquire -> Held
+    }
+
+    run! {
+        /// Runs `work` with `count` permits, like [`Lock::run`].
+        fn run_many(count: u32) with acquire_many -> Held
+    }
+
+    forward! { Semaphore:
+        /// Waits for one permit.
+        wait fn acquire() -> Guard;
+        /// Waits for `count` permits.
+        wait fn acquire_many(count: u32) -> Guard;
+    }
+}
 
 hold_options!(Semaphore);
 
@@ -172,10 +201,6 @@ impl Semaphore {
     forward! { Semaphore:
         /// Returns the number of permits that this handle was created with.
         get fn size() -> u32;
-        /// Waits for one permit.
-        wait fn acquire() -> Guard;
-        /// Waits for `count` permits.
-        wait fn acquire_many(count: u32) -> Guard;
         /// Sets the number of permits for all clients.
         wait fn resize(size: u32) -> ();
         /// Undoes [`resize`](Self::resize), so that each handle's own size counts again.
@@ -188,16 +213,6 @@ impl Semaphore {
         wait fn request_stop(seen: &SeenHold, reason: &str) -> StopOutcome;
         /// Ends the one hold that was seen.
         wait fn force_release(seen: &SeenHold) -> Evicted;
-    }
-
-    run! {
-        /// Runs `work` with one permit, like [`Lock::run`].
-        fn run() with acquire -> Held
-    }
-
-    run! {
-        /// Runs `work` with `count` permits, like [`Lock::run`].
-        fn run_many(count: u32) with acquire_many -> Held
     }
 }
 

@@ -40,6 +40,25 @@ impl AnyClient {
         self.0.named(name, Kind::Lock)
     }
 
+    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This also closes the client
+    /// from which this one was converted.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client::close_within`].
+    pub async fn close_within(&self, within: Duration) {
+        engine::close(&self.0.driver, within).await;
+    }
+
+    /// Checks that locks can be acquired. See [`Client::health`] and [`QuorumClient::health`].
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn health(&self) -> Health {
+        self.0.health().await
+    }
+
     /// Reads the holder and the waiters of a name. See [`Client::inspect`].
     #[doc = behaves_like!("Lock::inspect")]
     pub async fn inspect(&self, name: &str) -> Result<Inspection, Error> {
@@ -55,25 +74,6 @@ impl AnyClient {
     #[must_use]
     pub fn address(&self) -> &str {
         self.0.address()
-    }
-
-    /// Checks that locks can be acquired. See [`Client::health`] and [`QuorumClient::health`].
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    pub async fn health(&self) -> Health {
-        self.0.health().await
-    }
-
-    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This also closes the client
-    /// from which this one was converted.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`Client::close_within`].
-    pub async fn close_within(&self, within: Duration) {
-        engine::close(&self.0.driver, within).await;
     }
 }
 

@@ -65,25 +65,6 @@ impl ClientBuilder {
     }
 }
 
-impl ClientBuilder<QuorumClient> {
-    pub(crate) fn from_urls<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> Self {
-        let endpoints = urls.into_iter().map(|url| Endpoint::from_url(url.as_ref())).collect();
-        // Shorter than for one server, because a silent server delays every vote that has no majority without it.
-        let mut builder = Self::new(endpoints);
-        builder.options.node.command_timeout = Duration::from_millis(300);
-        builder
-    }
-
-    /// Sets how long a server that is new, restarted or empty has no vote, so that the holds it has forgotten can expire.
-    ///
-    /// It must cover the longest lease of any client. Zero is safe only for servers that have never been used.
-    /// Default: 30 s, or the [lease](Self::lease) if that is longer.
-    pub fn settle(mut self, settle: Duration) -> Self {
-        self.options.settle = settle;
-        self
-    }
-}
-
 impl<C> ClientBuilder<C> {
     fn new(endpoints: Vec<Result<Endpoint, EndpointError>>) -> Self {
         let options = Options {
@@ -123,23 +104,6 @@ impl<C> ClientBuilder<C> {
         }
     }
 
-    /// Sets the user and password, overriding those in the URL. An empty `user` selects the server's default user.
-    pub fn credentials(self, user: &str, password: &str) -> Self {
-        let user = (!user.is_empty()).then(|| user.to_owned());
-        self.map_endpoints(|endpoint| Ok(endpoint.with_credentials(user.clone(), password.to_owned())))
-    }
-
-    /// Trusts the certificate authorities in `pem` instead of those of the system.
-    ///
-    /// `pem` may also hold the server's own self-signed certificate. The server must then present exactly that
-    /// certificate, within its validity period. It must list the server's host name unless it has no subject
-    /// alternative names.
-    #[cfg(any(feature = "tls-aws-lc", feature = "tls-ring"))]
-    #[cfg_attr(docsrs, doc(cfg(any(feature = "tls-aws-lc", feature = "tls-ring"))))]
-    pub fn authorities(self, pem: &[u8]) -> Self {
-        self.map_endpoints(|endpoint| endpoint.with_ca(pem))
-    }
-
     /// Sets the prefix of every key and of the push channel. Default: none.
     ///
     /// # ACL
@@ -162,24 +126,40 @@ impl<C> ClientBuilder<C> {
         self
     }
 
-    /// Sets the label that appears with this client's holds and in `CLIENT LIST`. At most 32 bytes. Default: none.
-    pub fn label(mut self, label: &str) -> Self {
-        label.clone_into(&mut self.options.defaults.label);
-        self
-    }
-
     /// Sets the default lease of locks. 200 ms to 24 h. Default: 30 s.
     pub fn lease(mut self, lease: Duration) -> Self {
         self.options.defaults.lease = lease;
         self
     }
 
-    /// Sets how much earlier a hold counts as lost, to give the work time to stop. At most 10 s. Default: 50 ms.
+    /// Sets the label that appears with this client's holds and in `CLIENT LIST`. At most 32 bytes. Default: none.
+    pub fn label(mut self, label: &str) -> Self {
+        label.clone_into(&mut self.options.defaults.label);
+        self
+    }
+
+    /// Sets the user and password, overriding those in the URL. An empty `user` selects the server's default user.
+    pub fn credentials(self, user: &str, password: &str) -> Self {
+        let user = (!user.is_empty()).then(|| user.to_owned());
+        self.map_endpoints(|endpoint| Ok(endpoint.with_credentials(user.clone(), password.to_owned())))
+    }
+
+    /// Trusts the certificate authorities in `pem` instead of those of the system.
     ///
-    /// The margin grows if timers run late, and never exceeds a tenth of the lease. Another tenth is always subtracted
-    /// for clock drift.
-    pub fn margin(mut self, margin: Duration) -> Self {
-        self.options.margin = margin;
+    /// `pem` may also hold the server's own self-signed certificate. The server must then present exactly that
+    /// certificate, within its validity period. It must list the server's host name unless it has no subject
+    /// alternative names.
+    #[cfg(any(feature = "tls-aws-lc", feature = "tls-ring"))]
+    #[cfg_attr(docsrs, doc(cfg(any(feature = "tls-aws-lc", feature = "tls-ring"))))]
+    pub fn authorities(self, pem: &[u8]) -> Self {
+        self.map_endpoints(|endpoint| endpoint.with_ca(pem))
+    }
+
+    /// Makes `connect` keep trying for this long while the server cannot be reached or is still loading, for a
+    /// service that may start before its server. An attempt that has begun is finished. A refused login fails at
+    /// once. [`Duration::MAX`] waits forever. Default: zero, which makes one attempt.
+    pub fn wait_for_server(mut self, limit: Duration) -> Self {
+        self.options.wait_for_server = limit;
         self
     }
 
@@ -190,14 +170,6 @@ impl<C> ClientBuilder<C> {
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.options.node.connect_timeout = timeout;
         self.options.node.slow_connect_timeout = None;
-        self
-    }
-
-    /// Makes `connect` keep trying for this long while the server cannot be reached or is still loading, for a
-    /// service that may start before its server. An attempt that has begun is finished. A refused login fails at
-    /// once. [`Duration::MAX`] waits forever. Default: zero, which makes one attempt.
-    pub fn wait_for_server(mut self, limit: Duration) -> Self {
-        self.options.wait_for_server = limit;
         self
     }
 
@@ -215,6 +187,15 @@ impl<C> ClientBuilder<C> {
     /// `jitter` added. Zero is allowed. Default: 20 ms, 1 s, 20 ms.
     pub fn retry(mut self, delay: Duration, cap: Duration, jitter: Duration) -> Self {
         self.options.node.backoff = Backoff { first: delay, cap, jitter };
+        self
+    }
+
+    /// Sets how much earlier a hold counts as lost, to give the work time to stop. At most 10 s. Default: 50 ms.
+    ///
+    /// The margin grows if timers run late, and never exceeds a tenth of the lease. Another tenth is always subtracted
+    /// for clock drift.
+    pub fn margin(mut self, margin: Duration) -> Self {
+        self.options.margin = margin;
         self
     }
 
@@ -323,6 +304,25 @@ impl<C> ClientBuilder<C> {
         keep_counters
             .map_or(Ok(()), |keep| limits::check("keep_counters", keep, limits::COUNTER_LIFETIMES))?;
         limits::check_label(&defaults.label)
+    }
+}
+
+impl ClientBuilder<QuorumClient> {
+    pub(crate) fn from_urls<U: AsRef<str>>(urls: impl IntoIterator<Item = U>) -> Self {
+        let endpoints = urls.into_iter().map(|url| Endpoint::from_url(url.as_ref())).collect();
+        // Shorter than for one server, because a silent server delays every vote that has no majority without it.
+        let mut builder = Self::new(endpoints);
+        builder.options.node.command_timeout = Duration::from_millis(300);
+        builder
+    }
+
+    /// Sets how long a server that is new, restarted or empty has no vote, so that the holds it has forgotten can expire.
+    ///
+    /// It must cover the longest lease of any client. Zero is safe only for servers that have never been used.
+    /// Default: 30 s, or the [lease](Self::lease) if that is longer.
+    pub fn settle(mut self, settle: Duration) -> Self {
+        self.options.settle = settle;
+        self
     }
 }
 

@@ -1,8 +1,9 @@
 //! Clients and their builder, which selects the backend.
 
+pub(crate) mod connect;
+
 mod any;
 pub(crate) mod builder;
-pub(crate) mod connect;
 pub(crate) mod connection_info;
 mod handles;
 mod listing;

@@ -84,6 +84,27 @@ impl QuorumClient {
         self.0.named(name, Kind::Lock)
     }
 
+    /// Cancels all waits, ends all holds and disconnects, taking at most `within`.
+    ///
+    /// # Cancel safety
+    ///
+    /// See [`Client::close_within`](crate::Client::close_within).
+    pub async fn close_within(&self, within: Duration) {
+        engine::close(&self.0.driver, within).await;
+    }
+
+    /// Checks that a majority of the servers replies and accepts writes. See [`Client::health`](crate::Client::health).
+    ///
+    /// It does not detect servers that have no vote yet because they are still
+    /// [settling](crate::ClientBuilder::settle).
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn health(&self) -> Health {
+        self.0.health().await
+    }
+
     /// Reads the holder and the waiters of a name. See [`Client::inspect`](crate::Client::inspect).
     #[doc = behaves_like!("Lock::inspect")]
     pub async fn inspect(&self, name: &str) -> Result<Inspection, Error> {
@@ -100,26 +121,5 @@ impl QuorumClient {
     #[must_use]
     pub fn addresses(&self) -> &str {
         self.0.address()
-    }
-
-    /// Checks that a majority of the servers replies and accepts writes. See [`Client::health`](crate::Client::health).
-    ///
-    /// It does not detect servers that have no vote yet because they are still
-    /// [settling](crate::ClientBuilder::settle).
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    pub async fn health(&self) -> Health {
-        self.0.health().await
-    }
-
-    /// Cancels all waits, ends all holds and disconnects, taking at most `within`.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`Client::close_within`](crate::Client::close_within).
-    pub async fn close_within(&self, within: Duration) {
-        engine::close(&self.0.driver, within).await;
     }
 }

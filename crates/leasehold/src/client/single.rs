@@ -70,18 +70,6 @@ impl Client {
         ClientBuilder::from_url(url)
     }
 
-    /// Returns a builder that copies the address, login, database and TLS settings of a fred client.
-    ///
-    /// The new client opens its own connections, so neither delays the other, and `client` need not be connected.
-    /// It may be a cluster or Sentinel client. Sentinels get the same login as the primary, unless you set
-    /// [`sentinel_credentials`](ClientBuilder::sentinel_credentials).
-    ///
-    /// The locks are stored in the configured database even in a cluster, where fred itself ignores that setting and
-    /// uses database 0. Leave it unset if `client` must reach the keys of the locks.
-    pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
-        ClientBuilder::from_fred(client)
-    }
-
     /// Returns a handle to the lock `name`, with the prefix prepended. Sends nothing.
     ///
     /// That is also its Redis key, unless it could be a key of another lock, such as `order:{42}:queue`.
@@ -94,13 +82,74 @@ impl Client {
         self.handles.named(name, Kind::Lock)
     }
 
-    /// Returns a handle to the election `name`, which uses the lock of that name. Sends nothing.
+    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This closes every clone.
+    ///
+    /// Waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never released while its work
+    /// is executing, and the client renews it until then:
+    ///
+    /// | The hold belongs to | What happens | The lock is released |
+    /// |---|---|---|
+    /// | A guard without work | The hold is lost with [`LostReason::Closed`](crate::LostReason::Closed). | At once |
+    /// | `run`, `once`, [`Held::timeout`](crate::Held::timeout), an election or a scheduler | The hold is lost, which drops the work at its next await. | When the work has been dropped |
+    /// | Their blocking forms | The hold is lost, so `is_held` returns `false`. | When the work has returned |
+    /// | [`run_spawned`](Lock::run_spawned) | The work continues, but cannot acquire further locks. | When the work has finished |
+    ///
+    /// Each hold follows its own row, so a `run` inside spawned work is still dropped.
+    ///
+    /// At the limit, the remaining holds are lost and their locks are left to expire. The same applies to a release that
+    /// the server does not answer in time.
+    ///
+    /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
+    /// `select!` on `&mut future`, drop it before this call.
+    ///
+    /// On `SIGTERM`, first stop accepting work, then call this with the rest of the grace period.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// client.close_within(std::time::Duration::from_secs(5)).await;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// The client refuses new acquisitions from the first poll. Call this again to finish closing.
+    #[doc(alias("shutdown"))]
+    pub async fn close_within(&self, within: Duration) {
+        engine::close(&self.handles.driver, within).await;
+    }
+
+    /// Checks that the server replies, accepts writes and can notify waiters, and counts the holds at risk. Meant for
+    /// readiness probes.
+    ///
+    /// It sends each primary a read and a write that has no effect, and opens the push connection if that is closed.
+    /// With [acknowledgement](ClientBuilder::acknowledge), it writes and deletes an unused key and waits for the
+    /// replicas. During an outage it returns after about one [command timeout](ClientBuilder::command_timeout).
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let health = client.health().await;
+    /// assert!(health.is_ready(), "{health}");
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn health(&self) -> Health {
+        self.handles.health().await
+    }
+
+    /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
     ///
     /// # Errors
     ///
-    /// See [`lock`](Self::lock).
-    pub fn election(&self, name: &str) -> Result<Election, Error> {
-        self.lock(name).map(|lock| Election { lock })
+    /// See [`lock`](Self::lock). It also fails if `size` is zero.
+    pub fn semaphore(&self, name: &str, size: u32) -> Result<Semaphore, Error> {
+        Semaphore::new(&self.handles.named(name, Kind::Semaphore)?, size)
     }
 
     /// Returns a handle to the read-write lock `name`. Sends nothing.
@@ -112,13 +161,23 @@ impl Client {
         Ok(RwLock::new(&self.handles.named(name, Kind::RwLock)?))
     }
 
-    /// Returns a handle to the semaphore `name`, which has `size` permits. Sends nothing.
+    /// Returns a handle to the election `name`, which uses the lock of that name. Sends nothing.
     ///
     /// # Errors
     ///
-    /// See [`lock`](Self::lock). It also fails if `size` is zero.
-    pub fn semaphore(&self, name: &str, size: u32) -> Result<Semaphore, Error> {
-        Semaphore::new(&self.handles.named(name, Kind::Semaphore)?, size)
+    /// See [`lock`](Self::lock).
+    pub fn election(&self, name: &str) -> Result<Election, Error> {
+        self.lock(name).map(|lock| Election { lock })
+    }
+
+    /// Returns a handle to several locks that are held together or not at all, listed in any order. Sends nothing.
+    ///
+    /// # Errors
+    ///
+    /// See [`lock`](Self::lock). It also fails for no names, more than 1,000, or a duplicate.
+    #[doc(alias("multi_lock", "getMultiLock"))]
+    pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
+        AllLocks::new(names.into_iter().map(|name| self.handles.named(name.as_ref(), Kind::Lock)))
     }
 
     /// Returns a handle to the numbered permits `name`, which are the numbers below `size`. Sends nothing.
@@ -147,23 +206,6 @@ impl Client {
     /// See [`lock`](Self::lock). It also fails if `parties` is zero.
     pub fn barrier(&self, name: &str, parties: u32) -> Result<Barrier, Error> {
         Barrier::new(&self.handles.named(name, Kind::Barrier)?, parties)
-    }
-
-    /// Returns a handle to several locks that are held together or not at all, listed in any order. Sends nothing.
-    ///
-    /// # Errors
-    ///
-    /// See [`lock`](Self::lock). It also fails for no names, more than 1,000, or a duplicate.
-    #[doc(alias("multi_lock", "getMultiLock"))]
-    pub fn all<N: AsRef<str>>(&self, names: impl IntoIterator<Item = N>) -> Result<AllLocks, Error> {
-        AllLocks::new(names.into_iter().map(|name| self.handles.named(name.as_ref(), Kind::Lock)))
-    }
-
-    /// Takes over a hold that another process has [handed off](Guard::hand_off), with this client's default options.
-    /// The full name comes from the hand-off, so this client's prefix is not applied.
-    #[doc = behaves_like!("Lock::adopt")]
-    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
-        self.handles.for_keys(hand_off.keys().clone()).adopt(hand_off).await
     }
 
     /// Reads a name of any kind: its holders, its waiters and a leader's value. See [`Inspection`] for an example.
@@ -225,6 +267,25 @@ impl Client {
         listing::jobs(&self.handles, pattern)
     }
 
+    /// Returns a builder that copies the address, login, database and TLS settings of a fred client.
+    ///
+    /// The new client opens its own connections, so neither delays the other, and `client` need not be connected.
+    /// It may be a cluster or Sentinel client. Sentinels get the same login as the primary, unless you set
+    /// [`sentinel_credentials`](ClientBuilder::sentinel_credentials).
+    ///
+    /// The locks are stored in the configured database even in a cluster, where fred itself ignores that setting and
+    /// uses database 0. Leave it unset if `client` must reach the keys of the locks.
+    pub fn builder_from_fred(client: &fred::clients::Client) -> ClientBuilder {
+        ClientBuilder::from_fred(client)
+    }
+
+    /// Takes over a hold that another process has [handed off](Guard::hand_off), with this client's default options.
+    /// The full name comes from the hand-off, so this client's prefix is not applied.
+    #[doc = behaves_like!("Lock::adopt")]
+    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
+        self.handles.for_keys(hand_off.keys().clone()).adopt(hand_off).await
+    }
+
     /// Returns the scan behind [`list`](Self::list), for a caller that sets its pace. Sends nothing.
     #[must_use]
     pub fn scan(&self, pattern: Option<&str>) -> Scan {
@@ -267,67 +328,6 @@ impl Client {
         self.handles.driver.context.ensure_not_forked()?;
         let Some(router) = &self.router else { return Ok(Vec::new()) };
         Ok(router.primaries().await?.into_iter().map(ConnectionInfo).collect())
-    }
-
-    /// Checks that the server replies, accepts writes and can notify waiters, and counts the holds at risk. Meant for
-    /// readiness probes.
-    ///
-    /// It sends each primary a read and a write that has no effect, and opens the push connection if that is closed.
-    /// With [acknowledgement](ClientBuilder::acknowledge), it writes and deletes an unused key and waits for the
-    /// replicas. During an outage it returns after about one [command timeout](ClientBuilder::command_timeout).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// let health = client.health().await;
-    /// assert!(health.is_ready(), "{health}");
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    pub async fn health(&self) -> Health {
-        self.handles.health().await
-    }
-
-    /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This closes every clone.
-    ///
-    /// Waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never released while its work
-    /// is executing, and the client renews it until then:
-    ///
-    /// | The hold belongs to | What happens | The lock is released |
-    /// |---|---|---|
-    /// | A guard without work | The hold is lost with [`LostReason::Closed`](crate::LostReason::Closed). | At once |
-    /// | `run`, `once`, [`Held::timeout`](crate::Held::timeout), an election or a scheduler | The hold is lost, which drops the work at its next await. | When the work has been dropped |
-    /// | Their blocking forms | The hold is lost, so `is_held` returns `false`. | When the work has returned |
-    /// | [`run_spawned`](Lock::run_spawned) | The work continues, but cannot acquire further locks. | When the work has finished |
-    ///
-    /// Each hold follows its own row, so a `run` inside spawned work is still dropped.
-    ///
-    /// At the limit, the remaining holds are lost and their locks are left to expire. The same applies to a release that
-    /// the server does not answer in time.
-    ///
-    /// Only the task that polls a future can drop its work. If you keep such a future and no longer poll it, as after
-    /// `select!` on `&mut future`, drop it before this call.
-    ///
-    /// On `SIGTERM`, first stop accepting work, then call this with the rest of the grace period.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// client.close_within(std::time::Duration::from_secs(5)).await;
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Cancel safety
-    ///
-    /// The client refuses new acquisitions from the first poll. Call this again to finish closing.
-    #[doc(alias("shutdown"))]
-    pub async fn close_within(&self, within: Duration) {
-        engine::close(&self.handles.driver, within).await;
     }
 }
 

@@ -50,18 +50,6 @@ pub(crate) struct SlotWork {
 }
 
 impl Held {
-    /// Returns the lock's name, including the prefix.
-    #[must_use]
-    pub fn lock(&self) -> &str {
-        self.record.keys.full_name()
-    }
-
-    /// Returns the owner ID that other clients see in [`Lock::inspect`](crate::Lock::inspect).
-    #[must_use]
-    pub fn owner_id(&self) -> String {
-        self.record.owner.to_string()
-    }
-
     /// Returns the fencing token, which is larger than that of every earlier holder.
     ///
     /// Send it with each write to a store that rejects smaller tokens. It stays the same for the whole hold, unless
@@ -79,12 +67,6 @@ impl Held {
     #[must_use]
     pub fn token(&self) -> Token {
         self.record.token()
-    }
-
-    /// Returns the number if this is a [numbered permit](crate::NumberedPermits).
-    #[must_use]
-    pub fn permit_number(&self) -> Option<u32> {
-        self.record.number().map(u32::from)
     }
 
     /// Returns `true` while the lock is certain to be held. Sends nothing. Once it is `false`, it stays `false`.
@@ -106,12 +88,133 @@ impl Held {
         matches!(self.state(), HoldState::Safe | HoldState::AtRisk { .. })
     }
 
+    /// Waits until the hold is lost, and returns the reason. Never completes if the hold is released first, so a task
+    /// that waits for nothing else should use [`ended`](Self::ended).
+    ///
+    /// Expiry is reported before another client can acquire the lock. Deletion, eviction, failover and forced release
+    /// are reported afterwards, by a push message or at the next renewal (at most a third of the lease later). The
+    /// background thread detects the loss, so a blocked runtime delays only the task that awaits this future.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), leasehold::Error> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
+    /// # let work = async {};
+    /// tokio::select! {
+    ///     () = work => println!("finished"),
+    ///     reason = guard.lost() => eprintln!("stopped: {reason}"),
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The next call reports a loss that a cancelled one missed.
+    pub async fn lost(&self) -> LostReason {
+        match self.ended().await {
+            HoldEnd::Lost(reason) => reason,
+            HoldEnd::Released | HoldEnd::HandedOff => pending().await,
+        }
+    }
+
+    /// Returns a token that is cancelled when work under the hold must stop. Give it to the work's tasks and threads.
+    ///
+    /// It is cancelled when the hold is lost. It is also cancelled, before the release is sent, when the hold ends
+    /// because its work has panicked or the call that runs the work was dropped. Such calls are `run`, `once`, and the
+    /// loops of elections and schedulers.
+    ///
+    /// No other release cancels it. To wait for any end of the hold, use [`ended`](Self::ended).
+    #[must_use]
+    pub fn cancellation_token(&self) -> CancellationToken {
+        let _ = self.state();
+        self.record.cancellation_token()
+    }
+
     /// Reports that the work is still advancing, which restarts the [`stall_after`](crate::Lock::stall_after) timer.
     ///
     /// It sends nothing, and is cheap enough to call for every item. It has no effect without that option, or once the
     /// hold has stalled.
     pub fn progress(&self) {
         self.record.progress(self.driver.context.now());
+    }
+
+    /// Returns how long the hold is certain to last if it is not renewed, or zero if it has ended.
+    ///
+    /// Margins for clock drift and late timers are already subtracted. The result never exceeds what is left of
+    /// [`max_hold`](crate::Lock::max_hold) or [`stall_after`](crate::Lock::stall_after).
+    #[doc(alias("ttl"))]
+    #[must_use]
+    pub fn remaining(&self) -> Duration {
+        if self.is_held() { self.record.remaining(self.driver.context.now()) } else { Duration::ZERO }
+    }
+
+    /// Checks with the server that the lock is still held, and returns the [remaining](Self::remaining) time.
+    ///
+    /// This also renews the lease, unless the lease is fixed.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended. Any other error leaves the hold unchanged.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The lease may have been renewed.
+    pub async fn confirm(&self) -> Result<Duration, Error> {
+        engine::confirm(&self.driver.context, &self.record, None).await
+    }
+
+    /// Returns a new span for work that runs under this hold.
+    pub(crate) fn span(&self) -> Span {
+        info_span!(target: SPAN_TARGET, "hold", lock = self.lock(), token = self.record.sequence())
+    }
+
+    /// Returns the lock's name, including the prefix.
+    #[must_use]
+    pub fn lock(&self) -> &str {
+        self.record.keys.full_name()
+    }
+
+    /// Waits until the hold ends in any way, and returns how it has ended. A loss is reported as by
+    /// [`lost`](Self::lost).
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// # let guard = client.lock("report")?.acquire().await?;
+    /// let held = guard.held();
+    /// let watcher = tokio::spawn(async move {
+    ///     if let leasehold::HoldEnd::Lost(reason) = held.ended().await {
+    ///         eprintln!("lost {}: {reason}", held.lock());
+    ///     }
+    /// });
+    /// guard.release().await?.into_result()?;
+    /// watcher.await?; // the task ends with the hold
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The next call reports an end that a cancelled one missed.
+    pub async fn ended(&self) -> HoldEnd {
+        // Reading the state records an expiry whose timer has not fired yet.
+        let _ = self.state();
+        self.record.ended().await
+    }
+
+    /// Returns the current state of the hold.
+    #[must_use]
+    pub fn state(&self) -> HoldState {
+        engine::hold_state(&self.driver.context, &self.record)
+    }
+
+    /// Returns a watcher that reports each change of [`state`](Self::state).
+    #[must_use]
+    pub fn states(&self) -> States {
+        // Reading the state records an expiry whose timer has not fired yet.
+        let _ = self.state();
+        States::new(self.record.states(self.driver.context.now()))
     }
 
     /// Returns the slot and the number of the attempt, if this is the view that [`Lock::once`](crate::Lock::once)
@@ -145,6 +248,18 @@ impl Held {
         }
     }
 
+    /// Returns the owner ID that other clients see in [`Lock::inspect`](crate::Lock::inspect).
+    #[must_use]
+    pub fn owner_id(&self) -> String {
+        self.record.owner.to_string()
+    }
+
+    /// Returns the number if this is a [numbered permit](crate::NumberedPermits).
+    #[must_use]
+    pub fn permit_number(&self) -> Option<u32> {
+        self.record.number().map(u32::from)
+    }
+
     /// Returns the number of guards that share this hold, which grows with each [re-entry](crate::Guard::reenter).
     /// Sends nothing.
     ///
@@ -153,121 +268,6 @@ impl Held {
     #[must_use]
     pub fn hold_count(&self) -> u32 {
         self.record.guards()
-    }
-
-    /// Returns how long the hold is certain to last if it is not renewed, or zero if it has ended.
-    ///
-    /// Margins for clock drift and late timers are already subtracted. The result never exceeds what is left of
-    /// [`max_hold`](crate::Lock::max_hold) or [`stall_after`](crate::Lock::stall_after).
-    #[doc(alias("ttl"))]
-    #[must_use]
-    pub fn remaining(&self) -> Duration {
-        if self.is_held() { self.record.remaining(self.driver.context.now()) } else { Duration::ZERO }
-    }
-
-    /// Returns the current state of the hold.
-    #[must_use]
-    pub fn state(&self) -> HoldState {
-        engine::hold_state(&self.driver.context, &self.record)
-    }
-
-    /// Returns a watcher that reports each change of [`state`](Self::state).
-    #[must_use]
-    pub fn states(&self) -> States {
-        // Reading the state records an expiry whose timer has not fired yet.
-        let _ = self.state();
-        States::new(self.record.states(self.driver.context.now()))
-    }
-
-    /// Returns a token that is cancelled when work under the hold must stop. Give it to the work's tasks and threads.
-    ///
-    /// It is cancelled when the hold is lost. It is also cancelled, before the release is sent, when the hold ends
-    /// because its work has panicked or the call that runs the work was dropped. Such calls are `run`, `once`, and the
-    /// loops of elections and schedulers.
-    ///
-    /// No other release cancels it. To wait for any end of the hold, use [`ended`](Self::ended).
-    #[must_use]
-    pub fn cancellation_token(&self) -> CancellationToken {
-        let _ = self.state();
-        self.record.cancellation_token()
-    }
-
-    /// Waits until the hold is lost, and returns the reason. Never completes if the hold is released first, so a task
-    /// that waits for nothing else should use [`ended`](Self::ended).
-    ///
-    /// Expiry is reported before another client can acquire the lock. Deletion, eviction, failover and forced release
-    /// are reported afterwards, by a push message or at the next renewal (at most a third of the lease later). The
-    /// background thread detects the loss, so a blocked runtime delays only the task that awaits this future.
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), leasehold::Error> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// # let guard = client.lock("report")?.acquire().await?;
-    /// # let work = async {};
-    /// tokio::select! {
-    ///     () = work => println!("finished"),
-    ///     reason = guard.lost() => eprintln!("stopped: {reason}"),
-    /// }
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. The next call reports a loss that a cancelled one missed.
-    pub async fn lost(&self) -> LostReason {
-        match self.ended().await {
-            HoldEnd::Lost(reason) => reason,
-            HoldEnd::Released | HoldEnd::HandedOff => pending().await,
-        }
-    }
-
-    /// Waits until the hold ends in any way, and returns how it has ended. A loss is reported as by
-    /// [`lost`](Self::lost).
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// # let guard = client.lock("report")?.acquire().await?;
-    /// let held = guard.held();
-    /// let watcher = tokio::spawn(async move {
-    ///     if let leasehold::HoldEnd::Lost(reason) = held.ended().await {
-    ///         eprintln!("lost {}: {reason}", held.lock());
-    ///     }
-    /// });
-    /// guard.release().await?.into_result()?;
-    /// watcher.await?; // the task ends with the hold
-    /// # Ok(()) }
-    /// ```
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. The next call reports an end that a cancelled one missed.
-    pub async fn ended(&self) -> HoldEnd {
-        // Reading the state records an expiry whose timer has not fired yet.
-        let _ = self.state();
-        self.record.ended().await
-    }
-
-    /// Checks with the server that the lock is still held, and returns the [remaining](Self::remaining) time.
-    ///
-    /// This also renews the lease, unless the lease is fixed.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended. Any other error leaves the hold unchanged.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. The lease may have been renewed.
-    pub async fn confirm(&self) -> Result<Duration, Error> {
-        engine::confirm(&self.driver.context, &self.record, None).await
-    }
-
-    /// Returns a new span for work that runs under this hold.
-    pub(crate) fn span(&self) -> Span {
-        info_span!(target: SPAN_TARGET, "hold", lock = self.lock(), token = self.record.sequence())
     }
 }
 

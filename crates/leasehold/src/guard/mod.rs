@@ -6,13 +6,14 @@ pub(crate) mod held;
 pub(crate) mod leadership;
 pub(crate) mod multi;
 mod permit;
-mod run;
-pub(crate) mod scope;
 pub(crate) mod single;
 mod spawn;
 mod stop;
 mod turn;
 pub(crate) mod work;
+
+mod run;
+pub(crate) mod scope;
 
 pub use attempt::{AllAttempt, Attempt};
 pub use held::Held;

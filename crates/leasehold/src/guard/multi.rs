@@ -28,9 +28,10 @@ const MAX_IN_SPAN: usize = 8;
 pub struct AllHeld(pub(crate) Vec<Held>);
 
 impl AllHeld {
-    /// Returns the hold of each lock, sorted by name.
-    pub fn holds(&self) -> impl Iterator<Item = &Held> {
-        self.0.iter()
+    /// Returns the fencing tokens of all of the locks. Their string form is the argument of `fence_check` in SQL.
+    #[must_use]
+    pub fn tokens(&self) -> Tokens {
+        self.holds().map(Held::token).collect()
     }
 
     /// Returns the fencing token of the lock with this key, which includes the prefix.
@@ -39,16 +40,19 @@ impl AllHeld {
         self.holds().find(|held| held.lock() == lock).map(Held::token)
     }
 
-    /// Returns the fencing tokens of all of the locks. Their string form is the argument of `fence_check` in SQL.
-    #[must_use]
-    pub fn tokens(&self) -> Tokens {
-        self.holds().map(Held::token).collect()
-    }
-
     /// Returns `true` while all of the locks are certain to be held. Once it is `false`, it stays `false`.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.holds().all(Held::is_held)
+    }
+
+    /// Waits until any of the holds is lost, and returns the reason. See [`Held::lost`].
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn lost(&self) -> LostReason {
+        select_all(self.holds().map(|held| Box::pin(held.lost()))).await.0
     }
 
     /// Reports [progress](Held::progress) for all of the holds.
@@ -60,6 +64,20 @@ impl AllHeld {
     #[must_use]
     pub fn remaining(&self) -> Duration {
         self.holds().map(Held::remaining).min().unwrap_or_default()
+    }
+
+    /// Checks with the server that all of the locks are still held, and returns the shortest remaining time.
+    #[doc = behaves_like!("Held::confirm")]
+    pub async fn confirm(&self) -> Result<Duration, Error> {
+        for holds in self.0.chunks(MAX_IN_FLIGHT) {
+            first_error(join_all(holds.iter().map(Held::confirm)).await)?;
+        }
+        Ok(self.remaining())
+    }
+
+    /// Returns the hold of each lock, sorted by name.
+    pub fn holds(&self) -> impl Iterator<Item = &Held> {
+        self.0.iter()
     }
 
     /// Returns the worst state of the holds.
@@ -74,15 +92,6 @@ impl AllHeld {
         self.holds().map(Held::state).max_by_key(severity).unwrap_or(HoldState::Released)
     }
 
-    /// Waits until any of the holds is lost, and returns the reason. See [`Held::lost`].
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe.
-    pub async fn lost(&self) -> LostReason {
-        select_all(self.holds().map(|held| Box::pin(held.lost()))).await.0
-    }
-
     /// Waits until the first of the holds ends, and returns how it has ended. See [`Held::ended`].
     ///
     /// # Cancel safety
@@ -95,15 +104,6 @@ impl AllHeld {
             HoldState::Lost(reason) => HoldEnd::Lost(reason),
             _ => first,
         }
-    }
-
-    /// Checks with the server that all of the locks are still held, and returns the shortest remaining time.
-    #[doc = behaves_like!("Held::confirm")]
-    pub async fn confirm(&self) -> Result<Duration, Error> {
-        for holds in self.0.chunks(MAX_IN_FLIGHT) {
-            first_error(join_all(holds.iter().map(Held::confirm)).await)?;
-        }
-        Ok(self.remaining())
     }
 
     /// Runs `work` in a scope where this client re-enters any of these holds. See [`Held::scope`].
@@ -154,15 +154,36 @@ impl AllGuard {
         Self { guards, held }
     }
 
+    /// Releases all of the locks, 64 at a time, and returns the worst outcome. If one fails, the others are still
+    /// released. After an [unknown](Outcome::Unknown) outcome, the rest are released in the background.
+    #[doc = behaves_like!("Guard::release")]
+    #[doc(alias("unlock"))]
+    pub async fn release(self) -> Result<Outcome, Error> {
+        let mut guards = self.guards;
+        let mut outcomes = Vec::new();
+        while !guards.is_empty() && !outcomes.iter().any(|outcome| matches!(outcome, Ok(Outcome::Unknown))) {
+            let rest = guards.split_off(guards.len().min(MAX_IN_FLIGHT));
+            let next = std::mem::replace(&mut guards, rest);
+            outcomes.extend(join_all(next.into_iter().map(Guard::release)).await);
+        }
+        outcomes.extend(guards.iter().filter_map(|guard| match guard.state() {
+            HoldState::Lost(reason) => Some(Ok(Outcome::Lost(reason))),
+            _ => None,
+        }));
+        let severity = |outcome: &Outcome| match outcome {
+            Outcome::Released => 0,
+            Outcome::StillHeld => 1,
+            Outcome::Unknown => 2,
+            Outcome::Lost(_) => 3,
+        };
+        let outcomes: Vec<Outcome> = outcomes.into_iter().collect::<Result<_, _>>()?;
+        Ok(outcomes.into_iter().max_by_key(severity).unwrap_or(Outcome::Released))
+    }
+
     /// Returns a view of the holds that does not keep them alive.
     #[must_use]
     pub fn held(&self) -> AllHeld {
         self.held.clone()
-    }
-
-    /// Returns another guard of the same holds. See [`Guard::reenter`].
-    pub fn reenter(&self) -> Self {
-        Self { guards: self.guards.iter().map(Guard::reenter).collect(), held: self.held.clone() }
     }
 
     /// Extends each hold, and returns the shortest remaining time. If one fails, the others may still be extended.
@@ -196,30 +217,9 @@ impl AllGuard {
         Ok(())
     }
 
-    /// Releases all of the locks, 64 at a time, and returns the worst outcome. If one fails, the others are still
-    /// released. After an [unknown](Outcome::Unknown) outcome, the rest are released in the background.
-    #[doc = behaves_like!("Guard::release")]
-    #[doc(alias("unlock"))]
-    pub async fn release(self) -> Result<Outcome, Error> {
-        let mut guards = self.guards;
-        let mut outcomes = Vec::new();
-        while !guards.is_empty() && !outcomes.iter().any(|outcome| matches!(outcome, Ok(Outcome::Unknown))) {
-            let rest = guards.split_off(guards.len().min(MAX_IN_FLIGHT));
-            let next = std::mem::replace(&mut guards, rest);
-            outcomes.extend(join_all(next.into_iter().map(Guard::release)).await);
-        }
-        outcomes.extend(guards.iter().filter_map(|guard| match guard.state() {
-            HoldState::Lost(reason) => Some(Ok(Outcome::Lost(reason))),
-            _ => None,
-        }));
-        let severity = |outcome: &Outcome| match outcome {
-            Outcome::Released => 0,
-            Outcome::StillHeld => 1,
-            Outcome::Unknown => 2,
-            Outcome::Lost(_) => 3,
-        };
-        let outcomes: Vec<Outcome> = outcomes.into_iter().collect::<Result<_, _>>()?;
-        Ok(outcomes.into_iter().max_by_key(severity).unwrap_or(Outcome::Released))
+    /// Returns another guard of the same holds. See [`Guard::reenter`].
+    pub fn reenter(&self) -> Self {
+        Self { guards: self.guards.iter().map(Guard::reenter).collect(), held: self.held.clone() }
     }
 }
 

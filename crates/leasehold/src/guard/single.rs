@@ -178,28 +178,46 @@ impl Guard {
         }
     }
 
+    /// Releases the lock, and reports whether it was held to the end. See [`Outcome`] for an example.
+    ///
+    /// If the hold has other guards, the last one releases it. If the server does not reply, the result is
+    /// [`Outcome::Unknown`] and not an error, because the work remains valid and the lease still ends the hold.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the server refuses permanently, for example after a permission was revoked. The hold has still
+    /// ended for this process, and the lock is freed when the lease expires.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The hold ends at the first poll, and the release continues in the background.
+    #[doc(alias("unlock"))]
+    pub async fn release(mut self) -> Result<Outcome, Error> {
+        self.released = true;
+        let Held { driver, record, .. } = &self.held;
+        if record.remove_guard() {
+            return engine::release(&driver.context, record).await;
+        }
+        match self.held.state() {
+            HoldState::Lost(reason) => Ok(Outcome::Lost(reason)),
+            _ => Ok(Outcome::StillHeld),
+        }
+    }
+
+    /// Releases the lock for a caller that has another result to report.
+    pub(crate) async fn release_or_warn(self) {
+        if let Err(error) = self.release().await {
+            tracing::warn!(
+                lock = error.lock(),
+                "cannot release the lock, so it stays taken until its lease expires: {error}"
+            );
+        }
+    }
+
     /// Returns a view of the hold that does not keep it alive.
     #[must_use]
     pub fn held(&self) -> Held {
         self.held.clone()
-    }
-
-    /// Returns another guard of the same hold, without a command. The last guard releases the lock.
-    #[doc(alias("reentrant"))]
-    pub fn reenter(&self) -> Self {
-        // Cannot fail, because this guard keeps the count above zero.
-        self.held.record.add_guard();
-        let guard = Self::with_share(self.held.clone(), Share::READER.count);
-        if self.is_writer.load(Relaxed) {
-            guard.start_writing();
-        }
-        guard
-    }
-
-    /// Returns a handle with which other code can re-enter this hold. See [`Owner`].
-    #[must_use]
-    pub fn owner(&self) -> Owner {
-        Owner(self.held.clone())
     }
 
     /// Moves the end of the hold to `duration` from now if that is later, and returns the remaining time.
@@ -231,20 +249,22 @@ impl Guard {
         engine::confirm(&self.held.driver.context, &self.held.record, Some(duration)).await
     }
 
-    /// Gives the hold to another process, which must [adopt](crate::Client::adopt) it before the lease expires. Sends
-    /// nothing. See [`HandOff`] for an example.
-    ///
-    /// This client stops renewing the hold, and dropping the guard does nothing. If the hold is not adopted in time,
-    /// this client frees the lock, or the lease expires. Closing the client does not free it.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended.
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it has other guards, or less than a third of its lease is
-    /// left (see [`confirm`](Held::confirm) and [`confirm_first`](crate::Lock::confirm_first)). The guard then keeps
-    /// the hold, which is why this method does not consume it.
-    pub fn hand_off(&self) -> Result<HandOff, Error> {
-        engine::hand_off(&self.held.driver.context, &self.held.record)
+    /// Returns another guard of the same hold, without a command. The last guard releases the lock.
+    #[doc(alias("reentrant"))]
+    pub fn reenter(&self) -> Self {
+        // Cannot fail, because this guard keeps the count above zero.
+        self.held.record.add_guard();
+        let guard = Self::with_share(self.held.clone(), Share::READER.count);
+        if self.is_writer.load(Relaxed) {
+            guard.start_writing();
+        }
+        guard
+    }
+
+    /// Returns a handle with which other code can re-enter this hold. See [`Owner`].
+    #[must_use]
+    pub fn owner(&self) -> Owner {
+        Owner(self.held.clone())
     }
 
     /// Turns a writer into a reader without releasing the lock. Readers at the front of the queue enter at once.
@@ -297,6 +317,22 @@ impl Guard {
         Ok(Refused::OtherReaders.unless(result?))
     }
 
+    /// Gives the hold to another process, which must [adopt](crate::Client::adopt) it before the lease expires. Sends
+    /// nothing. See [`HandOff`] for an example.
+    ///
+    /// This client stops renewing the hold, and dropping the guard does nothing. If the hold is not adopted in time,
+    /// this client frees the lock, or the lease expires. Closing the client does not free it.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`](crate::ErrorKind::Lost) if the hold has ended.
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it has other guards, or less than a third of its lease is
+    /// left (see [`confirm`](Held::confirm) and [`confirm_first`](crate::Lock::confirm_first)). The guard then keeps
+    /// the hold, which is why this method does not consume it.
+    pub fn hand_off(&self) -> Result<HandOff, Error> {
+        engine::hand_off(&self.held.driver.context, &self.held.record)
+    }
+
     /// Like [`try_upgrade`](Self::try_upgrade), but returns `false` if there are other readers.
     #[doc = behaves_like!("Guard::downgrade")]
     #[deprecated(since = "0.3.0", note = "use `try_upgrade`, whose refusal cannot be ignored by mistake")]
@@ -310,42 +346,6 @@ impl Guard {
             return Err(Error::invalid(message).with_lock(self.lock()));
         }
         Ok(())
-    }
-
-    /// Releases the lock, and reports whether it was held to the end. See [`Outcome`] for an example.
-    ///
-    /// If the hold has other guards, the last one releases it. If the server does not reply, the result is
-    /// [`Outcome::Unknown`] and not an error, because the work remains valid and the lease still ends the hold.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the server refuses permanently, for example after a permission was revoked. The hold has still
-    /// ended for this process, and the lock is freed when the lease expires.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. The hold ends at the first poll, and the release continues in the background.
-    #[doc(alias("unlock"))]
-    pub async fn release(mut self) -> Result<Outcome, Error> {
-        self.released = true;
-        let Held { driver, record, .. } = &self.held;
-        if record.remove_guard() {
-            return engine::release(&driver.context, record).await;
-        }
-        match self.held.state() {
-            HoldState::Lost(reason) => Ok(Outcome::Lost(reason)),
-            _ => Ok(Outcome::StillHeld),
-        }
-    }
-
-    /// Releases the lock for a caller that has another result to report.
-    pub(crate) async fn release_or_warn(self) {
-        if let Err(error) = self.release().await {
-            tracing::warn!(
-                lock = error.lock(),
-                "cannot release the lock, so it stays taken until its lease expires: {error}"
-            );
-        }
     }
 }
 

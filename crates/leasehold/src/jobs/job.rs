@@ -50,37 +50,6 @@ impl Lock {
         Ok(self.slot_request(SlotOp::Read(None)).await?.last_success)
     }
 
-    /// Records the schedule or period of `slot` without running the job, and returns the job's state. Sends two
-    /// commands.
-    ///
-    /// A job that then never starts becomes [overdue](JobStatus::is_overdue). If the job already has this schedule,
-    /// it stays due when it was. Another schedule is replaced, and the job is due at the next occurrence.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for a named slot. See also [`job_status`](Self::job_status).
-    ///
-    /// # Cancel safety
-    ///
-    /// After cancellation the schedule may or may not be recorded. Calling this again is safe.
-    pub async fn register_job(&self, slot: &Slot) -> Result<JobStatus, Error> {
-        let before = self.slot_request(SlotOp::Read(None)).await?;
-        // Registering a slot makes the job due at the following one, so this needs the slot that has begun by the
-        // server's time. `at` replaces any time that the caller has set, and keeps `fix` from choosing an occurrence
-        // that is about to begin. `fix` then computes the slot's ID, and does not use its own argument.
-        let slot = slot.clone().at(before.read_at.into()).fix(before.read_at)?;
-        // `next_run` has the schedule and the next due time. Only a named slot has none.
-        if slot.next_run.is_none() {
-            return Err(self.invalid("a named slot has no schedule to register".to_owned()));
-        }
-        self.warn_of_other_schedule(&slot, before.job.as_ref());
-        // `replaces: true` overwrites another schedule in the record. `pause: None` leaves any pause as it is. Only a
-        // scheduler passes one, to restore it after a loss of data.
-        let register = SlotOp::Register { slot: &slot, replaces: true, pause: None };
-        // Registering creates the record if there is none, so the default is not expected to be used.
-        Ok(status(*self.slot_request(register).await?).unwrap_or_default())
-    }
-
     /// Pauses the job on all machines, for `duration` or until it is [resumed](Self::resume_job). Sends two commands.
     ///
     /// Schedulers skip the occurrences within the pause and do not catch up. [`once`](Self::once) fails with
@@ -149,6 +118,37 @@ impl Lock {
     /// After cancellation the job may or may not be resumed. Calling this again is safe.
     pub async fn resume_job(&self) -> Result<bool, Error> {
         Ok(self.slot_request(SlotOp::Resume).await?.job.is_some_and(|job| job.pause().is_some()))
+    }
+
+    /// Records the schedule or period of `slot` without running the job, and returns the job's state. Sends two
+    /// commands.
+    ///
+    /// A job that then never starts becomes [overdue](JobStatus::is_overdue). If the job already has this schedule,
+    /// it stays due when it was. Another schedule is replaced, and the job is due at the next occurrence.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) for a named slot. See also [`job_status`](Self::job_status).
+    ///
+    /// # Cancel safety
+    ///
+    /// After cancellation the schedule may or may not be recorded. Calling this again is safe.
+    pub async fn register_job(&self, slot: &Slot) -> Result<JobStatus, Error> {
+        let before = self.slot_request(SlotOp::Read(None)).await?;
+        // Registering a slot makes the job due at the following one, so this needs the slot that has begun by the
+        // server's time. `at` replaces any time that the caller has set, and keeps `fix` from choosing an occurrence
+        // that is about to begin. `fix` then computes the slot's ID, and does not use its own argument.
+        let slot = slot.clone().at(before.read_at.into()).fix(before.read_at)?;
+        // `next_run` has the schedule and the next due time. Only a named slot has none.
+        if slot.next_run.is_none() {
+            return Err(self.invalid("a named slot has no schedule to register".to_owned()));
+        }
+        self.warn_of_other_schedule(&slot, before.job.as_ref());
+        // `replaces: true` overwrites another schedule in the record. `pause: None` leaves any pause as it is. Only a
+        // scheduler passes one, to restore it after a loss of data.
+        let register = SlotOp::Register { slot: &slot, replaces: true, pause: None };
+        // Registering creates the record if there is none, so the default is not expected to be used.
+        Ok(status(*self.slot_request(register).await?).unwrap_or_default())
     }
 
     /// Deletes the record and the last success of a retired job. Returns `false` if there were none. Sends one command.

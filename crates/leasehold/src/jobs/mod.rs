@@ -3,16 +3,17 @@
 //! [`Lock::once`](crate::Lock::once) runs work in a [`Slot`]. With the `schedule` feature, `Lock::scheduler` does that at
 //! each occurrence of a cron schedule. [`JobStatus`] tells whether the job runs as it should.
 
+pub(crate) mod once;
+#[cfg(feature = "schedule")]
+pub(crate) mod scheduler;
+
 #[cfg(feature = "schedule")]
 mod due;
 mod job;
-pub(crate) mod once;
 mod open_slot;
 mod read;
 #[cfg(feature = "schedule")]
 mod reconcile;
-#[cfg(feature = "schedule")]
-pub(crate) mod scheduler;
 
 pub use crate::job_records::{
     FailedAttempt, JobStatus, Missed, Once, Pause, Ran, Slot, SlotAttempt, Success,

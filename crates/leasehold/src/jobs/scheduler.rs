@@ -106,29 +106,6 @@ pub struct Scheduler {
 }
 
 impl Scheduler {
-    /// Sets how late an occurrence may start, after downtime or while an earlier run holds the lock. The default is one
-    /// hour. It applies to the first attempt only.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`] if `limit` is below 1 s.
-    pub fn max_lateness(mut self, limit: Duration) -> Result<Self, Error> {
-        if limit < MIN_LATENESS {
-            return Err(self
-                .planner
-                .lock
-                .invalid(format!("the lateness limit must be at least 1s, but is {limit:?}")));
-        }
-        self.planner.max_lateness = limit;
-        Ok(self)
-    }
-
-    /// Retries every error of the server from the start, including wrong credentials. By default, a loop does that only
-    /// once it has reached the server. Use this for a scheduler that replaces one that has worked.
-    pub fn keep_retrying(self) -> Self {
-        Self { retries_all: true, ..self }
-    }
-
     /// Runs `work` for each occurrence that this instance wins, until `shutdown` completes. A run that is in progress
     /// then finishes first. To end it early, let `shutdown` cancel a token that the work checks, and return an error from
     /// the work, because `Ok` closes the slot.
@@ -235,6 +212,29 @@ impl Scheduler {
         let name = self.planner.lock.name();
         let number = attempt.number();
         warn!(target: SCHEDULE_LOG, lock = name, "attempt {number} of {} for {} {problem}", name.escape_debug(), attempt.slot());
+    }
+
+    /// Sets how late an occurrence may start, after downtime or while an earlier run holds the lock. The default is one
+    /// hour. It applies to the first attempt only.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`] if `limit` is below 1 s.
+    pub fn max_lateness(mut self, limit: Duration) -> Result<Self, Error> {
+        if limit < MIN_LATENESS {
+            return Err(self
+                .planner
+                .lock
+                .invalid(format!("the lateness limit must be at least 1s, but is {limit:?}")));
+        }
+        self.planner.max_lateness = limit;
+        Ok(self)
+    }
+
+    /// Retries every error of the server from the start, including wrong credentials. By default, a loop does that only
+    /// once it has reached the server. Use this for a scheduler that replaces one that has worked.
+    pub fn keep_retrying(self) -> Self {
+        Self { retries_all: true, ..self }
     }
 
     /// Waits until this instance has the lock for an occurrence, and starts an attempt. Returns `None` if `shutdown`

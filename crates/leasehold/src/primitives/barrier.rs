@@ -35,12 +35,6 @@ impl Barrier {
         Ok(Self { lock: lock.for_share(Share { count: 0, capacity: parties.into() }) })
     }
 
-    /// Returns the name, including the prefix.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        self.lock.name()
-    }
-
     /// Waits until all parties reach the barrier.
     ///
     /// # Errors
@@ -65,6 +59,12 @@ impl Barrier {
     #[doc = behaves_like!("Barrier::wait")]
     pub async fn wait_timeout(&self, within: Duration) -> Result<Result<(), Refused>, Error> {
         Ok(Refused::PartiesMissing.unless(self.lock.wait_for_turn(Some(within)).await?))
+    }
+
+    /// Returns the name, including the prefix.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.lock.name()
     }
 
     /// Like [`wait_timeout`](Self::wait_timeout), but returns `false` if the time runs out.

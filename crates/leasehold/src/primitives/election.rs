@@ -46,73 +46,6 @@ pub struct Election {
 }
 
 impl Election {
-    /// Returns the election's name, including the prefix.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        self.lock.name()
-    }
-
-    shared_options!(pub);
-
-    /// Starts no new term until `minimum` after the start of this candidate's, even if it resigns earlier.
-    ///
-    /// # Errors
-    ///
-    /// See [`Lock::min_hold`].
-    pub fn min_hold(self, minimum: Duration) -> Result<Self, Error> {
-        self.try_map_locks(|lock| lock.min_hold(minimum))
-    }
-
-    /// Makes a candidate that has waited confirm its full lease before it leads. See [`Lock::confirm_first`].
-    #[must_use]
-    pub fn confirm_first(self) -> Self {
-        self.map_locks(Lock::confirm_first)
-    }
-
-    /// Waits to become the leader. Candidates are elected in order of arrival.
-    ///
-    /// When it returns, observers can read `value`, and the replicas have it if the client requires their
-    /// [acknowledgement](crate::Ack). While the server is unreachable, it keeps retrying with backoff.
-    ///
-    /// Publishing `value` adds a round trip to [`max_wait`](Self::max_wait). A candidate that is elected but cannot
-    /// publish it resigns, and fails unless there is time left to campaign again.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`] if `value` exceeds 1,024 bytes or the caller is in a [scope](Held::scope) of this
-    /// election, and [`ErrorKind::WrongKind`] if another primitive uses the name. Nothing is written in these cases.
-    /// See also [`Lock::acquire`].
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. The candidate leaves the queue, or resigns if it was just elected.
-    #[tracing::instrument(level = "debug", skip_all, fields(election = self.name()))]
-    pub async fn campaign(&self, value: &str) -> Result<Leadership, Error> {
-        self.check_candidate(value)?;
-        let deadline = Deadline::start(&self.lock);
-        let mut failures = 0_u32;
-        loop {
-            let guard = deadline.apply(&self.lock).acquire().await?;
-            match deadline.reply(Box::pin(Leadership::begin(guard, value, self.lock.spec.lease))).await {
-                Err(error) if may_campaign_again(&error) && !deadline.has_passed() => {
-                    deadline.cut_off(self.lock.driver.context.back_off(failures)).await.ok_or(error)?;
-                }
-                result => return result,
-            }
-            failures = failures.saturating_add(1);
-        }
-    }
-
-    fn check_candidate(&self, value: &str) -> Result<(), Error> {
-        limits::check_leader_value(value).map_err(|message| self.lock.invalid(message))?;
-        // Re-entering the hold would give one term two values.
-        if self.lock.is_held_by_scope() {
-            let message = "campaigning would deadlock, because the enclosing scope holds this election";
-            return Err(self.lock.invalid(message.to_owned()));
-        }
-        Ok(())
-    }
-
     /// Runs `work` whenever this candidate leads, until `work` completes. It then resigns.
     ///
     /// `work` runs as in [`Lock::run`], so it is dropped if the leadership is lost. The candidate then campaigns again
@@ -254,6 +187,50 @@ impl Election {
         }
     }
 
+    /// Waits to become the leader. Candidates are elected in order of arrival.
+    ///
+    /// When it returns, observers can read `value`, and the replicas have it if the client requires their
+    /// [acknowledgement](crate::Ack). While the server is unreachable, it keeps retrying with backoff.
+    ///
+    /// Publishing `value` adds a round trip to [`max_wait`](Self::max_wait). A candidate that is elected but cannot
+    /// publish it resigns, and fails unless there is time left to campaign again.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`] if `value` exceeds 1,024 bytes or the caller is in a [scope](Held::scope) of this
+    /// election, and [`ErrorKind::WrongKind`] if another primitive uses the name. Nothing is written in these cases.
+    /// See also [`Lock::acquire`].
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. The candidate leaves the queue, or resigns if it was just elected.
+    #[tracing::instrument(level = "debug", skip_all, fields(election = self.name()))]
+    pub async fn campaign(&self, value: &str) -> Result<Leadership, Error> {
+        self.check_candidate(value)?;
+        let deadline = Deadline::start(&self.lock);
+        let mut failures = 0_u32;
+        loop {
+            let guard = deadline.apply(&self.lock).acquire().await?;
+            match deadline.reply(Box::pin(Leadership::begin(guard, value, self.lock.spec.lease))).await {
+                Err(error) if may_campaign_again(&error) && !deadline.has_passed() => {
+                    deadline.cut_off(self.lock.driver.context.back_off(failures)).await.ok_or(error)?;
+                }
+                result => return result,
+            }
+            failures = failures.saturating_add(1);
+        }
+    }
+
+    fn check_candidate(&self, value: &str) -> Result<(), Error> {
+        limits::check_leader_value(value).map_err(|message| self.lock.invalid(message))?;
+        // Re-entering the hold would give one term two values.
+        if self.lock.is_held_by_scope() {
+            let message = "campaigning would deadlock, because the enclosing scope holds this election";
+            return Err(self.lock.invalid(message.to_owned()));
+        }
+        Ok(())
+    }
+
     /// Reads the current leader, if there is one. Sends one command.
     ///
     /// A leader that has crashed is reported until its lease expires. Without [acknowledgement](crate::Ack), a failover
@@ -271,12 +248,6 @@ impl Election {
     pub async fn leader(&self) -> Result<Option<Leader>, Error> {
         let observation = engine::observe(&self.lock.driver.context, &self.lock.spec.keys).await?;
         leader_in(observation).map_err(|error| error.with_lock(self.name()))
-    }
-
-    /// Asks `leader` to step down. No later leader is affected. See [`run`](Self::run) for how the leader reacts.
-    #[doc = behaves_like!("Lock::request_stop")]
-    pub async fn request_stop(&self, leader: &Leader, reason: &str) -> Result<StopOutcome, Error> {
-        self.lock.ask_to_stop(leader.holder(), reason).await
     }
 
     /// Returns a stream of the leader: the current one first, and then each new term or value. See [`Watch`].
@@ -318,6 +289,35 @@ impl Election {
             old.as_ref().map(|old| (old.term(), old.value()))
                 != new.as_ref().map(|new| (new.term(), new.value()))
         })
+    }
+
+    /// Asks `leader` to step down. No later leader is affected. See [`run`](Self::run) for how the leader reacts.
+    #[doc = behaves_like!("Lock::request_stop")]
+    pub async fn request_stop(&self, leader: &Leader, reason: &str) -> Result<StopOutcome, Error> {
+        self.lock.ask_to_stop(leader.holder(), reason).await
+    }
+
+    shared_options!(pub);
+
+    /// Starts no new term until `minimum` after the start of this candidate's, even if it resigns earlier.
+    ///
+    /// # Errors
+    ///
+    /// See [`Lock::min_hold`].
+    pub fn min_hold(self, minimum: Duration) -> Result<Self, Error> {
+        self.try_map_locks(|lock| lock.min_hold(minimum))
+    }
+
+    /// Makes a candidate that has waited confirm its full lease before it leads. See [`Lock::confirm_first`].
+    #[must_use]
+    pub fn confirm_first(self) -> Self {
+        self.map_locks(Lock::confirm_first)
+    }
+
+    /// Returns the election's name, including the prefix.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.lock.name()
     }
 }
 

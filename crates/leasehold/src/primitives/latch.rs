@@ -38,24 +38,6 @@ impl Latch {
         Self { lock: lock.for_share(Share::NOTHING), life: None }
     }
 
-    /// Returns the name, including the prefix.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        self.lock.name()
-    }
-
-    /// Makes the latch open `life` after this handle [closes](Self::try_close) it, in case a process crashes before it
-    /// counts down. By default there is no limit.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `life` is below 1 ms.
-    pub fn opens_after(self, life: Duration) -> Result<Self, Error> {
-        limits::check("opens_after", life, limits::LATCH_LIFETIMES)
-            .map_err(|message| self.lock.invalid(message))?;
-        Ok(Self { life: Some(life), ..self })
-    }
-
     /// Closes the latch with `count`. A count of zero leaves it open.
     ///
     /// If it is already closed, nothing changes and the inner result is [`Refused::AlreadyClosed`].
@@ -73,34 +55,12 @@ impl Latch {
         Ok(Refused::AlreadyClosed.unless(matches!(reply, ChangeReply::Applied(_))))
     }
 
-    /// Like [`try_close`](Self::try_close), but returns `false` if the latch is already closed.
-    #[doc = behaves_like!("Latch::try_close")]
-    #[deprecated(since = "0.3.0", note = "use `try_close`, whose refusal cannot be ignored by mistake")]
-    pub async fn close(&self, count: u32) -> Result<bool, Error> {
-        Ok(self.try_close(count).await?.is_ok())
-    }
-
     /// Counts down by one, and returns the remaining count. An open latch stays open.
     ///
     /// Each call counts, so a worker that is restarted and repeats its part counts twice.
     #[doc = behaves_like!("Latch::try_close")]
     pub async fn count_down(&self) -> Result<u64, Error> {
         self.count_down_by(1).await
-    }
-
-    /// Counts down by `count`, and returns the remaining count. `u32::MAX` always opens the latch.
-    #[doc = behaves_like!("Latch::try_close")]
-    pub async fn count_down_by(&self, count: u32) -> Result<u64, Error> {
-        match self.change(ChangeOp::CountDown(count.into())).await? {
-            ChangeReply::Applied(left) => Ok(left),
-            ChangeReply::Busy | ChangeReply::NotHeld => Ok(0),
-        }
-    }
-
-    /// Returns the remaining count, which is zero if the latch is open.
-    #[doc = behaves_like!("Lock::inspect")]
-    pub async fn count(&self) -> Result<u64, Error> {
-        Ok(engine::inspect_shared(&self.lock.driver.context, &self.lock.spec.keys).await?.used())
     }
 
     /// Waits until the latch is open. The server notifies the client, which also checks every 30 s.
@@ -127,6 +87,46 @@ impl Latch {
     #[doc = behaves_like!("Latch::wait")]
     pub async fn wait_timeout(&self, within: Duration) -> Result<Result<(), Refused>, Error> {
         Ok(Refused::StillClosed.unless(self.lock.wait_for_turn(Some(within)).await?))
+    }
+
+    /// Counts down by `count`, and returns the remaining count. `u32::MAX` always opens the latch.
+    #[doc = behaves_like!("Latch::try_close")]
+    pub async fn count_down_by(&self, count: u32) -> Result<u64, Error> {
+        match self.change(ChangeOp::CountDown(count.into())).await? {
+            ChangeReply::Applied(left) => Ok(left),
+            ChangeReply::Busy | ChangeReply::NotHeld => Ok(0),
+        }
+    }
+
+    /// Returns the remaining count, which is zero if the latch is open.
+    #[doc = behaves_like!("Lock::inspect")]
+    pub async fn count(&self) -> Result<u64, Error> {
+        Ok(engine::inspect_shared(&self.lock.driver.context, &self.lock.spec.keys).await?.used())
+    }
+
+    /// Makes the latch open `life` after this handle [closes](Self::try_close) it, in case a process crashes before it
+    /// counts down. By default there is no limit.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `life` is below 1 ms.
+    pub fn opens_after(self, life: Duration) -> Result<Self, Error> {
+        limits::check("opens_after", life, limits::LATCH_LIFETIMES)
+            .map_err(|message| self.lock.invalid(message))?;
+        Ok(Self { life: Some(life), ..self })
+    }
+
+    /// Returns the name, including the prefix.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.lock.name()
+    }
+
+    /// Like [`try_close`](Self::try_close), but returns `false` if the latch is already closed.
+    #[doc = behaves_like!("Latch::try_close")]
+    #[deprecated(since = "0.3.0", note = "use `try_close`, whose refusal cannot be ignored by mistake")]
+    pub async fn close(&self, count: u32) -> Result<bool, Error> {
+        Ok(self.try_close(count).await?.is_ok())
     }
 
     /// Like [`wait_timeout`](Self::wait_timeout), but returns `false` if the time runs out.

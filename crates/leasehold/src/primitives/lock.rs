@@ -74,111 +74,6 @@ impl Lock {
         Error::invalid(message).with_lock(self.name())
     }
 
-    /// Waits for the lock. Waiters are served in order of arrival, without polling.
-    ///
-    /// By default it waits without a limit, and keeps retrying with backoff while the server is unreachable. See
-    /// [`Lock`] for an example.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the server refuses permanently, the key holds a value that is not a lock, the queue has reached
-    /// [`max_waiters`](Self::max_waiters), or the client is closed. With [`max_wait`](Self::max_wait) or
-    /// [`no_wait`](Self::no_wait), it also fails if the lock stays [busy](ErrorKind::Busy) or the server unreachable.
-    ///
-    /// # Cancel safety
-    ///
-    /// This method is cancel safe. Cancelling gives up the position in the queue.
-    ///
-    /// A grant that crosses the cancellation passes, once, to this client's newest waiter for the same share, lease and
-    /// label. That is an exception to the order of arrival, which keeps an overloaded lock serving. With no such waiter,
-    /// or if the client closes, the grant is returned at once. If that fails, it expires within one lease.
-    #[doc(alias("lock"))]
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), within = self.patience.max_wait().map(tracing::field::debug)))]
-    pub async fn acquire(&self) -> Result<Guard, Error> {
-        let max_wait = self.patience.max_wait();
-        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec, max_wait) {
-            return entered;
-        }
-        let timer = AcquireTimer::begin(&self.spec.class);
-        let acquired = if max_wait == Some(Duration::ZERO) {
-            // Boxed, to keep the future of a sleeping waiter small.
-            Box::pin(engine::try_acquire(&self.driver.context, &self.spec, self.patience.time_limit())).await
-        } else {
-            engine::wait(&self.driver.context, &self.spec, max_wait, self.on_wait.as_deref()).await
-        };
-        let result = acquired.and_then(|acquired| match acquired {
-            Acquired::Held(record) => Ok(Guard::new(self.driver.clone(), record)),
-            Acquired::Busy(busy) => Err(Error::from_busy(busy)),
-        });
-        timer.end(outcome_label(&result));
-        result
-    }
-
-    /// Re-enters the hold of `owner`, with the same token, without a command. See [`Owner`] for an example.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Lost`] if the hold is lost, and [`ErrorKind::Invalid`] if it was released or belongs to
-    /// another lock.
-    pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
-        if owner.0.record.keys == self.spec.keys {
-            Guard::from_held(owner.0.clone())
-        } else {
-            Err(self.invalid(format!("the owner holds another lock, {:?}", owner.lock())))
-        }
-    }
-
-    /// Takes over a hold that another process has [handed off](Guard::hand_off). See [`HandOff`] for an example.
-    ///
-    /// The lock stays held throughout. The hold gets this handle's options and a larger fencing token, and its
-    /// expiry is never moved earlier.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Lost`] if the hold has ended or was already adopted, and [`ErrorKind::Invalid`] if it belongs to
-    /// another lock. It also fails if the server refuses, or cannot be reached in three attempts. The hold can then
-    /// still be adopted. Once a request [may have changed the server](Error::may_have_changed_server), as when a
-    /// replica does not acknowledge it, temporary failures are retried for one lease, and an error releases the lock.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the server had already transferred the hold, cancelling releases the lock.
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
-    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
-        if hand_off.lock() != self.name() {
-            return Err(self.invalid(format!("the hand-off is for another lock, {:?}", hand_off.lock())));
-        }
-        let timer = AcquireTimer::begin(&self.spec.class);
-        let adopted = engine::adopt(&self.driver.context, &self.spec, hand_off).await;
-        timer.end(if adopted.is_ok() { "acquired" } else { "failed" });
-        Ok(Guard::new(self.driver.clone(), adopted?))
-    }
-
-    /// Waits until the current holder and all earlier waiters are done, without taking the lock.
-    ///
-    /// Callers that are next to each other in the queue pass together. Another client may hold the lock by the time this
-    /// returns. In a [scope](crate::Held::scope) of this lock it would deadlock, so it fails with [`ErrorKind::Invalid`].
-    #[doc = behaves_like!("Lock::acquire")]
-    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
-    pub async fn wait_until_free(&self) -> Result<(), Error> {
-        if self.is_held_by_scope() {
-            return Err(self
-                .invalid("waiting would deadlock, because the enclosing scope holds this lock".to_owned()));
-        }
-        let spec = Arc::new(Spec { share: Share::UNTIL_FREE, ..Spec::clone(&self.spec) });
-        match engine::pass(&self.driver.context, &spec, self.patience, self.on_wait.as_deref()).await? {
-            Acquired::Held(()) => Ok(()),
-            Acquired::Busy(busy) => Err(Error::from_busy(busy)),
-        }
-    }
-
-    /// Waits until a latch or barrier lets the caller pass. Returns `false` if `within` elapses first.
-    pub(crate) async fn wait_for_turn(&self, within: Option<Duration>) -> Result<bool, Error> {
-        let patience = within.map_or(Patience::Unlimited, Patience::Limited);
-        let result = engine::pass(&self.driver.context, &self.spec, patience, None).await?;
-        Ok(matches!(result, Acquired::Held(())))
-    }
-
     /// Reads the holder and the length of the queue. Sends one command. See [`Seen`] for an example.
     ///
     /// # Errors
@@ -290,6 +185,71 @@ impl Lock {
     #[doc(alias("force_unlock", "forceUnlock"))]
     pub async fn force_release(&self, seen: &Seen) -> Result<Evicted, Error> {
         engine::evict(&self.driver.context, &self.spec.keys, seen).await
+    }
+
+    /// Waits until the current holder and all earlier waiters are done, without taking the lock.
+    ///
+    /// Callers that are next to each other in the queue pass together. Another client may hold the lock by the time this
+    /// returns. In a [scope](crate::Held::scope) of this lock it would deadlock, so it fails with [`ErrorKind::Invalid`].
+    #[doc = behaves_like!("Lock::acquire")]
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
+    pub async fn wait_until_free(&self) -> Result<(), Error> {
+        if self.is_held_by_scope() {
+            return Err(self
+                .invalid("waiting would deadlock, because the enclosing scope holds this lock".to_owned()));
+        }
+        let spec = Arc::new(Spec { share: Share::UNTIL_FREE, ..Spec::clone(&self.spec) });
+        match engine::pass(&self.driver.context, &spec, self.patience, self.on_wait.as_deref()).await? {
+            Acquired::Held(()) => Ok(()),
+            Acquired::Busy(busy) => Err(Error::from_busy(busy)),
+        }
+    }
+
+    /// Waits until a latch or barrier lets the caller pass. Returns `false` if `within` elapses first.
+    pub(crate) async fn wait_for_turn(&self, within: Option<Duration>) -> Result<bool, Error> {
+        let patience = within.map_or(Patience::Unlimited, Patience::Limited);
+        let result = engine::pass(&self.driver.context, &self.spec, patience, None).await?;
+        Ok(matches!(result, Acquired::Held(())))
+    }
+
+    /// Re-enters the hold of `owner`, with the same token, without a command. See [`Owner`] for an example.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`] if the hold is lost, and [`ErrorKind::Invalid`] if it was released or belongs to
+    /// another lock.
+    pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
+        if owner.0.record.keys == self.spec.keys {
+            Guard::from_held(owner.0.clone())
+        } else {
+            Err(self.invalid(format!("the owner holds another lock, {:?}", owner.lock())))
+        }
+    }
+
+    /// Takes over a hold that another process has [handed off](Guard::hand_off). See [`HandOff`] for an example.
+    ///
+    /// The lock stays held throughout. The hold gets this handle's options and a larger fencing token, and its
+    /// expiry is never moved earlier.
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Lost`] if the hold has ended or was already adopted, and [`ErrorKind::Invalid`] if it belongs to
+    /// another lock. It also fails if the server refuses, or cannot be reached in three attempts. The hold can then
+    /// still be adopted. Once a request [may have changed the server](Error::may_have_changed_server), as when a
+    /// replica does not acknowledge it, temporary failures are retried for one lease, and an error releases the lock.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the server had already transferred the hold, cancelling releases the lock.
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name()))]
+    pub async fn adopt(&self, hand_off: &HandOff) -> Result<Guard, Error> {
+        if hand_off.lock() != self.name() {
+            return Err(self.invalid(format!("the hand-off is for another lock, {:?}", hand_off.lock())));
+        }
+        let timer = AcquireTimer::begin(&self.spec.class);
+        let adopted = engine::adopt(&self.driver.context, &self.spec, hand_off).await;
+        timer.end(if adopted.is_ok() { "acquired" } else { "failed" });
+        Ok(Guard::new(self.driver.clone(), adopted?))
     }
 }
 

@@ -1,5 +1,9 @@
 //! The lock types.
 
+mod run;
+
+mod options;
+
 mod barrier;
 pub(crate) mod candidacy;
 pub(crate) mod deadline;
@@ -9,8 +13,6 @@ mod latch;
 mod lock;
 mod multi;
 mod numbered;
-mod options;
-mod run;
 mod rw_lock;
 mod semaphore;
 pub(crate) mod shared_options;

@@ -79,14 +79,113 @@ impl AllLocks {
         Ok(Self { locks })
     }
 
-    /// Returns the keys, including the prefix, in the order in which they are acquired.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.locks.iter().map(Lock::name)
+    /// Runs `work` with all of the locks, and drops it if any of them is lost.
+    #[doc = behaves_like!("Lock::run")]
+    pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(AllHeld) -> W,
+        W: Future,
+    {
+        self.acquire_for_work().await?.run(work).await
     }
 
-    /// Returns a handle to each lock, in the order of [`names`](Self::names).
-    pub fn locks(&self) -> impl Iterator<Item = &Lock> {
-        self.locks.iter()
+    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the locks until it ends.
+    #[doc = behaves_like!("Lock::run_spawned")]
+    pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(AllHeld) -> W + Send + 'static,
+        W: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.acquire_for_work().await?.run_spawned(work).await
+    }
+
+    /// Like [`acquire`](Self::acquire), but also takes the turns of the locks that the current scope holds.
+    pub(crate) async fn acquire_for_work(&self) -> Result<AllGuard, Error> {
+        self.acquire_with(Reentry::WithTurn).await
+    }
+
+    /// Waits for the locks in turn, after the try for all of them has failed.
+    async fn wait_for_each(&self, deadline: Deadline<'_>, reentry: Reentry) -> Result<AllGuard, Error> {
+        // An early return drops the guards, which releases them.
+        let mut guards = Vec::with_capacity(self.locks.len());
+        let mut fresh = Vec::new();
+        for lock in &self.locks {
+            if let Some(entered) = reentry.enter(lock, deadline.left()).await? {
+                guards.push(entered);
+                continue;
+            }
+            let next = deadline.apply(lock).with(|spec| *spec = spec.provisional()).acquire().await?;
+            fresh.push(next.held());
+            guards.push(next);
+        }
+        let all = AllGuard::new(guards);
+        if fresh.is_empty() {
+            // The call has waited only for turns, and the holds keep the terms of their scope.
+            return Ok(all);
+        }
+        if self.is_fixed() {
+            self.restart_leases(&all, deadline).await?;
+        } else if let Some(Err(error)) = deadline.cut_off(all.confirm()).await
+            // One hold may have been lost during the wait for another. A missing reply is left to the renewal task.
+            && !error.is_temporary()
+        {
+            return Err(error);
+        }
+        self.start_terms(all, &AllHeld(fresh))
+    }
+
+    /// Renews the holds for the last time before their leases become fixed. Retries until a loss, or the end of
+    /// the grace period.
+    async fn restart_leases(&self, all: &AllHeld, deadline: Deadline<'_>) -> Result<(), Error> {
+        let context = &self.locks[0].driver.context;
+        let renew = async {
+            let mut retry = 0;
+            loop {
+                match all.confirm().await {
+                    Err(error) if error.is_temporary() => context.back_off(retry).await,
+                    result => return result.map(drop),
+                }
+                retry += 1;
+            }
+        };
+        deadline.reply(renew).await
+    }
+
+    /// Waits for all of the locks.
+    ///
+    /// Fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost) if one is lost during the wait for another. After
+    /// any error, none is held.
+    ///
+    /// [`max_wait`](Self::max_wait) limits the total wait, and a busy error describes the holder of one lock. Restarting
+    /// a fixed lease after a wait adds a round trip.
+    ///
+    /// With [`no_wait`](Self::no_wait) this is one command, except in a cluster or behind a proxy when the names have
+    /// different hash tags. The locks are then tried in order, and released again at the first one that is busy.
+    #[doc = behaves_like!("Lock::acquire")]
+    pub async fn acquire(&self) -> Result<AllGuard, Error> {
+        self.acquire_with(Reentry::AtOnce).await
+    }
+
+    #[tracing::instrument(name = "acquire", level = "debug", skip_all, fields(locks = ?self))]
+    async fn acquire_with(&self, reentry: Reentry) -> Result<AllGuard, Error> {
+        let deadline = Deadline::start(&self.locks[0]);
+        // The metrics count one acquisition per lock.
+        let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
+        match self.try_all(deadline, reentry).await {
+            // The waits retry during an outage, and record their own metrics.
+            Err(error)
+                if (error.kind() == ErrorKind::Busy || error.is_temporary()) && !deadline.has_passed() =>
+            {
+                timers.into_iter().for_each(AcquireTimer::forget);
+                self.wait_for_each(deadline, reentry).await
+            }
+            result => {
+                for timer in timers {
+                    timer.end(outcome_label(&result));
+                }
+                result
+            }
+        }
     }
 
     shared_options!(pub);
@@ -168,113 +267,14 @@ impl AllLocks {
         }
     }
 
-    /// Waits for all of the locks.
-    ///
-    /// Fails with [`ErrorKind::Lost`](crate::ErrorKind::Lost) if one is lost during the wait for another. After
-    /// any error, none is held.
-    ///
-    /// [`max_wait`](Self::max_wait) limits the total wait, and a busy error describes the holder of one lock. Restarting
-    /// a fixed lease after a wait adds a round trip.
-    ///
-    /// With [`no_wait`](Self::no_wait) this is one command, except in a cluster or behind a proxy when the names have
-    /// different hash tags. The locks are then tried in order, and released again at the first one that is busy.
-    #[doc = behaves_like!("Lock::acquire")]
-    pub async fn acquire(&self) -> Result<AllGuard, Error> {
-        self.acquire_with(Reentry::AtOnce).await
+    /// Returns the keys, including the prefix, in the order in which they are acquired.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.locks.iter().map(Lock::name)
     }
 
-    #[tracing::instrument(name = "acquire", level = "debug", skip_all, fields(locks = ?self))]
-    async fn acquire_with(&self, reentry: Reentry) -> Result<AllGuard, Error> {
-        let deadline = Deadline::start(&self.locks[0]);
-        // The metrics count one acquisition per lock.
-        let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
-        match self.try_all(deadline, reentry).await {
-            // The waits retry during an outage, and record their own metrics.
-            Err(error)
-                if (error.kind() == ErrorKind::Busy || error.is_temporary()) && !deadline.has_passed() =>
-            {
-                timers.into_iter().for_each(AcquireTimer::forget);
-                self.wait_for_each(deadline, reentry).await
-            }
-            result => {
-                for timer in timers {
-                    timer.end(outcome_label(&result));
-                }
-                result
-            }
-        }
-    }
-
-    /// Runs `work` with all of the locks, and drops it if any of them is lost.
-    #[doc = behaves_like!("Lock::run")]
-    pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
-    where
-        F: FnOnce(AllHeld) -> W,
-        W: Future,
-    {
-        self.acquire_for_work().await?.run(work).await
-    }
-
-    /// Like [`run`](Self::run), but `work` runs in a task of its own and keeps the locks until it ends.
-    #[doc = behaves_like!("Lock::run_spawned")]
-    pub async fn run_spawned<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
-    where
-        F: FnOnce(AllHeld) -> W + Send + 'static,
-        W: Future<Output: Send + 'static> + Send + 'static,
-    {
-        self.acquire_for_work().await?.run_spawned(work).await
-    }
-
-    /// Like [`acquire`](Self::acquire), but also takes the turns of the locks that the current scope holds.
-    pub(crate) async fn acquire_for_work(&self) -> Result<AllGuard, Error> {
-        self.acquire_with(Reentry::WithTurn).await
-    }
-
-    /// Waits for the locks in turn, after the try for all of them has failed.
-    async fn wait_for_each(&self, deadline: Deadline<'_>, reentry: Reentry) -> Result<AllGuard, Error> {
-        // An early return drops the guards, which releases them.
-        let mut guards = Vec::with_capacity(self.locks.len());
-        let mut fresh = Vec::new();
-        for lock in &self.locks {
-            if let Some(entered) = reentry.enter(lock, deadline.left()).await? {
-                guards.push(entered);
-                continue;
-            }
-            let next = deadline.apply(lock).with(|spec| *spec = spec.provisional()).acquire().await?;
-            fresh.push(next.held());
-            guards.push(next);
-        }
-        let all = AllGuard::new(guards);
-        if fresh.is_empty() {
-            // The call has waited only for turns, and the holds keep the terms of their scope.
-            return Ok(all);
-        }
-        if self.is_fixed() {
-            self.restart_leases(&all, deadline).await?;
-        } else if let Some(Err(error)) = deadline.cut_off(all.confirm()).await
-            // One hold may have been lost during the wait for another. A missing reply is left to the renewal task.
-            && !error.is_temporary()
-        {
-            return Err(error);
-        }
-        self.start_terms(all, &AllHeld(fresh))
-    }
-
-    /// Renews the holds for the last time before their leases become fixed. Retries until a loss, or the end of
-    /// the grace period.
-    async fn restart_leases(&self, all: &AllHeld, deadline: Deadline<'_>) -> Result<(), Error> {
-        let context = &self.locks[0].driver.context;
-        let renew = async {
-            let mut retry = 0;
-            loop {
-                match all.confirm().await {
-                    Err(error) if error.is_temporary() => context.back_off(retry).await,
-                    result => return result.map(drop),
-                }
-                retry += 1;
-            }
-        };
-        deadline.reply(renew).await
+    /// Returns a handle to each lock, in the order of [`names`](Self::names).
+    pub fn locks(&self) -> impl Iterator<Item = &Lock> {
+        self.locks.iter()
     }
 }
 

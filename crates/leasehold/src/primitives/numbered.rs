@@ -49,21 +49,6 @@ impl NumberedPermits {
         Ok(Self { lock: lock.for_share(Share { count: 1, capacity: size.into() }), size })
     }
 
-    /// Returns the number of permits that this handle was created with.
-    #[must_use]
-    pub fn size(&self) -> u32 {
-        self.size
-    }
-
-    shared_options!(pub);
-    shared_holds!();
-
-    /// Waits for any number. In the [scope](Held::scope) of a permit, it re-enters that permit.
-    #[doc = behaves_like!("Lock::acquire")]
-    pub async fn acquire(&self) -> Result<Permit, Error> {
-        Permit::new(self.lock.acquire().await?)
-    }
-
     /// Waits for any number, and runs `work` with it.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
@@ -83,6 +68,22 @@ impl NumberedPermits {
     {
         self.acquire().await?.run_spawned(work).await
     }
+
+    /// Waits for any number. In the [scope](Held::scope) of a permit, it re-enters that permit.
+    #[doc = behaves_like!("Lock::acquire")]
+    pub async fn acquire(&self) -> Result<Permit, Error> {
+        Permit::new(self.lock.acquire().await?)
+    }
+
+    shared_options!(pub);
+
+    /// Returns the number of permits that this handle was created with.
+    #[must_use]
+    pub fn size(&self) -> u32 {
+        self.size
+    }
+
+    shared_holds!();
 }
 
 impl HoldOptions for NumberedPermits {}

@@ -83,23 +83,6 @@ impl Lock {
         self.with_lease(lease, LeaseKind::Renewed)
     }
 
-    /// Ends each hold after `lease`, unless it is released earlier or [extended](crate::Guard::extend_to).
-    ///
-    /// To keep the lock taken after a release, use [`min_hold`](Self::min_hold).
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `lease` is below 200 ms or above 24 h.
-    #[doc(alias("leaseTime", "ttl"))]
-    pub fn fixed(self, lease: Duration) -> Result<Self, Error> {
-        self.with_lease(lease, LeaseKind::Fixed)
-    }
-
-    fn with_lease(self, lease: Duration, kind: LeaseKind) -> Result<Self, Error> {
-        limits::check("the lease", lease, limits::LEASES).map_err(|message| self.invalid(message))?;
-        Ok(self.with(|spec| (spec.lease, spec.lease_kind) = (lease, kind)))
-    }
-
     /// Limits how long a hold may last, which bounds the effect of a job that hangs. By default there is no limit.
     ///
     /// At the limit the hold is lost with [`LostReason::MaxHold`](crate::LostReason::MaxHold), and released.
@@ -126,6 +109,34 @@ impl Lock {
     pub fn stall_after(self, limit: Duration) -> Result<Self, Error> {
         limits::check("stall_after", limit, limits::MAX_HOLDS).map_err(|message| self.invalid(message))?;
         Ok(self.with(|spec| spec.stall_after = Some(limit)))
+    }
+
+    /// Sets the label that other clients see while a hold lasts. The default is the client's
+    /// [`label`](crate::ClientBuilder::label).
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it is longer than 32 bytes or has a control character.
+    pub fn label(self, label: &str) -> Result<Self, Error> {
+        limits::check_label(label).map_err(|message| self.invalid(message))?;
+        Ok(self.with(|spec| spec.holder_info = holder_info::encode(label)))
+    }
+
+    /// Ends each hold after `lease`, unless it is released earlier or [extended](crate::Guard::extend_to).
+    ///
+    /// To keep the lock taken after a release, use [`min_hold`](Self::min_hold).
+    ///
+    /// # Errors
+    ///
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `lease` is below 200 ms or above 24 h.
+    #[doc(alias("leaseTime", "ttl"))]
+    pub fn fixed(self, lease: Duration) -> Result<Self, Error> {
+        self.with_lease(lease, LeaseKind::Fixed)
+    }
+
+    fn with_lease(self, lease: Duration, kind: LeaseKind) -> Result<Self, Error> {
+        limits::check("the lease", lease, limits::LEASES).map_err(|message| self.invalid(message))?;
+        Ok(self.with(|spec| (spec.lease, spec.lease_kind) = (lease, kind)))
     }
 
     /// Keeps the lock reserved until `minimum` after its acquisition, even if it is released earlier.
@@ -166,32 +177,14 @@ impl Lock {
         Ok(self.with(|spec| spec.max_waiters = limit))
     }
 
-    /// Makes a waiter confirm its full lease with the server before it gets the guard, which adds a round trip.
+    /// Sets the `class` label of this handle's metrics, such as `orders` for all locks on orders.
     ///
-    /// By default a waiter starts at once with a short first lease (a sixth of the lease, between 1 s and 5 s), and
-    /// gets the full lease about 100 ms later. Use this option if the work needs its
-    /// [`remaining`](crate::Held::remaining) time from the start, or will [hand off](crate::Guard::hand_off) the hold.
-    /// Fixed leases are always confirmed first.
+    /// Use only a few distinct values, because a recorder keeps each of them.
+    #[cfg(feature = "metrics")]
+    #[cfg_attr(docsrs, doc(cfg(feature = "metrics")))]
     #[must_use]
-    pub fn confirm_first(self) -> Self {
-        self.with(|spec| spec.confirm_first = true)
-    }
-
-    /// Sets the label that other clients see while a hold lasts. The default is the client's
-    /// [`label`](crate::ClientBuilder::label).
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if it is longer than 32 bytes or has a control character.
-    pub fn label(self, label: &str) -> Result<Self, Error> {
-        limits::check_label(label).map_err(|message| self.invalid(message))?;
-        Ok(self.with(|spec| spec.holder_info = holder_info::encode(label)))
-    }
-
-    /// Hides the holder's process, host and label from other clients. A later [`label`](Self::label) undoes this.
-    #[must_use]
-    pub fn anonymous(self) -> Self {
-        self.with(|spec| spec.holder_info.clear())
+    pub fn metrics_class(self, class: &str) -> Self {
+        self.with(|spec| spec.class.name = Some(class.into()))
     }
 
     /// Calls `callback` in the waiting task when an acquisition has to wait, and when the holder or the position in the
@@ -204,13 +197,20 @@ impl Lock {
         Self { on_wait: Some(Arc::new(callback)), ..self }
     }
 
-    /// Sets the `class` label of this handle's metrics, such as `orders` for all locks on orders.
+    /// Makes a waiter confirm its full lease with the server before it gets the guard, which adds a round trip.
     ///
-    /// Use only a few distinct values, because a recorder keeps each of them.
-    #[cfg(feature = "metrics")]
-    #[cfg_attr(docsrs, doc(cfg(feature = "metrics")))]
+    /// By default a waiter starts at once with a short first lease (a sixth of the lease, between 1 s and 5 s), and
+    /// gets the full lease about 100 ms later. Use this option if the work needs its
+    /// [`remaining`](crate::Held::remaining) time from the start, or will [hand off](crate::Guard::hand_off) the hold.
+    /// Fixed leases are always confirmed first.
     #[must_use]
-    pub fn metrics_class(self, class: &str) -> Self {
-        self.with(|spec| spec.class.name = Some(class.into()))
+    pub fn confirm_first(self) -> Self {
+        self.with(|spec| spec.confirm_first = true)
+    }
+
+    /// Hides the holder's process, host and label from other clients. A later [`label`](Self::label) undoes this.
+    #[must_use]
+    pub fn anonymous(self) -> Self {
+        self.with(|spec| spec.holder_info.clear())
     }
 }

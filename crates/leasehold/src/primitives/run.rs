@@ -1,7 +1,11 @@
-//! Runs work under a [`Lock`].
+//! Acquires a [`Lock`], and runs work under it.
 
-use super::lock::Lock;
-use crate::guard::Held;
+use std::time::Duration;
+
+use super::lock::{Lock, outcome_label};
+use crate::base::AcquireTimer;
+use crate::engine::{self, Acquired};
+use crate::guard::{Guard, Held};
 use crate::types::{Done, Error};
 
 impl Lock {
@@ -87,5 +91,45 @@ impl Lock {
         W: Future<Output: Send + 'static> + Send + 'static,
     {
         self.acquire().await?.run_spawned(work).await
+    }
+
+    /// Waits for the lock. Waiters are served in order of arrival, without polling.
+    ///
+    /// By default it waits without a limit, and keeps retrying with backoff while the server is unreachable. See
+    /// [`Lock`] for an example.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the server refuses permanently, the key holds a value that is not a lock, the queue has reached
+    /// [`max_waiters`](Self::max_waiters), or the client is closed. With [`max_wait`](Self::max_wait) or
+    /// [`no_wait`](Self::no_wait), it also fails if the lock stays [busy](crate::ErrorKind::Busy) or the server unreachable.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe. Cancelling gives up the position in the queue.
+    ///
+    /// A grant that crosses the cancellation passes, once, to this client's newest waiter for the same share, lease and
+    /// label. That is an exception to the order of arrival, which keeps an overloaded lock serving. With no such waiter,
+    /// or if the client closes, the grant is returned at once. If that fails, it expires within one lease.
+    #[doc(alias("lock"))]
+    #[tracing::instrument(level = "debug", skip_all, fields(lock = self.name(), within = self.patience.max_wait().map(tracing::field::debug)))]
+    pub async fn acquire(&self) -> Result<Guard, Error> {
+        let max_wait = self.patience.max_wait();
+        if let Some(entered) = Guard::from_scope(&self.driver, &self.spec, max_wait) {
+            return entered;
+        }
+        let timer = AcquireTimer::begin(&self.spec.class);
+        let acquired = if max_wait == Some(Duration::ZERO) {
+            // Boxed, to keep the future of a sleeping waiter small.
+            Box::pin(engine::try_acquire(&self.driver.context, &self.spec, self.patience.time_limit())).await
+        } else {
+            engine::wait(&self.driver.context, &self.spec, max_wait, self.on_wait.as_deref()).await
+        };
+        let result = acquired.and_then(|acquired| match acquired {
+            Acquired::Held(record) => Ok(Guard::new(self.driver.clone(), record)),
+            Acquired::Busy(busy) => Err(Error::from_busy(busy)),
+        });
+        timer.end(outcome_label(&result));
+        result
     }
 }

@@ -49,24 +49,6 @@ impl RwLock {
         self.lock.for_share(Share::WRITER)
     }
 
-    shared_options!(pub);
-    shared_holds!();
-
-    /// Waits for shared access: until no writer holds the lock or is ahead in the queue.
-    #[doc = behaves_like!("Lock::acquire")]
-    pub async fn read(&self) -> Result<Guard, Error> {
-        self.lock.acquire().await
-    }
-
-    /// Waits for exclusive access.
-    ///
-    /// In the [scope](Held::scope) of a reader it would deadlock, so it fails at once with
-    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid).
-    #[doc = behaves_like!("Lock::acquire")]
-    pub async fn write(&self) -> Result<Guard, Error> {
-        self.writer().acquire().await
-    }
-
     /// Runs `work` with shared access.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_reading<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
@@ -86,6 +68,24 @@ impl RwLock {
     {
         self.writer().run(work).await
     }
+
+    /// Waits for shared access: until no writer holds the lock or is ahead in the queue.
+    #[doc = behaves_like!("Lock::acquire")]
+    pub async fn read(&self) -> Result<Guard, Error> {
+        self.lock.acquire().await
+    }
+
+    /// Waits for exclusive access.
+    ///
+    /// In the [scope](Held::scope) of a reader it would deadlock, so it fails at once with
+    /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid).
+    #[doc = behaves_like!("Lock::acquire")]
+    pub async fn write(&self) -> Result<Guard, Error> {
+        self.writer().acquire().await
+    }
+
+    shared_options!(pub);
+    shared_holds!();
 }
 
 impl HoldOptions for RwLock {}

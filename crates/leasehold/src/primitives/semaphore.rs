@@ -55,29 +55,6 @@ impl Semaphore {
         Ok(self.lock.for_share(Share { count: count.into(), capacity: self.size.into() }))
     }
 
-    /// Returns the number of permits that this handle was created with.
-    #[must_use]
-    pub fn size(&self) -> u32 {
-        self.size
-    }
-
-    shared_options!(pub);
-    shared_holds!();
-
-    /// Waits for one permit.
-    #[doc = behaves_like!("Lock::acquire")]
-    pub async fn acquire(&self) -> Result<Guard, Error> {
-        self.lock.acquire().await
-    }
-
-    /// Waits for `count` permits, which are acquired and released together.
-    ///
-    /// Fails with [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `count` is zero or exceeds this handle's size.
-    #[doc = behaves_like!("Lock::acquire")]
-    pub async fn acquire_many(&self, count: u32) -> Result<Guard, Error> {
-        self.lock_for(count)?.acquire().await
-    }
-
     /// Runs `work` with one permit.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
@@ -99,6 +76,12 @@ impl Semaphore {
         self.lock.run_spawned(work).await
     }
 
+    /// Waits for one permit.
+    #[doc = behaves_like!("Lock::acquire")]
+    pub async fn acquire(&self) -> Result<Guard, Error> {
+        self.lock.acquire().await
+    }
+
     /// Runs `work` with `count` permits. See [`acquire_many`](Self::acquire_many) for valid counts.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_many<F, W>(&self, count: u32, work: F) -> Result<Done<W::Output>, Error>
@@ -107,6 +90,30 @@ impl Semaphore {
         W: Future,
     {
         self.lock_for(count)?.run(work).await
+    }
+
+    /// Waits for `count` permits, which are acquired and released together.
+    ///
+    /// Fails with [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if `count` is zero or exceeds this handle's size.
+    #[doc = behaves_like!("Lock::acquire")]
+    pub async fn acquire_many(&self, count: u32) -> Result<Guard, Error> {
+        self.lock_for(count)?.acquire().await
+    }
+
+    shared_options!(pub);
+
+    /// Returns the number of free permits. It can be outdated at once, so use
+    /// [`no_wait`](Self::no_wait) to act on it.
+    #[doc = behaves_like!("Lock::inspect")]
+    pub async fn available(&self) -> Result<u64, Error> {
+        let seen = self.inspect().await?;
+        Ok(seen.size().unwrap_or(self.size.into()).saturating_sub(seen.used()))
+    }
+
+    /// Returns the number of permits that this handle was created with.
+    #[must_use]
+    pub fn size(&self) -> u32 {
+        self.size
     }
 
     /// Sets the size for all clients until [`unset_size`](Self::unset_size) is called. The setting never expires.
@@ -148,13 +155,7 @@ impl Semaphore {
             .map(drop)
     }
 
-    /// Returns the number of free permits. It can be outdated at once, so use
-    /// [`no_wait`](Self::no_wait) to act on it.
-    #[doc = behaves_like!("Lock::inspect")]
-    pub async fn available(&self) -> Result<u64, Error> {
-        let seen = self.inspect().await?;
-        Ok(seen.size().unwrap_or(self.size.into()).saturating_sub(seen.used()))
-    }
+    shared_holds!();
 }
 
 impl HoldOptions for Semaphore {}

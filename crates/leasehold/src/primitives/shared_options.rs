@@ -15,13 +15,6 @@ macro_rules! shared_options {
         }
     };
     ($($visibility:ident)?) => {
-        shared_options!(@fallible $($visibility)? fn renewed(lease: Duration), "Renews each hold while its guard lives.");
-        shared_options!(@fallible $($visibility)? fn fixed(lease: Duration), "Ends each hold after `lease`, without renewing it.");
-        shared_options!(@fallible $($visibility)? fn max_hold(limit: Duration), "Limits how long a hold may last.");
-        shared_options!(@fallible $($visibility)? fn stall_after(limit: Duration), "Ends a hold that reports no progress for `limit`.");
-        shared_options!(@fallible $($visibility)? fn max_waiters(limit: u32), "Limits the length of the queue.");
-        shared_options!(@fallible $($visibility)? fn label(label: &str), "Sets the label that other clients see while a hold lasts.");
-
         /// Returns a handle whose calls wait for at most `limit`, and then fail as busy. See [`Lock::max_wait`].
         #[must_use = "this returns a new handle and leaves the original unchanged"]
         $($visibility)? fn max_wait(&self, limit: Duration) -> Self {
@@ -33,6 +26,13 @@ macro_rules! shared_options {
         $($visibility)? fn no_wait(&self) -> Self {
             self.clone().map_locks(|lock| lock.no_wait())
         }
+
+        shared_options!(@fallible $($visibility)? fn renewed(lease: Duration), "Renews each hold while its guard lives.");
+        shared_options!(@fallible $($visibility)? fn fixed(lease: Duration), "Ends each hold after `lease`, without renewing it.");
+        shared_options!(@fallible $($visibility)? fn max_hold(limit: Duration), "Limits how long a hold may last.");
+        shared_options!(@fallible $($visibility)? fn stall_after(limit: Duration), "Ends a hold that reports no progress for `limit`.");
+        shared_options!(@fallible $($visibility)? fn max_waiters(limit: u32), "Limits the length of the queue.");
+        shared_options!(@fallible $($visibility)? fn label(label: &str), "Sets the label that other clients see while a hold lasts.");
 
         /// Hides the holder's process, host and label from other clients. See [`Lock::anonymous`].
         #[must_use]
@@ -113,15 +113,6 @@ macro_rules! shared_holds {
             self.lock.name()
         }
 
-        /// Re-enters the hold of `owner`, with the same share and token, without a command.
-        ///
-        /// # Errors
-        ///
-        /// See [`Lock::acquire_as`].
-        pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
-            self.lock.acquire_as(owner)
-        }
-
         /// Reads the holders and the length of the queue. Fails with
         /// [`ErrorKind::WrongKind`](crate::ErrorKind::WrongKind) if another primitive uses the name.
         #[doc = behaves_like!("Lock::inspect")]
@@ -139,6 +130,15 @@ macro_rules! shared_holds {
         #[doc = behaves_like!("Lock::force_release")]
         pub async fn force_release(&self, seen: &SeenHold) -> Result<Evicted, Error> {
             engine::evict_hold(&self.lock.driver.context, &self.lock.spec.keys, seen).await
+        }
+
+        /// Re-enters the hold of `owner`, with the same share and token, without a command.
+        ///
+        /// # Errors
+        ///
+        /// See [`Lock::acquire_as`].
+        pub fn acquire_as(&self, owner: &Owner) -> Result<Guard, Error> {
+            self.lock.acquire_as(owner)
         }
     };
 }

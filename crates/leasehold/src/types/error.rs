@@ -146,93 +146,10 @@ struct Context {
 }
 
 impl Error {
-    /// Creates an error, for example to test how your code handles one. [`LostReason`] also converts into an error.
-    ///
-    /// ```
-    /// use leasehold::{Error, ErrorKind};
-    ///
-    /// let error = Error::new(ErrorKind::Unavailable, "the server is restarting");
-    /// assert!(error.is_temporary());
-    /// ```
-    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        let message = message.into();
-        Self(Box::new(Inner { kind, message, lock: None, context: None, detail: None, may_have_run: false }))
-    }
-
     /// Returns the category of the error.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
-    }
-
-    /// Returns the lock's name, including the prefix, if the error concerns a lock.
-    #[must_use]
-    pub fn lock(&self) -> Option<&str> {
-        self.0.lock.as_deref()
-    }
-
-    /// Returns the operation that failed, or `None` if the error occurred before anything was sent.
-    #[must_use]
-    pub fn phase(&self) -> Option<Phase> {
-        self.0.context.as_ref().map(|context| context.phase)
-    }
-
-    /// Returns the server's host and port, or its socket's path. With Sentinel or Cluster these are the seeds, and only
-    /// the message names the server that failed.
-    #[must_use]
-    pub fn address(&self) -> Option<&str> {
-        self.0.context.as_ref().map(|context| &*context.address)
-    }
-
-    /// Returns how long the call had been running.
-    #[must_use]
-    pub fn elapsed(&self) -> Option<Duration> {
-        self.0.context.as_ref().map(|context| context.elapsed)
-    }
-
-    /// Returns the holder and the position in the queue, if the kind is [`ErrorKind::Busy`]. See [`Busy`] for an example.
-    #[must_use]
-    pub fn busy(&self) -> Option<&Busy> {
-        match &self.0.detail {
-            Some(Detail::Busy(busy)) => Some(busy),
-            _ => None,
-        }
-    }
-
-    /// Returns why the hold was lost, if the kind is [`ErrorKind::Lost`].
-    #[must_use]
-    pub fn lost_reason(&self) -> Option<LostReason> {
-        match self.0.detail {
-            Some(Detail::Lost(reason)) => Some(reason),
-            _ => None,
-        }
-    }
-
-    /// Returns the primitive that uses the name, if that caused an error of the kind [`ErrorKind::WrongKind`].
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let client = leasehold::memory::Store::new().client();
-    /// let _reader = client.rw_lock("schema")?.read().await?;
-    /// let error = client.lock("schema")?.no_wait().acquire().await.unwrap_err();
-    /// assert_eq!(error.other_kind(), Some(leasehold::Kind::RwLock));
-    /// # Ok(()) }
-    /// ```
-    #[must_use]
-    pub fn other_kind(&self) -> Option<Kind> {
-        match self.0.detail {
-            Some(Detail::OtherKind(kind)) => Some(kind),
-            _ => None,
-        }
-    }
-
-    /// Returns `false` only if the request certainly had no effect on the server.
-    ///
-    /// Whatever a failed acquisition may have written is removed in the background, or expires within one lease.
-    #[must_use]
-    pub fn may_have_changed_server(&self) -> bool {
-        self.0.may_have_run
     }
 
     /// Returns `true` if the server was [unavailable](ErrorKind::Unavailable) or [too slow](ErrorKind::TimedOut), so
@@ -281,6 +198,89 @@ impl Error {
     pub(crate) fn at(mut self, phase: Phase, address: &str, elapsed: Duration) -> Self {
         self.0.context = Some(Context { phase, address: address.to_owned(), elapsed });
         self
+    }
+
+    /// Returns the holder and the position in the queue, if the kind is [`ErrorKind::Busy`]. See [`Busy`] for an example.
+    #[must_use]
+    pub fn busy(&self) -> Option<&Busy> {
+        match &self.0.detail {
+            Some(Detail::Busy(busy)) => Some(busy),
+            _ => None,
+        }
+    }
+
+    /// Returns why the hold was lost, if the kind is [`ErrorKind::Lost`].
+    #[must_use]
+    pub fn lost_reason(&self) -> Option<LostReason> {
+        match self.0.detail {
+            Some(Detail::Lost(reason)) => Some(reason),
+            _ => None,
+        }
+    }
+
+    /// Creates an error, for example to test how your code handles one. [`LostReason`] also converts into an error.
+    ///
+    /// ```
+    /// use leasehold::{Error, ErrorKind};
+    ///
+    /// let error = Error::new(ErrorKind::Unavailable, "the server is restarting");
+    /// assert!(error.is_temporary());
+    /// ```
+    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        let message = message.into();
+        Self(Box::new(Inner { kind, message, lock: None, context: None, detail: None, may_have_run: false }))
+    }
+
+    /// Returns the lock's name, including the prefix, if the error concerns a lock.
+    #[must_use]
+    pub fn lock(&self) -> Option<&str> {
+        self.0.lock.as_deref()
+    }
+
+    /// Returns the operation that failed, or `None` if the error occurred before anything was sent.
+    #[must_use]
+    pub fn phase(&self) -> Option<Phase> {
+        self.0.context.as_ref().map(|context| context.phase)
+    }
+
+    /// Returns the server's host and port, or its socket's path. With Sentinel or Cluster these are the seeds, and only
+    /// the message names the server that failed.
+    #[must_use]
+    pub fn address(&self) -> Option<&str> {
+        self.0.context.as_ref().map(|context| &*context.address)
+    }
+
+    /// Returns how long the call had been running.
+    #[must_use]
+    pub fn elapsed(&self) -> Option<Duration> {
+        self.0.context.as_ref().map(|context| context.elapsed)
+    }
+
+    /// Returns the primitive that uses the name, if that caused an error of the kind [`ErrorKind::WrongKind`].
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let client = leasehold::memory::Store::new().client();
+    /// let _reader = client.rw_lock("schema")?.read().await?;
+    /// let error = client.lock("schema")?.no_wait().acquire().await.unwrap_err();
+    /// assert_eq!(error.other_kind(), Some(leasehold::Kind::RwLock));
+    /// # Ok(()) }
+    /// ```
+    #[must_use]
+    pub fn other_kind(&self) -> Option<Kind> {
+        match self.0.detail {
+            Some(Detail::OtherKind(kind)) => Some(kind),
+            _ => None,
+        }
+    }
+
+    /// Returns `false` only if the request certainly had no effect on the server.
+    ///
+    /// Whatever a failed acquisition may have written is removed in the background, or expires within one lease.
+    #[must_use]
+    pub fn may_have_changed_server(&self) -> bool {
+        self.0.may_have_run
     }
 }
 
