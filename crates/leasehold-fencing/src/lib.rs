@@ -124,7 +124,9 @@ pub use object::{FencedObject, ObjectFence, content_of};
 #[cfg(feature = "redis")]
 pub use redis::{FencedCommand, RedisClaim, RedisFence};
 #[allow(deprecated, reason = "released programs import it")]
-pub use repair::{Reissue, RepairError, claim_or_repair, claim_repairing};
+#[doc(hidden)]
+pub use repair::claim_repairing;
+pub use repair::{Reissue, RepairError, claim_or_repair};
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 pub use sql::{Dialect, FencedTx, Isolation, RowClaim, RowFence, RowUpdate, SqlClaim, SqlFence};
 #[cfg(feature = "mysql")]

@@ -129,6 +129,7 @@ pub async fn claim_or_repair<R: Reissue, C, E>(
 ///
 /// See [`RepairError`].
 #[deprecated(since = "0.5.0", note = "use `claim_or_repair`, which also compiles inside `tokio::spawn`")]
+#[doc(hidden)]
 pub async fn claim_repairing<R: Reissue, C, E>(
     issuer: &R,
     token: Token,

@@ -137,7 +137,9 @@ pub mod errors {
 /// These types come from the methods of [`Guard`] and [`Held`].
 pub mod holds {
     pub use crate::base::{HoldEnd, HoldState, States};
-    pub use crate::guard::{Attempt, Owner};
+    #[doc(hidden)]
+    pub use crate::guard::Attempt;
+    pub use crate::guard::Owner;
     pub use crate::types::HandOff;
 }
 
@@ -159,7 +161,9 @@ pub mod inspection {
 ///
 /// A [`Client`] creates each of them by name, as it does the exclusive [`Lock`].
 pub mod locks {
-    pub use crate::guard::{AllAttempt, AllGuard, AllHeld, Permit};
+    #[doc(hidden)]
+    pub use crate::guard::AllAttempt;
+    pub use crate::guard::{AllGuard, AllHeld, Permit};
     pub use crate::primitives::{AllLocks, Barrier, HoldOptions, Latch, NumberedPermits, RwLock, Semaphore};
 }
 

@@ -9,8 +9,8 @@
 //! The program has one line for each property, so a compiler error shows what broke. It pins paths, feature names, the
 //! types of parameters, results and fields, generic bounds, `const`, trait impls, auto traits, `Send` futures, the
 //! variants of exhaustive enums, and the ability to implement a trait. Additions and deprecations pass. Items with
-//! `#[doc(hidden)]` and the supertraits that seal `Dialect` are not pinned. The paths of hidden re-exports, such as those
-//! at the root of `leasehold`, are pinned.
+//! `#[doc(hidden)]` and the supertraits that seal `Dialect` are not pinned. Hidden items that are deprecated are pinned,
+//! and so are the paths of hidden re-exports, such as those at the root of `leasehold`.
 //!
 //! `cargo-semver-checks` is not used, because it does not compare types and needs its own build of the dependencies.
 

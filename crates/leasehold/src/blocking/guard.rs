@@ -105,7 +105,7 @@ macro_rules! guard {
         }
 
         crate::guard::attempt::attempt! {
-            #[doc = concat!("The result of a try. See [the async type](crate::", stringify!($attempt), ").")]
+            /// The result of the deprecated methods that `max_wait` replaces.
             $attempt($guard)
         }
 
@@ -278,6 +278,7 @@ impl Guard {
         wait fn try_upgrade() -> Result<(), Refused>;
         /// Turns the only reader into the writer. Returns `false` if there are other readers.
         #[deprecated(since = "0.3.0", note = "use `try_upgrade`, whose refusal cannot be ignored by mistake")]
+        #[doc(hidden)]
         wait fn upgrade() -> bool;
     }
 }

@@ -105,9 +105,13 @@ mod watch;
 
 pub use client::{AnyClient, Client, QuorumClient};
 pub use election::{Election, Leadership};
-pub use guard::{Attempt, Guard, Held, States};
+#[doc(hidden)]
+pub use guard::Attempt;
+pub use guard::{Guard, Held, States};
 pub use listing::{FoundKey, Listing, Scan};
-pub use multi::{AllAttempt, AllGuard, AllHeld, AllLocks};
+#[doc(hidden)]
+pub use multi::AllAttempt;
+pub use multi::{AllGuard, AllHeld, AllLocks};
 pub use numbered::{NumberedPermits, Permit};
 pub use once::{OpenSlot, SlotState};
 pub use primitives::{Barrier, Latch, Lock, RwLock, Semaphore};

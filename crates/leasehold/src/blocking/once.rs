@@ -115,8 +115,9 @@ impl OpenSlot {
     ///
     /// # Errors
     ///
-    /// See [`OpenSlot::recheck`](crate::OpenSlot::recheck).
+    /// See [`OpenSlot::start`](crate::OpenSlot::start).
     #[deprecated(since = "0.3.0", note = "use `start`, whose result cannot be ignored by mistake")]
+    #[doc(hidden)]
     pub fn recheck(&self, held: &Held) -> Result<Option<Success>, Error> {
         #[expect(deprecated, reason = "forwards to the async method")]
         block_on(self.0.recheck(held.as_async()))

@@ -230,6 +230,7 @@ impl Latch {
         wait fn try_close(count: u32) -> Result<(), Refused>;
         /// Closes the latch with `count`. Returns `false` if it is closed already.
         #[deprecated(since = "0.3.0", note = "use `try_close`, whose refusal cannot be ignored by mistake")]
+        #[doc(hidden)]
         wait fn close(count: u32) -> bool;
         /// Counts down by one, and returns the remaining count.
         wait fn count_down() -> u64;
@@ -243,6 +244,7 @@ impl Latch {
         wait fn wait_timeout(within: Duration) -> Result<(), Refused>;
         /// Waits for at most `within`, and returns whether the latch is open.
         #[deprecated(since = "0.3.0", note = "use `wait_timeout`, whose timeout cannot be ignored by mistake")]
+        #[doc(hidden)]
         wait fn wait_within(within: Duration) -> bool;
     }
 }
@@ -261,6 +263,7 @@ impl Barrier {
         wait fn wait_timeout(within: Duration) -> Result<(), Refused>;
         /// Waits for at most `within`, and returns whether all parties have reached the barrier.
         #[deprecated(since = "0.3.0", note = "use `wait_timeout`, whose timeout cannot be ignored by mistake")]
+        #[doc(hidden)]
         wait fn wait_within(within: Duration) -> bool;
     }
 }

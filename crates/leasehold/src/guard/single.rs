@@ -336,6 +336,7 @@ impl Guard {
     /// Like [`try_upgrade`](Self::try_upgrade), but returns `false` if there are other readers.
     #[doc = behaves_like!("Guard::downgrade")]
     #[deprecated(since = "0.3.0", note = "use `try_upgrade`, whose refusal cannot be ignored by mistake")]
+    #[doc(hidden)]
     pub async fn upgrade(&self) -> Result<bool, Error> {
         Ok(self.try_upgrade().await?.is_ok())
     }

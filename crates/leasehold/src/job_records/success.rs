@@ -22,8 +22,8 @@ pub enum Once<T, E> {
     Failed(E),
     /// The slot was already closed by this success, so the work did not run.
     AlreadyDone(Success),
-    /// The slot was open but the lock was busy, so the work did not run. Only the deprecated
-    /// [`try_once`](crate::Lock::try_once) returns this.
+    /// The slot was open but the lock was busy, so the work did not run. Only the deprecated `try_once` returns this.
+    /// [`Lock::once`](crate::Lock::once) fails with [`ErrorKind::Busy`](crate::ErrorKind::Busy) instead.
     Busy(Busy),
 }
 

@@ -302,6 +302,7 @@ impl OpenSlot {
     ///
     /// See [`start`](Self::start).
     #[deprecated(since = "0.3.0", note = "use `start`, whose result cannot be ignored by mistake")]
+    #[doc(hidden)]
     pub async fn recheck(&self, held: &Held) -> Result<Option<Success>, Error> {
         match self.start(held).await? {
             Start::Attempt(_) => Ok(None),

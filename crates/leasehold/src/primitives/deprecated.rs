@@ -36,6 +36,7 @@ macro_rules! wrappers {
         #[doc = concat!("Like [`Self::", stringify!($new), "`] with [`Self::", stringify!($option), "`], but a busy lock is `Ok`.")]
         #[doc = concat!("\n# Errors\n\nSee [`Self::", stringify!($new), "`].")]
         #[deprecated(since = "0.4.0", note = $note)]
+        #[doc(hidden)]
         pub $($async)? fn $name<$($generics)*>(&self, $($parameters)*) -> Result<$out, Error> {
             match self.$option $limit.$new $arguments $(.$await)? {
                 Ok(output) => Ok(Ok(output)),

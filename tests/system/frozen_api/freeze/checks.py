@@ -34,8 +34,9 @@ def exactly(expression: str) -> str:
 
 
 def is_public(item: Json) -> bool:
-    """Returns false for an item with `#[doc(hidden)]`, unless it is a re-export. Programs use the paths of those."""
-    return "use" in item["inner"] or {"other": "#[doc(hidden)]"} not in item["attrs"]
+    """Returns false for an item with `#[doc(hidden)]`, unless it is a re-export or deprecated. Programs use those."""
+    is_hidden = {"other": "#[doc(hidden)]"} in item["attrs"]
+    return not is_hidden or "use" in item["inner"] or item["deprecation"] is not None
 
 
 class Crate:
