@@ -27,6 +27,12 @@
 //! # Ok(()) }
 //! ```
 //!
+//! # Fencing a SQL write
+//!
+//! With sqlx, open the transaction with `SqlFence::begin`. With any other library for PostgreSQL, MySQL or MariaDB,
+//! install the SQL function `fence_check` from [`migration`], call it first in the transaction, and convert its errors
+//! with [`FenceError::from_sql`].
+//!
 //! # Terms
 //!
 //! - A *hold* is the time between acquiring a lock and releasing or losing it.
@@ -40,9 +46,7 @@
 //! # Features
 //!
 //! The default features do no I/O and depend on neither an async runtime nor a Redis client. They provide
-//! tokens, the in-memory [`Gate`] and [`Memory`], and [`conformance()`] for testing your own store. With any
-//! library for PostgreSQL, MySQL or MariaDB, install the SQL function `fence_check` from [`migration`], and convert its
-//! errors with [`FenceError::from_sql`].
+//! tokens, the in-memory [`Gate`] and [`Memory`], and [`conformance()`] for testing your own store.
 //!
 //! | Feature | Provides |
 //! |---|---|

@@ -287,6 +287,8 @@ impl<DB: Dialect> SqlFence<DB> {
 
     /// Fences a transaction that you have opened, with one token or several. Call it before any other statement.
     ///
+    /// It takes the place of the usual [`begin`](Self::begin) when other code opens the transaction.
+    ///
     /// It claims each resource and locks its mark until the transaction ends. At least one token must be in the fence's
     /// scope. In PostgreSQL, MySQL and MariaDB it calls `fence_check`, which [`migrate`](Self::migrate) installs.
     ///
@@ -334,7 +336,7 @@ impl<DB: Dialect> SqlFence<DB> {
     }
 
     /// Claims the token's resource without opening a transaction. Use it to shut out earlier holders
-    /// before there is anything to read.
+    /// before there is anything to read. The usual [`begin`](Self::begin) makes the claim itself.
     ///
     /// It asks the database each time, but does not keep the mark locked. To fence a transaction with a second token,
     /// use [`begin_all`](Self::begin_all).

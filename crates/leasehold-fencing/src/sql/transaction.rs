@@ -27,6 +27,9 @@ const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 /// A claim on a resource in a SQL database, used to open fenced transactions. It is cheap to clone.
 ///
+/// [`SqlFence::claim`](crate::SqlFence::claim) followed by [`begin`](Self::begin) does the work of the usual
+/// [`SqlFence::begin`](crate::SqlFence::begin) in two steps.
+///
 /// # Examples
 ///
 /// ```

@@ -18,6 +18,8 @@ use crate::types::{Done, Error};
 impl Held {
     /// Runs `work` for as long as the hold lasts, including renewals.
     ///
+    /// [`Lock::run`](crate::Lock::run) already does this for its work, so only code that keeps a guard needs it.
+    ///
     /// `work` is never polled after the hold's deadline, even if a timer is late. This does not stop a request that
     /// has already reached another server; use the fencing token for that.
     ///
@@ -47,6 +49,8 @@ impl Held {
 impl Guard {
     /// Runs `work` as [`Lock::run`](crate::Lock::run) does, and then releases this guard.
     ///
+    /// `lock.acquire().await?.run(work)` equals the usual `lock.run(work)`.
+    ///
     /// ```
     /// # async fn migrate(_: leasehold::Held) -> std::io::Result<()> { Ok(()) }
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
@@ -75,6 +79,8 @@ impl Guard {
     }
 
     /// Runs `work` as [`Lock::run_spawned`](crate::Lock::run_spawned) does, and then releases this guard.
+    ///
+    /// `lock.acquire().await?.run_spawned(work)` equals the usual `lock.run_spawned(work)`.
     ///
     /// ```
     /// # async fn migrate(_: leasehold::Held) -> std::io::Result<()> { Ok(()) }

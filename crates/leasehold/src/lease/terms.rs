@@ -5,7 +5,7 @@ use std::time::Duration;
 /// The shortest lease that leaves time for a renewal, a retry and the safety margins.
 pub(crate) const MIN_LEASE: Duration = Duration::from_millis(200);
 
-/// The longest lease. A fencing counter expires after the same time.
+/// The longest lease.
 pub(crate) const MAX_LEASE: Duration = Duration::from_secs(24 * 3600);
 
 /// Whether a lease is renewed while its guard exists, or ends after a fixed time.

@@ -12,6 +12,10 @@ use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopO
 
 /// A distributed exclusive lock. Created by [`Client::lock`](crate::Client::lock). Cheap to clone.
 ///
+/// Take it with [`run`](Self::run), or with [`run_spawned`](Self::run_spawned) if the caller can be dropped, as in a
+/// request handler. [`acquire`](Self::acquire) returns a guard instead. To limit the wait, call
+/// [`max_wait`](Self::max_wait) or [`no_wait`](Self::no_wait) first.
+///
 /// A `Lock` is only a name and options; creating it sends nothing. Options that can be invalid return a `Result`, so
 /// that a mistake is reported where it is made.
 ///
@@ -213,6 +217,8 @@ impl Lock {
     }
 
     /// Re-enters the hold of `owner`, with the same token, without a command. See [`Owner`] for an example.
+    ///
+    /// It equals [`acquire`](Self::acquire) in the hold's [scope](crate::Held::scope), for a task outside that scope.
     ///
     /// # Errors
     ///

@@ -49,7 +49,7 @@ impl RwLock {
         self.lock.for_share(Share::WRITER)
     }
 
-    /// Runs `work` with shared access.
+    /// Runs `work` with shared access. It equals [`read`](Self::read) followed by [`Guard::run`].
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_reading<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where
@@ -59,7 +59,7 @@ impl RwLock {
         self.lock.run(work).await
     }
 
-    /// Runs `work` with exclusive access.
+    /// Runs `work` with exclusive access. It equals [`write`](Self::write) followed by [`Guard::run`].
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_writing<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
     where

@@ -82,7 +82,7 @@ impl Semaphore {
         self.lock.acquire().await
     }
 
-    /// Runs `work` with `count` permits. See [`acquire_many`](Self::acquire_many) for valid counts.
+    /// Like [`run`](Self::run), with `count` permits. See [`acquire_many`](Self::acquire_many) for valid counts.
     #[doc = behaves_like!("Lock::run")]
     pub async fn run_many<F, W>(&self, count: u32, work: F) -> Result<Done<W::Output>, Error>
     where

@@ -14,7 +14,7 @@ use crate::sql::dialect::Dialect;
 use crate::token::Token;
 
 /// A fence that stores a mark in each row of a table, for tables where an extra statement per transaction
-/// is too costly.
+/// is too costly. The usual way to fence a write is [`SqlFence::begin`](crate::SqlFence::begin).
 ///
 /// It needs two columns, `fence_seq` and `fence_holder`, and adds a condition on them to statements that
 /// run anyway. Each lock must correspond to exactly one row. If a hold covers several rows, use
