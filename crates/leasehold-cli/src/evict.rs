@@ -17,6 +17,8 @@ use crate::text::{command_for, format_duration, unescape};
 /// How often `stop --wait` reads the lock.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+const CHECK_THE_NAME: &str = "it may be an application's data, so check the name and the prefix";
+
 pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
     let client = connect::client(settings).await?;
     let wanted =
@@ -25,8 +27,11 @@ pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
     let seen = client.inspect(name).await?;
     let refuse = |code, reason: String| Failure::new(code, format!("not stopped: {reason}"));
     if !matches!(seen.as_lock(), None | Some(Seen::Held(_) | Seen::Free { .. } | Seen::Resting(_))) {
-        let reason =
-            format!("{name} is held by {}, which cannot be asked; use force-release", held_by(&seen));
+        let advice = match seen.contents() {
+            Contents::Lock(Seen::Foreign(_)) => CHECK_THE_NAME,
+            _ => "use force-release",
+        };
+        let reason = format!("{name} is held by {}, which cannot be asked; {advice}", held_by(&seen));
         return Err(refuse(exit::FOREIGN, reason));
     }
     let hold = wanted.find(&seen).map_err(|reason| refuse(exit::NO, reason))?;
@@ -270,7 +275,11 @@ impl<'w> Wanted<'w> {
     fn check_foreign(&self, seen: &Inspection) -> Result<(), String> {
         let owner = |show_values| Row::new(seen, show_values).owner;
         if self.token.is_some() {
-            Err(format!("{} has no fencing token; use --if-holder or --seen", seen.name()))
+            let advice = match seen.contents() {
+                Contents::Lock(Seen::Foreign(_)) => CHECK_THE_NAME,
+                _ => "use --if-holder or --seen",
+            };
+            Err(format!("{} has no fencing token; {advice}", seen.name()))
         } else if self.owner.is_some() && self.owner != owner(true).as_deref() {
             Err(other_owner(&owner(false).unwrap_or_else(|| held_by(seen))))
         } else {

@@ -5,7 +5,7 @@
 //! # async fn write_report(_: leasehold::Token) -> Result<(), Box<dyn std::error::Error>> { Ok(()) }
 //! # async fn doc() -> Result<(), Box<dyn std::error::Error>> {
 //! let client = leasehold::Client::connect("redis://127.0.0.1").await?;
-//! let lock = client.lock("daily-report")?;
+//! let lock = client.lock("lock:daily-report")?;
 //!
 //! // Skips the report while another instance is running it. To run it once a day, use `Lock::once`.
 //! match lock.no_wait().run(|held| write_report(held.token())).await {
@@ -14,6 +14,8 @@
 //! }
 //! # Ok(()) }
 //! ```
+//!
+//! A lock's name is a Redis key. The prefix `lock:` keeps it apart from your data; see [`Client::lock`].
 //!
 //! Start with the [`guide`]. This page lists the names that most programs need, and the [modules](#modules) have the
 //! rest by topic. Those can also be imported from the crate root, as in `leasehold::Semaphore`.

@@ -44,6 +44,7 @@ async fn data_at_the_name_is_an_error() {
         for error in errors {
             assert_eq!(error.kind(), ErrorKind::Foreign, "{kind}: {error}");
             assert!(error.to_string().contains(lock.name()), "{error}");
+            assert!(error.to_string().contains("use another name or a prefix"), "{error}");
         }
         let Seen::Foreign(seen) = lock.inspect().await.unwrap() else { panic!("{kind} is foreign") };
         assert_eq!((seen.kind(), seen.remaining()), (kind, Remaining::NoExpiry));

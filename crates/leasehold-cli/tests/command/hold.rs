@@ -100,7 +100,8 @@ async fn force_release_releases_only_the_specified_hold() {
     admin.call(&["SET", &key, "precious"]).await;
     let error = assert_fails(&server, &["force-release", "value", "--if-holder", "precious"], 1).await;
     assert!(!error.contains("precious"), "{error}");
-    assert_fails(&server, &["force-release", "value", "--if-token", "7"], 1).await;
+    let error = assert_fails(&server, &["force-release", "value", "--if-token", "7"], 1).await;
+    assert!(error.contains("check the name and the prefix"), "{error}");
     assert_eq!(admin.call(&["GET", &key]).await.text(), "precious");
     let forced = execute(&mut leasehold(&server, &["force-release", "value", "--seen"])).await;
     assert_eq!((forced.code, admin.call(&["EXISTS", &key]).await.int()), (Some(0), 0), "{forced:?}");

@@ -117,7 +117,8 @@ async fn refusals_name_their_cause() {
     assert!(!guard.is_stop_requested());
 
     server.admin().await.call(&["SET", &format!("{}b", server.prefix()), "theirs"]).await;
-    assert!(expect(&server, &["stop", "b"], 73).await.err.contains("cannot be asked"));
+    let error = expect(&server, &["stop", "b"], 73).await.err;
+    assert!(error.contains("cannot be asked") && error.contains("check the name and the prefix"), "{error}");
 }
 
 #[tokio::test]

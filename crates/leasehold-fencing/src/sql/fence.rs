@@ -158,7 +158,8 @@ impl<DB: Dialect> SqlFence<DB> {
     /// Creates a fence for tokens in `scope`. The scope `orders` covers the resources `orders`,
     /// `orders:42` and `orders/42`.
     ///
-    /// If the lock client has a key prefix, the scope must start with it.
+    /// A resource is the lock's whole name, including the client's prefix. The lock `lock:orders:42` therefore needs the
+    /// scope `lock:orders`.
     #[must_use]
     pub fn new(scope: impl Into<Arc<str>>) -> Self {
         Self {

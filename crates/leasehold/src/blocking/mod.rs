@@ -9,7 +9,7 @@
 //! # fn write_page(_: u32, _: leasehold::Token) {}
 //! # fn main() -> Result<(), leasehold::Error> {
 //! let client = Client::connect("redis://127.0.0.1")?;
-//! let done = client.lock("daily-report")?.run(|held| {
+//! let done = client.lock("lock:daily-report")?.run(|held| {
 //!     for page in (1..=100).take_while(|_| held.is_held()) {
 //!         write_page(page, held.token());
 //!     }

@@ -27,7 +27,7 @@ impl Lock {
 /// # fn write_report(_: &str) -> std::io::Result<()> { Ok(()) }
 /// # fn main() -> Result<(), leasehold::Error> {
 /// let nightly = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin")?);
-/// let scheduler = Client::connect("redis://127.0.0.1")?.lock("report")?.scheduler(nightly)?;
+/// let scheduler = Client::connect("redis://127.0.0.1")?.lock("lock:report")?.scheduler(nightly)?;
 /// let shutdown = CancellationToken::new();
 /// scheduler.run(&shutdown, |_held, attempt| write_report(&attempt.slot()))?;
 /// # Ok(()) }

@@ -106,6 +106,9 @@ impl<C> ClientBuilder<C> {
 
     /// Sets the prefix of every key and of the push channel. Default: none.
     ///
+    /// A lock's name is a Redis key, so work that writes a key of the same name loses that data at the release. A prefix
+    /// such as `lock:` keeps the locks apart from your data. It counts towards the limit of 4,096 bytes for a name.
+    ///
     /// # ACL
     ///
     /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`. A

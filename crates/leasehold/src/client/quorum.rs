@@ -41,7 +41,7 @@ use crate::types::{Error, Health, Inspection};
 /// ```no_run
 /// # async fn doc() -> Result<(), leasehold::Error> {
 /// let client = leasehold::QuorumClient::connect(["redis://a", "redis://b", "redis://c"]).await?;
-/// let guard = client.lock("daily-report")?.acquire().await?;
+/// let guard = client.lock("lock:daily-report")?.acquire().await?;
 /// # Ok(()) }
 /// ```
 #[doc(alias("Redlock", "RedissonRedLock"))]

@@ -30,7 +30,7 @@ use crate::types::{Error, HandOff, Health, Inspection, Topology};
 /// ```no_run
 /// # async fn doc() -> Result<(), leasehold::Error> {
 /// let client = leasehold::Client::connect("redis://127.0.0.1").await?;
-/// let guard = client.lock("daily-report")?.acquire().await?;
+/// let guard = client.lock("lock:daily-report")?.acquire().await?;
 /// # Ok(()) }
 /// ```
 #[doc(alias("RedissonClient", "LockManager"))]
@@ -72,7 +72,11 @@ impl Client {
 
     /// Returns a handle to the lock `name`, with the prefix prepended. Sends nothing.
     ///
-    /// That is also its Redis key, unless it could be a key of another lock, such as `order:{42}:queue`.
+    /// **A lock's name is a Redis key, so do not give it the name of your data.** If work writes the hash `product:7` under
+    /// the lock `product:7`, the release deletes that hash without an error. Put a prefix in the name, as in
+    /// `lock:product:7`, or set one for all names with [`ClientBuilder::prefix`].
+    ///
+    /// The key differs from the name only if the name could be a key of another lock, such as `order:{42}:queue`.
     ///
     /// # Errors
     ///

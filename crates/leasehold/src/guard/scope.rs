@@ -25,8 +25,8 @@ impl Held {
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), leasehold::Error> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// let guard = client.lock("stock")?.acquire().await?;
-    /// let nested = guard.scope(async { client.lock("stock")?.acquire().await }).await?;
+    /// let guard = client.lock("lock:stock")?.acquire().await?;
+    /// let nested = guard.scope(async { client.lock("lock:stock")?.acquire().await }).await?;
     /// assert_eq!(nested.token(), guard.token());
     /// # Ok(()) }
     /// ```

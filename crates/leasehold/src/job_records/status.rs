@@ -20,7 +20,7 @@ const DEPLOYMENT_TIME: Duration = Duration::from_secs(600);
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// match client.lock("report")?.job_status().await? {
+/// match client.lock("lock:report")?.job_status().await? {
 ///     None => eprintln!("no job has this name"),
 ///     Some(job) if job.is_overdue() => eprintln!("the job did not start"),
 ///     Some(job) => {

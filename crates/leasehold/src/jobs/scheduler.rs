@@ -87,7 +87,7 @@ impl Lock {
 /// use leasehold::{Schedule, Slot};
 ///
 /// let nightly = Slot::cron(Schedule::new("0 2 * * *", "Europe/Berlin")?);
-/// let scheduler = client.lock("report")?.scheduler(nightly)?;
+/// let scheduler = client.lock("lock:report")?.scheduler(nightly)?;
 /// scheduler.run(shutdown, |held, attempt| async move { write_report(&attempt.slot(), held.token()).await }).await?;
 /// # Ok(()) }
 /// ```

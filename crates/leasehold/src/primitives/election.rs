@@ -27,7 +27,7 @@ use crate::types::{Done, Error, ErrorKind, Leader, Remaining, Seen, StopOutcome,
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let election = client.election("scheduler")?;
+/// let election = client.election("lock:scheduler")?;
 /// let leadership = election.campaign("10.0.0.7:8080").await?;
 /// println!("leading in term {}", leadership.term());
 ///

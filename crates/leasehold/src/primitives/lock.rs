@@ -25,7 +25,7 @@ use crate::types::{ClientHolder, Error, ErrorKind, Evicted, HandOff, Seen, StopO
 /// # let client = leasehold::memory::Store::new().client();
 /// use std::time::Duration;
 ///
-/// let lock = client.lock("daily-report")?.renewed(Duration::from_secs(10))?.label("web-1")?;
+/// let lock = client.lock("lock:daily-report")?.renewed(Duration::from_secs(10))?.label("web-1")?;
 /// let guard = lock.acquire().await?;
 /// println!("working with token {}", guard.token());
 /// guard.release().await?.into_result()?;

@@ -26,7 +26,7 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let gpus = client.numbered_permits("gpus", 4)?;
+/// let gpus = client.numbered_permits("lock:gpus", 4)?;
 /// let gpu = gpus.acquire().await?;
 /// println!("using GPU {} with token {}", gpu.number(), gpu.token());
 /// gpu.release().await?.into_result()?;

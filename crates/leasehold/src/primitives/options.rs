@@ -22,7 +22,7 @@ impl Lock {
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), leasehold::Error> {
     /// # let client = leasehold::memory::Store::new().client();
-    /// # let lock = &client.lock("product:7")?;
+    /// # let lock = &client.lock("lock:product:7")?;
     /// for order in 1..=3 {
     ///     let guard = lock.max_wait(std::time::Duration::from_secs(1)).acquire().await?;
     ///     println!("order {order} has token {}", guard.token());

@@ -71,7 +71,7 @@ impl Lock {
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
     /// let product = 7;
-    /// let lock = client.lock(&format!("product:{product}"))?.max_wait(std::time::Duration::from_secs(1));
+    /// let lock = client.lock(&format!("lock:product:{product}"))?.max_wait(std::time::Duration::from_secs(1));
     /// let stock = lock.run_spawned(move |_held| sell_one(product)).await?.into_result()?;
     /// # Ok(()) }
     /// ```

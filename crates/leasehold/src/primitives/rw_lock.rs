@@ -26,7 +26,7 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let schema = client.rw_lock("schema")?;
+/// let schema = client.rw_lock("lock:schema")?;
 /// let reader = schema.read().await?; // shared with other readers
 /// drop(reader);
 /// let writer = schema.write().await?; // exclusive

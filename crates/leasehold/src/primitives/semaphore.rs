@@ -21,7 +21,7 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let scrapers = client.semaphore("scrapers", 10)?;
+/// let scrapers = client.semaphore("lock:scrapers", 10)?;
 /// let one = scrapers.acquire().await?;
 /// let three = scrapers.acquire_many(3).await?; // all at once
 /// # Ok(()) }

@@ -26,7 +26,7 @@ pub enum ErrorKind {
     /// Use another name. [`Error::other_kind`] tells which primitive.
     WrongKind,
     /// The key holds a value that is not a lock, or a lock that never expires. Waiting does not help: use another
-    /// name, or find out which program wrote the key before you remove it.
+    /// name or a [prefix](crate::ClientBuilder::prefix). The value may be an application's data.
     Foreign,
     /// The server is out of memory. Nothing was written.
     ServerFull,

@@ -19,7 +19,7 @@ use crate::types::error::Error;
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let guard = client.lock("import")?.acquire().await?;
+/// let guard = client.lock("lock:import")?.acquire().await?;
 /// let text = guard.hand_off()?.to_string();
 /// // In the other process:
 /// let guard = client.adopt(&text.parse()?).await?;

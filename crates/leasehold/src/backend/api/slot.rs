@@ -104,7 +104,7 @@ impl BackendError {
     /// Creates the error for a key that should be absent or a record of a job.
     pub(crate) fn foreign_job_record(key: &str) -> Self {
         let message = format!(
-            "the key {key:?} holds a value that is not the record of a job or slot; delete it or use another name"
+            "the key {key:?} holds a value that is not the record of a job or slot; use another name or a prefix"
         );
         Self::not_applied(BackendErrorKind::Foreign, message)
     }

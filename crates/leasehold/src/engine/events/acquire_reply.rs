@@ -332,10 +332,10 @@ fn shows_lost_queue(reply: &AcquireReply, kind: Kind) -> bool {
 pub(crate) fn foreign_data_error(contention: &Busy) -> Option<&'static str> {
     match (&contention.holder, contention.remaining) {
         (Some(Holder::Foreign { kind }), _) if kind != "hash" && kind != "string" => {
-            Some("the key holds a value that is not a lock; use another name or delete the key")
+            Some("the key holds a value that is not a lock; use another name or a prefix")
         }
         (Some(Holder::Foreign { .. }), Remaining::NoExpiry) => {
-            Some("the key holds another program's value with no expiry; use another name or delete the key")
+            Some("the key holds another program's value with no expiry; use another name or a prefix")
         }
         _ => None,
     }

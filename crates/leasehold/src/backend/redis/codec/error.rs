@@ -42,7 +42,7 @@ const SERVER_ERRORS: [(&str, BackendErrorKind, bool, &str); 28] = [
     ("WRONGPASS", Denied, false, "{server} rejected the user name or password ({reply}); check both, and that the user is enabled"),
     ("ERR AUTH", Denied, false, "{server} has no password, but one was given; remove it or add a user name"),
     ("DENIED", Denied, false, "{server} is in protected mode and accepts only local clients; set a password on it"),
-    ("WRONGTYPE", WrongType, false, "a key on {server} has the wrong type: {detail}; delete it or use another name"),
+    ("WRONGTYPE", WrongType, false, "a key on {server} has the wrong type: {detail}; use another name or a prefix"),
     // The owner may have joined the queue.
     ("COUNTER", BadCounter, true, "a fencing counter on {server} is unusable: {detail}; set it to the last issued token"),
     ("ABSURD", TokenOutOfRange, false, "{detail}; correct the token in the store"),
