@@ -5,7 +5,7 @@
 //! # async fn write_report(_: leasehold::Token) -> Result<(), Box<dyn std::error::Error>> { Ok(()) }
 //! # async fn doc() -> Result<(), Box<dyn std::error::Error>> {
 //! let client = leasehold::Client::connect("redis://127.0.0.1").await?;
-//! let lock = client.lock("daily-report")?;
+//! let lock = client.lock("lock:daily-report")?;
 //!
 //! // Skips the report while another instance is running it. To run it once a day, use `Lock::once`.
 //! match lock.no_wait().run(|held| write_report(held.token())).await {
@@ -14,6 +14,8 @@
 //! }
 //! # Ok(()) }
 //! ```
+//!
+//! A lock's name is a Redis key. The prefix `lock:` keeps it apart from your data; see [`Client::lock`].
 //!
 //! Start with the [`guide`]. This page lists the names that most programs need, and the [modules](#modules) have the
 //! rest by topic. Those can also be imported from the crate root, as in `leasehold::Semaphore`.
@@ -68,10 +70,6 @@ macro_rules! behaves_like {
 #[doc = include_str!("../guide.md")]
 pub mod guide {}
 
-#[cfg(feature = "blocking")]
-#[cfg_attr(docsrs, doc(cfg(feature = "blocking")))]
-pub mod blocking;
-
 #[cfg(feature = "memory")]
 #[cfg_attr(docsrs, doc(cfg(feature = "memory")))]
 pub mod memory;
@@ -84,12 +82,17 @@ mod client;
 mod engine;
 mod guard;
 mod job_records;
-pub mod jobs;
 mod lease;
 mod primitives;
 #[cfg(test)]
 mod simulation;
 mod types;
+
+pub mod jobs;
+
+#[cfg(feature = "blocking")]
+#[cfg_attr(docsrs, doc(cfg(feature = "blocking")))]
+pub mod blocking;
 
 pub use base::Outcome;
 pub use client::{Client, ClientBuilder};
@@ -136,7 +139,9 @@ pub mod errors {
 /// These types come from the methods of [`Guard`] and [`Held`].
 pub mod holds {
     pub use crate::base::{HoldEnd, HoldState, States};
-    pub use crate::guard::{Attempt, Owner};
+    #[doc(hidden)]
+    pub use crate::guard::Attempt;
+    pub use crate::guard::Owner;
     pub use crate::types::HandOff;
 }
 
@@ -158,7 +163,9 @@ pub mod inspection {
 ///
 /// A [`Client`] creates each of them by name, as it does the exclusive [`Lock`].
 pub mod locks {
-    pub use crate::guard::{AllAttempt, AllGuard, AllHeld, Permit};
+    #[doc(hidden)]
+    pub use crate::guard::AllAttempt;
+    pub use crate::guard::{AllGuard, AllHeld, Permit};
     pub use crate::primitives::{AllLocks, Barrier, HoldOptions, Latch, NumberedPermits, RwLock, Semaphore};
 }
 

@@ -27,6 +27,9 @@ const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 /// A claim on a resource in a SQL database, used to open fenced transactions. It is cheap to clone.
 ///
+/// [`SqlFence::claim`](crate::SqlFence::claim) followed by [`begin`](Self::begin) does the work of the usual
+/// [`SqlFence::begin`](crate::SqlFence::begin) in two steps.
+///
 /// # Examples
 ///
 /// ```
@@ -281,15 +284,6 @@ impl<DB: Dialect> FencedTx<DB> {
         Self { tx: Some(tx), claim, contains_claim, commit_checks, used: false }
     }
 
-    /// Returns the claim of this transaction. Clone it to open further transactions of the same hold.
-    ///
-    /// After [`begin_all`](crate::SqlFence::begin_all), this is the claim of only the first token. Call `begin_all`
-    /// again instead.
-    #[must_use]
-    pub fn claim(&self) -> &SqlClaim<DB> {
-        &self.claim
-    }
-
     /// Commits the transaction.
     ///
     /// # Errors
@@ -365,6 +359,15 @@ impl<DB: Dialect> FencedTx<DB> {
     /// Returns the connection without setting `used`.
     fn connection(&mut self) -> &mut DB::Connection {
         self.tx.as_mut().unwrap_or_else(|| unreachable!("the transaction is only taken when it ends"))
+    }
+
+    /// Returns the claim of this transaction. Clone it to open further transactions of the same hold.
+    ///
+    /// After [`begin_all`](crate::SqlFence::begin_all), this is the claim of only the first token. Call `begin_all`
+    /// again instead.
+    #[must_use]
+    pub fn claim(&self) -> &SqlClaim<DB> {
+        &self.claim
     }
 }
 

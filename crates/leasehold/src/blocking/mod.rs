@@ -9,7 +9,7 @@
 //! # fn write_page(_: u32, _: leasehold::Token) {}
 //! # fn main() -> Result<(), leasehold::Error> {
 //! let client = Client::connect("redis://127.0.0.1")?;
-//! let done = client.lock("daily-report")?.run(|held| {
+//! let done = client.lock("lock:daily-report")?.run(|held| {
 //!     for page in (1..=100).take_while(|_| held.is_held()) {
 //!         write_page(page, held.token());
 //!     }
@@ -89,6 +89,8 @@ macro_rules! forward {
     };
 }
 
+mod primitives;
+
 mod client;
 mod deprecated;
 mod election;
@@ -97,16 +99,19 @@ mod listing;
 mod multi;
 mod numbered;
 mod once;
-mod primitives;
 #[cfg(feature = "schedule")]
 mod scheduler;
 mod watch;
 
 pub use client::{AnyClient, Client, QuorumClient};
 pub use election::{Election, Leadership};
-pub use guard::{Attempt, Guard, Held, States};
+#[doc(hidden)]
+pub use guard::Attempt;
+pub use guard::{Guard, Held, States};
 pub use listing::{FoundKey, Listing, Scan};
-pub use multi::{AllAttempt, AllGuard, AllHeld, AllLocks};
+#[doc(hidden)]
+pub use multi::AllAttempt;
+pub use multi::{AllGuard, AllHeld, AllLocks};
 pub use numbered::{NumberedPermits, Permit};
 pub use once::{OpenSlot, SlotState};
 pub use primitives::{Barrier, Latch, Lock, RwLock, Semaphore};

@@ -35,12 +35,6 @@ impl Barrier {
         Ok(Self { lock: lock.for_share(Share { count: 0, capacity: parties.into() }) })
     }
 
-    /// Returns the name, including the prefix.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        self.lock.name()
-    }
-
     /// Waits until all parties reach the barrier.
     ///
     /// # Errors
@@ -67,9 +61,16 @@ impl Barrier {
         Ok(Refused::PartiesMissing.unless(self.lock.wait_for_turn(Some(within)).await?))
     }
 
+    /// Returns the name, including the prefix.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.lock.name()
+    }
+
     /// Like [`wait_timeout`](Self::wait_timeout), but returns `false` if the time runs out.
     #[doc = behaves_like!("Barrier::wait")]
     #[deprecated(since = "0.3.0", note = "use `wait_timeout`, whose timeout cannot be ignored by mistake")]
+    #[doc(hidden)]
     pub async fn wait_within(&self, within: Duration) -> Result<bool, Error> {
         Ok(self.wait_timeout(within).await?.is_ok())
     }

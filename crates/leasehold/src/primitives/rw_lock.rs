@@ -26,7 +26,7 @@ use crate::types::{Done, Error, Evicted, SeenHold, SeenShares, StopOutcome};
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let schema = client.rw_lock("schema")?;
+/// let schema = client.rw_lock("lock:schema")?;
 /// let reader = schema.read().await?; // shared with other readers
 /// drop(reader);
 /// let writer = schema.write().await?; // exclusive
@@ -49,8 +49,25 @@ impl RwLock {
         self.lock.for_share(Share::WRITER)
     }
 
-    shared_options!(pub);
-    shared_holds!();
+    /// Runs `work` with shared access. It equals [`read`](Self::read) followed by [`Guard::run`].
+    #[doc = behaves_like!("Lock::run")]
+    pub async fn run_reading<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(Held) -> W,
+        W: Future,
+    {
+        self.lock.run(work).await
+    }
+
+    /// Runs `work` with exclusive access. It equals [`write`](Self::write) followed by [`Guard::run`].
+    #[doc = behaves_like!("Lock::run")]
+    pub async fn run_writing<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
+    where
+        F: FnOnce(Held) -> W,
+        W: Future,
+    {
+        self.writer().run(work).await
+    }
 
     /// Waits for shared access: until no writer holds the lock or is ahead in the queue.
     #[doc = behaves_like!("Lock::acquire")]
@@ -67,25 +84,8 @@ impl RwLock {
         self.writer().acquire().await
     }
 
-    /// Runs `work` with shared access.
-    #[doc = behaves_like!("Lock::run")]
-    pub async fn run_reading<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
-    where
-        F: FnOnce(Held) -> W,
-        W: Future,
-    {
-        self.lock.run(work).await
-    }
-
-    /// Runs `work` with exclusive access.
-    #[doc = behaves_like!("Lock::run")]
-    pub async fn run_writing<F, W>(&self, work: F) -> Result<Done<W::Output>, Error>
-    where
-        F: FnOnce(Held) -> W,
-        W: Future,
-    {
-        self.writer().run(work).await
-    }
+    shared_options!(pub);
+    shared_holds!();
 }
 
 impl HoldOptions for RwLock {}
