@@ -7,6 +7,7 @@ use leasehold_model::{Mode, Output, Reply};
 use leasehold_testkit::scale_timeout;
 use tokio::time::timeout;
 
+use super::Steps as _;
 use super::generate::{DATA, EXPIRY, Random};
 use super::{Seen, int};
 

@@ -15,6 +15,8 @@ pub(crate) mod owner;
 pub(crate) mod panic;
 #[cfg(test)]
 pub(crate) mod seed;
+#[cfg(test)]
+pub(crate) mod test_size;
 
 pub(crate) use background::Background;
 pub(crate) use backoff::{Backoff, Rng};

@@ -7,7 +7,7 @@
 //! of one seed differ, compare their traces. The usual causes are an unbiased `select!`, the order of a hash map, and a
 //! `watch` channel with several receivers in one task.
 //!
-//! - `random` runs a random workload. An ordinary run has one seed for each severity on each deployment.
+//! - `random` runs a random workload. CI runs one seed for each severity on each deployment.
 //! - `scenarios` has each message fault at each position of ten exchanges, server and quorum outages, slow links, and
 //!   recovery.
 //! - `engine` checks which requests the client sends when single requests, replies and push messages fail or are
@@ -27,6 +27,8 @@ mod world;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use crate::base::test_size;
+
 const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
@@ -34,10 +36,6 @@ const fn ms(millis: u64) -> Duration {
 fn variable(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} must be a number, but is {text:?}")))
-}
-
-fn is_full_run() -> bool {
-    std::env::var("CI_FULL").is_ok_and(|value| value == "1")
 }
 
 /// Runs `LEASEHOLD_TEST_SEED`, or new seeds for `LEASEHOLD_TEST_MINUTES`, or else seed 20. If both variables
@@ -71,16 +69,18 @@ fn replay() {
 /// These seeds use Sentinel, a cluster and a quorum.
 #[test]
 fn repeating_a_seed_gives_the_same_digest() {
-    let digests = || (21..24).map(|seed| random::run(seed).digest).collect::<Vec<_>>();
+    let digests = || test_size::sample(21..24, 3).map(|seed| random::run(seed).digest).collect::<Vec<_>>();
     let first = digests();
     assert_eq!(first, digests());
     assert!(first.windows(2).all(|pair| pair[0] != pair[1]), "{first:?}");
 }
 
-/// Runs four seeds of one severity, which is one for each kind of deployment, or five times as many with `CI_FULL=1`.
+/// Runs seeds of one severity. The four `seeds` have one kind of deployment each. CI runs them all, and the full run
+/// five times as many. By default only one runs, and each severity has a different kind of deployment.
 fn run_seeds(seeds: Range<u64>) {
-    let rounds = if is_full_run() { 5 } else { 1 };
-    for round in 0..rounds {
+    let default = seeds.start + seeds.start / 4 % 4;
+    let seeds = test_size::choose(default..default + 1, seeds.clone(), seeds);
+    for round in 0..test_size::choose(1, 1, 5) {
         seeds.clone().for_each(|seed| drop(random::run(seed + round * random::PLAN_CYCLE)));
     }
 }

@@ -8,6 +8,7 @@ use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
 
 use super::{at, schedule};
+use crate::base::test_size;
 
 const TICK: i64 = 900;
 const ZONES: [&str; 9] = [
@@ -111,7 +112,7 @@ fn no_occurrence_of_a_year_is_lost_or_doubled() {
         // Zone files list the earlier changes one by one, and give a rule for the later ones.
         for year in [2024, rng.u16(2038..2100)] {
             let ticks = ticks(&schedule("@daily", zone).0.zone.rules, year);
-            for _ in 0..4 {
+            for _ in 0..test_size::choose(1, 4, 4) {
                 check(&Line::random(&mut rng), zone, &ticks, &mut rng);
             }
         }

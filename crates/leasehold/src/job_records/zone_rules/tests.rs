@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::{Instant, sleep_until};
 
+use crate::base::test_size;
 use crate::memory::Store;
 use crate::{JobStatus, Lock, Once, Schedule, Slot};
 
@@ -67,7 +68,7 @@ async fn each_local_time_runs_once_whichever_host_starts_first() {
         ("*/20 9,10,12 * * *", 9),
     ];
     for (expression, daily) in schedules {
-        for (seed, pair) in (0..).zip(pairs.repeat(4)) {
+        for (seed, pair) in test_size::sample((0..).zip(pairs.repeat(4)), 9) {
             let runs = count_runs(expression, &pair.map(|rules| (rules, ALWAYS)), seed % 4 == 0, seed).await;
             assert_eq!(runs, (5 * daily, 0), "{expression} in {pair:?} with seed {seed}");
         }
@@ -79,7 +80,7 @@ async fn no_run_is_lost_or_repeated_when_the_earlier_host_leaves() {
     for (expression, daily) in
         [("0 9 * * *", 1), ("0 9,10 * * *", 2), ("*/20 9-11 * * *", 9), ("0 * * * *", 24)]
     {
-        for leaves in 39..45 {
+        for leaves in test_size::sample(39..45, 3) {
             let hosts = [("MST7", ALWAYS.start..leaves), ("PST8", ALWAYS), ("PST8", ALWAYS)];
             let runs = count_runs(expression, &hosts, false, leaves).await;
             assert_eq!(runs, (5 * daily, 0), "{expression}, leaving at {leaves}");
@@ -93,7 +94,8 @@ async fn each_occurrence_runs_or_counts_as_lost_when_a_host_updates_its_rules() 
         [("0 9 * * *", 1), ("0 9,10 * * *", 2), ("*/20 9-11 * * *", 9), ("0 * * * *", 24)]
     {
         for [old, new] in [["MST7", "PST8"], ["PST8", "MST7"]] {
-            for (stops, downtime) in (39..45).flat_map(|stops| [0, 1, 24].map(|downtime| (stops, downtime))) {
+            let updates = (39..45).flat_map(|stops| [0, 1, 24].map(|downtime| (stops, downtime)));
+            for (stops, downtime) in test_size::sample(updates, 7) {
                 let hosts = [(old, ALWAYS.start..stops), (new, stops + downtime..ALWAYS.end)];
                 let (runs, lost) = count_runs(expression, &hosts, false, 0).await;
                 assert_eq!(runs as u64 + lost, 5 * daily, "{expression} on {hosts:?}: {runs} runs");

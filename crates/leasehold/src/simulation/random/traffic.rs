@@ -5,12 +5,13 @@ use leasehold_model::compare::replay;
 
 use super::plan::{Plan, Severity};
 use super::simulate;
+use crate::base::test_size;
 use crate::simulation::world::{Deployment, Layout, World};
 
 #[test]
 fn real_redis_answers_the_simulated_clients_as_the_model_does() {
-    // One seed without faults, and one with faults in the clients.
-    for seed in [8, 16] {
+    // One seed with faults in the clients, and one without faults.
+    for seed in test_size::sample([16, 8], 2) {
         let program = World::run(seed, async |world| {
             let plan = Plan::new(seed, &mut world.rng());
             assert!(

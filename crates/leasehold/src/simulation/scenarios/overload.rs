@@ -7,6 +7,7 @@ use tokio::time::{Instant, sleep};
 
 use super::scene::Scene;
 use crate::ErrorKind;
+use crate::base::test_size;
 use crate::simulation::crowd::{Crowd, GiveUp, Instance, NAME, Primitive};
 use crate::simulation::ms;
 use crate::simulation::world::Layout;
@@ -67,9 +68,10 @@ fn a_thousand_limited_waits_keep_a_lock_busy() {
 }
 
 #[test]
-fn a_thousand_limited_waits_keep_a_lock_in_a_cluster_busy() {
+fn limited_waits_keep_a_lock_in_a_cluster_busy() {
+    let crowd = test_size::choose(SMALL, THOUSAND, THOUSAND);
     for latency in [(1, 2), (1, 1)] {
-        assert_keeps_throughput(Layout::Cluster, latency, THOUSAND, &[GiveUp::MaxWait]);
+        assert_keeps_throughput(Layout::Cluster, latency, crowd, &[GiveUp::MaxWait]);
     }
 }
 
@@ -80,8 +82,9 @@ fn a_thousand_dropped_waits_keep_a_lock_busy() {
 
 #[test]
 fn every_primitive_keeps_its_throughput() {
+    let ways = test_size::choose(&[GiveUp::MaxWait][..], BOTH, BOTH);
     for primitive in Primitive::ALL {
-        assert_keeps_throughput(Layout::Standalone, (1, 2), Crowd { primitive, ..SMALL }, BOTH);
+        assert_keeps_throughput(Layout::Standalone, (1, 2), Crowd { primitive, ..SMALL }, ways);
     }
 }
 
@@ -89,7 +92,7 @@ fn every_primitive_keeps_its_throughput() {
 #[test]
 fn every_distant_deployment_keeps_its_throughput() {
     for layout in [Layout::Sentinel, Layout::Cluster, Layout::Quorum(3)] {
-        for callers in [27, 90] {
+        for callers in test_size::sample([27, 90], 2) {
             let crowd = Crowd { callers, limit: ms(500), duration: ms(2_500), ..SMALL };
             assert_keeps_throughput(layout, (9, 11), crowd, BOTH);
         }

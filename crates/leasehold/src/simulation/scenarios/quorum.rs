@@ -11,7 +11,7 @@ use super::handle::Kind;
 use super::load::{Load, PROGRESS_LIMIT};
 use super::scene::{Peer, Scene};
 use crate::base::clock::micros;
-use crate::simulation::is_full_run;
+use crate::base::test_size::is_full_run;
 use crate::simulation::ms;
 use crate::simulation::world::{Host, Layout};
 

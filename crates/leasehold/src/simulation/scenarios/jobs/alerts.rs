@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use super::*;
+use crate::base::test_size;
 
 #[test]
 fn a_crash_shows_after_the_next_success() {
@@ -116,7 +117,7 @@ fn a_healthy_fleet_shows_nothing_even_if_first_attempts_fail() {
 #[test]
 fn each_occurrence_succeeds_or_shows_in_the_samples_under_random_faults() {
     let lost = Mutex::new(0);
-    for seed in 0..if crate::simulation::is_full_run() { 60 } else { 6 } {
+    for seed in 0..test_size::choose(2, 6, 60) {
         Fleet::run(async |fleet| {
             let expression = ["*/30 * * * * *", "* * * * *", "*/3 * * * *"][seed as usize % 3];
             let slot = cron(expression, 1 + seed % 2);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::ErrorKind;
+use crate::base::test_size;
 use crate::simulation::world::Trace;
 
 #[test]
@@ -148,14 +149,15 @@ fn a_minimum_hold_time_does_not_delay_the_next_occurrence() {
 
 #[test]
 fn hosts_with_different_zone_rules_run_an_occurrence_once() {
-    for (expression, zones, expected) in [
+    let cases = [
         ("5 17,20 * * *", ["MST7", "PST8"], "00:05#1 03:05#1"),
         ("5 17,20 * * *", ["PST8", "MST7"], "00:05#1 03:05#1"),
         ("5 17-19 * * *", ["MST7", "PST8"], "00:05#1 01:05#1 02:05#1"),
         ("5,35 17,18 * * *", ["PST8", "MST7"], "00:05#1 00:35#1 01:05#1 01:35#1"),
         ("5 1/2 * * *", ["MST7", "PST8"], "00:05#1 02:05#1 04:05#1"),
         ("5 1/2 * * *", ["PST8", "MST7"], "00:05#1 02:05#1 04:05#1"),
-    ] {
+    ];
+    for (expression, zones, expected) in test_size::sample(cases, 5) {
         Fleet::run(async |fleet| {
             for rules in zones {
                 fleet.instance(&Slot::cron(Schedule::in_vancouver(expression, rules)), QUICK);

@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use self::exchanges::{Exchange, LEASE};
 use super::scene::{Peer, Scene};
+use crate::base::test_size;
 use crate::simulation::history::History;
 use crate::simulation::ms;
 use crate::simulation::world::{Layout, PushFault, RequestFault};
@@ -160,11 +161,11 @@ fn fault_f15_each_fault_at_each_position() {
             messages.retain(|(_, position)| {
                 exchange == Exchange::Contended || !matches!(position, Position::Plain(_))
             });
-            for message in messages {
-                for fault in message.1.faults() {
-                    let seen = run(&mut scene, exchange, &[(message, fault)]).await;
-                    assert!(seen.contains(&message), "{exchange:?} did not reach {message:?}");
-                }
+            let with_faults =
+                |message: Message| message.1.faults().into_iter().map(move |fault| (message, fault));
+            for (message, fault) in test_size::sample(messages.into_iter().flat_map(with_faults), 4) {
+                let seen = run(&mut scene, exchange, &[(message, fault)]).await;
+                assert!(seen.contains(&message), "{exchange:?} did not reach {message:?}");
             }
         });
     }
@@ -175,7 +176,7 @@ fn fault_f15_each_fault_at_each_position() {
 fn fault_f15_random_fault_combinations() {
     Scene::run(Layout::Standalone, async |mut scene| {
         let mut rng = scene.world.rng();
-        for exchange in Exchange::ALL.into_iter().cycle().take(200) {
+        for exchange in Exchange::ALL.into_iter().cycle().take(test_size::choose(30, 200, 200)) {
             let faults: Vec<_> = (0..rng.u8(2..=3))
                 .map(|_| {
                     let position = match (rng.u8(..8), rng.usize(..8)) {

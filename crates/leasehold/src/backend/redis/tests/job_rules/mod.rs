@@ -12,15 +12,15 @@ mod stores;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 
 use self::runner::Runner;
+use crate::base::test_size;
 
 const PROGRAMS: u32 = 150;
 
 #[test]
 fn the_scripts_and_the_memory_store_agree_on_jobs() {
-    let is_full = std::env::var("CI_FULL").is_ok_and(|text| text == "1");
     let seed: u64 = std::env::var("LEASEHOLD_TEST_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     let config = Config {
-        cases: if is_full { 20 * PROGRAMS } else { PROGRAMS },
+        cases: test_size::choose(PROGRAMS / 5, PROGRAMS, 20 * PROGRAMS),
         failure_persistence: None,
         max_shrink_iters: 2_000,
         ..Config::default()

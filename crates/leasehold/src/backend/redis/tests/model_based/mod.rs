@@ -14,14 +14,14 @@ use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner
 use self::runner::Harness;
 use self::step::programs;
 use crate::base::key::Kind;
+use crate::base::test_size;
 
 const PROGRAMS: u32 = 100;
 
 fn check_against_model(kind: Kind) {
-    let full = std::env::var("CI_FULL").is_ok_and(|text| text == "1");
     let seed: u64 = std::env::var("LEASEHOLD_TEST_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     let config = Config {
-        cases: if full { 20 * PROGRAMS } else { PROGRAMS },
+        cases: test_size::choose(PROGRAMS / 4, PROGRAMS, 20 * PROGRAMS),
         failure_persistence: None,
         max_shrink_time: 120_000,
         ..Config::default()

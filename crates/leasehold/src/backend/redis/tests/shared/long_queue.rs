@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use super::*;
+use crate::base::test_size;
 
 const SIZE: u64 = 8;
 const LONG: Duration = Duration::from_secs(3600);
@@ -16,7 +17,7 @@ struct Waiter {
 /// Uses 1,000 waiters, or 10,000 with `CI_FULL=1`.
 #[tokio::test]
 async fn waiters_of_mixed_sizes_are_served_in_order() {
-    let waiter_count = if std::env::var("CI_FULL").is_ok_and(|text| text == "1") { 10_000 } else { 1000 };
+    let waiter_count = if test_size::is_full_run() { 10_000 } else { 1000 };
     let server = TestServer::start().await;
     let keys = keys(&server, "crowd").of_kind(Kind::Semaphore);
     // These waiters never recheck, so the push connection would close as idle if the test took over a minute.

@@ -1,0 +1,23 @@
+//! Chooses how many cases the slowest tests run.
+//!
+//! `cargo test` runs a sample. CI, which sets the variable `CI`, runs all cases, and `CI_FULL=1` adds random ones.
+
+pub(crate) fn is_full_run() -> bool {
+    std::env::var("CI_FULL").is_ok_and(|value| value == "1")
+}
+
+/// Returns the value for this run: by default, in CI, or in the full run.
+pub(crate) fn choose<T>(default: T, ci: T, full: T) -> T {
+    if is_full_run() {
+        full
+    } else if std::env::var_os("CI").is_some() {
+        ci
+    } else {
+        default
+    }
+}
+
+/// Returns all `cases` in CI, and otherwise one in `step`, starting with the first.
+pub(crate) fn sample<T>(cases: impl IntoIterator<Item = T>, step: usize) -> impl Iterator<Item = T> {
+    cases.into_iter().step_by(choose(step, 1, 1))
+}
