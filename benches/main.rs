@@ -1,6 +1,6 @@
 //! Benchmarks of leasehold beside other lock libraries.
 //!
-//! `cargo run --release -p benches -- report` runs them all and writes `docs/benchmarks.md`, which explains
+//! `cargo run --release -p benches -- report` runs them all and writes `docs/reference/benchmarks.md`, which explains
 //! the method. `cargo bench -p benches` prints the same tables and writes nothing.
 
 mod figures;
@@ -42,7 +42,7 @@ struct Args {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run the benchmarks, then write docs/benchmarks.md, its plots and the README's table
+    /// Run the benchmarks, then write docs/reference/benchmarks.md, its plots and the README's table
     Report {
         /// Run only these benchmarks, and keep the saved results of the others
         #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]

@@ -1,4 +1,4 @@
-//! Generates `docs/benchmarks.md`, its plots and the README's table from `benches/page.md` and the saved
+//! Generates `docs/reference/benchmarks.md`, its plots and the README's table from `benches/page.md` and the saved
 //! results.
 
 mod bars;
@@ -47,7 +47,9 @@ impl Report {
         for curves in sections.iter().flat_map(|results| &results.curves) {
             draw::render_curves(curves, &images.join(&curves.name).with_extension("svg"))?;
         }
-        let file = self.root.join("docs/benchmarks.md");
+        let reference = self.root.join("docs/reference");
+        fs::create_dir_all(&reference)?;
+        let file = reference.join("benchmarks.md");
         let template = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/page.md"))?;
         fs::write(&file, page::page(&template, &sections))?;
         let readme = self.root.join("README.md");

@@ -24,7 +24,7 @@ fn expand(name: &str, sections: &[Results]) -> Option<String> {
             let table = || Some(results.tables.get(name)?.markdown());
             let plot = results.plots.iter().find(|plot| plot.name == name).map(|plot| &plot.title);
             let curves = results.curves.iter().find(|curves| curves.name == name).map(|curves| &curves.title);
-            let plot = plot.or(curves).map(|title| format!("![{title}](images/{name}.svg)"));
+            let plot = plot.or(curves).map(|title| format!("![{title}](../images/{name}.svg)"));
             results.phrases.get(name).cloned().or_else(table).or(plot)
         }),
     }

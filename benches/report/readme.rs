@@ -12,17 +12,11 @@ const LIBRARIES: [(&str, &str); 4] =
     [("leasehold", "Rust"), ("rslock", "Rust"), ("redisson", "Java"), ("rueidislock", "Go")];
 
 /// The rows: a label, and the table and column of the results.
-const FIGURES: [(&str, &str, &str); 10] = [
+const FIGURES: [(&str, &str, &str); 4] = [
     ("Acquire and release, 0.5 ms round trip", "delayed", "Pair, p50"),
     ("Acquire and release, loopback", "loopback", "Pair, p50"),
-    ("A request on a lock of its own, release awaited, 0.5 ms round trip", "requests", "0.5 ms, awaited"),
-    ("That request with the guard dropped, or the unlock spawned", "requests", "0.5 ms, background"),
-    ("Throughput of 64 tasks, 0.5 ms round trip", "delayed", "Pairs, 64 tasks"),
     ("One lock with 100 contenders and 1 ms holds, 0.5 ms round trip", "delayed", "Hot lock, 100"),
     ("p99 wait for that lock", "delayed", "p99 wait, 100"),
-    ("From a release until a waiter has the lock, 0.5 ms round trip", "delayed", "Gap, p50"),
-    ("One lock at 20 times its capacity, with 5 ms holds and limited waits", "overload, 0.5 ms", "Load 20"),
-    ("Notice of a deleted lock", "failures", "Notice of a deleted lock"),
 ];
 
 /// Returns `readme` with the text between the markers regenerated.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use leasehold::{Client, ErrorKind, Held};
 use tokio::net::TcpListener;
@@ -33,7 +34,7 @@ async fn serve(
         .route("/orders/{id}/ship", post(ship))
         .route("/readyz", get(ready))
         .with_state(client.clone());
-    let election = client.election("outbox")?;
+    let election = client.election("lock:outbox")?;
     let lead = async {
         // `run` outlasts outages and lost terms. It fails if the server refuses, for example because it is full.
         while let Err(error) = election.run(address, send_outbox).await {
@@ -46,16 +47,16 @@ async fn serve(
         () = lead => {}
     }
     // `select!` has dropped the leader's work. This waits for orders whose callers have gone, and frees all locks.
-    client.close_within(Duration::from_secs(5)).await;
+    client.close_within(Duration::from_secs(10)).await;
     Ok(())
 }
 
-async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<StatusCode, StatusCode> {
+async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<StatusCode, ShipError> {
+    let lock = client.lock(&format!("lock:orders:{id}"))?;
     // Keep `max_wait` below any timeout around this handler.
-    let lock = client.lock(&format!("orders:{id}")).map_err(status)?.max_wait(Duration::from_secs(2));
+    let lock = lock.max_wait(Duration::from_secs(2)).max_hold(Duration::from_secs(10))?;
     // If the caller disconnects, axum drops this future. Work that has started still finishes under the lock.
-    let shipped = lock.run_spawned(move |_held| mark_shipped(id)).await;
-    shipped.map_err(status)?.into_output().map_err(status)?;
+    lock.run_spawned(async move |_| mark_shipped(id).await).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -64,12 +65,24 @@ async fn ready(State(client): State<Client>) -> (StatusCode, String) {
     (if health.is_ready() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, health.to_string())
 }
 
-fn status(error: leasehold::Error) -> StatusCode {
-    if error.kind() == ErrorKind::Busy {
-        return StatusCode::CONFLICT;
+#[derive(Debug, thiserror::Error)]
+enum ShipError {
+    #[error(transparent)]
+    Lock(#[from] leasehold::Error),
+    #[error(transparent)]
+    Carrier(#[from] std::io::Error),
+}
+
+impl IntoResponse for ShipError {
+    fn into_response(self) -> Response {
+        let status = match &self {
+            Self::Lock(error) if error.kind() == ErrorKind::Busy => return StatusCode::CONFLICT.into_response(),
+            Self::Lock(error) if error.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
+            _ => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        eprintln!("{self}");
+        status.into_response()
     }
-    eprintln!("{error}");
-    if error.is_temporary() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::INTERNAL_SERVER_ERROR }
 }
 
 /// Runs on the leader until it loses its term.
@@ -81,6 +94,7 @@ async fn send_outbox(held: Held) {
 }
 
 /// Log errors here, because the handler may have been dropped.
-async fn mark_shipped(id: u64) {
+async fn mark_shipped(id: u64) -> Result<(), ShipError> {
     println!("shipping order {id}");
+    Ok(())
 }

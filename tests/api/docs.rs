@@ -1,10 +1,10 @@
-//! Checks that `tests/guarantees.md` covers the promises of `docs/guarantees.md`, and cites tests that exist.
+//! Checks that `tests/guarantees.md` covers the promises of `docs/reference/guarantees.md`, and cites tests that exist.
 
 use std::collections::HashSet;
 use std::fs;
 use std::path::Path;
 
-const PAGE: &str = include_str!("../../docs/guarantees.md");
+const PAGE: &str = include_str!("../../docs/reference/guarantees.md");
 const INDEX: &str = include_str!("../guarantees.md");
 
 /// Adds the name of every test function under `directory` to `names`.

@@ -20,7 +20,7 @@ async fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
         let _stop = stop;
         assert_eq!(request(&address, "POST /orders/7/ship").await?, "204");
         assert_eq!(request(&address, "GET /readyz").await?, "200");
-        assert_eq!(store.client().election("outbox")?.leader().await?.unwrap().value(), address);
+        assert_eq!(store.client().election("lock:outbox")?.leader().await?.unwrap().value(), address);
         store.disconnect_all();
         assert_eq!(request(&address, "GET /readyz").await?, "503");
         Ok(store.reconnect_all())

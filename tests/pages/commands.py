@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = ["README.md", "docs/*.md", "crates/*/README.md"]
+PAGES = ["README.md", "docs/**/*.md", "crates/*/README.md"]
 
 # The commands that do not run here. Any other command in a block does.
 SKIPPED = [
@@ -51,7 +51,7 @@ leasehold() {
         rm token
         ;;
     jobs | pause)
-        for name in backup nightly-report; do "$LEASEHOLD" -q run $name --cron @yearly --polling true; done
+        for name in lock:backup lock:report; do "$LEASEHOLD" -q run $name --cron @yearly --polling true; done
         "$LEASEHOLD" "$@"
         ;;
     cron | watch) timeout 2 "$LEASEHOLD" "$@" || [ $? = 124 ] ;;

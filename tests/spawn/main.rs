@@ -17,8 +17,8 @@ fn examples_of_every_kind_are_spawned() {
         ("crates/leasehold-fencing/README.md", "ship"),
         ("crates/leasehold-fencing/src/repair.rs", "run"),
         ("docs/examples/axum_service.rs", "serve"),
-        ("docs/fencing.md", "set_first_stock"),
-        ("docs/switching.md", "try_lock"),
+        ("docs/reference/switching.md", "try_lock"),
+        ("docs/reference/tokens.md", "set_first_stock"),
     ];
     for function in expected {
         assert!(examples::SPAWNED.contains(&function), "{function:?} is not in {:#?}", examples::SPAWNED);

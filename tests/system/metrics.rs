@@ -1,4 +1,4 @@
-//! Checks that each metric changes when its event occurs, and that docs/operations.md lists all metrics.
+//! Checks that each metric changes when its event occurs, and that docs/reference/monitoring.md lists all metrics.
 //!
 //! The test has its own process, because only a global recorder receives the metrics of the background thread.
 
@@ -63,7 +63,7 @@ async fn each_metric_changes_and_is_documented() {
     recorder.install().unwrap();
     trigger_every_metric(&mut totals).await;
 
-    let page = include_str!("../../docs/operations.md");
+    let page = include_str!("../../docs/reference/monitoring.md");
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `leasehold_")?.split('`').next());
     let listed: BTreeSet<String> = rows.map(|name| format!("leasehold_{name}")).collect();
     assert_eq!(totals.names(), listed.iter().map(String::as_str).collect());

@@ -1,4 +1,4 @@
-//! Exit codes, and the error type that carries one. `docs/command.md` lists the codes for users, and
+//! Exit codes, and the error type that carries one. `docs/reference/command.md` lists the codes for users, and
 //! `tests/command/exit.rs` tests each of them.
 
 use std::fmt;

@@ -5,7 +5,7 @@
 //! # async fn write_report(_: leasehold::Token) -> Result<(), Box<dyn std::error::Error>> { Ok(()) }
 //! # async fn doc() -> Result<(), Box<dyn std::error::Error>> {
 //! let client = leasehold::Client::connect("redis://127.0.0.1").await?;
-//! let lock = client.lock("daily-report")?;
+//! let lock = client.lock("lock:daily-report")?;
 //!
 //! // Skips the report while another instance is running it. To run it once a day, use `Lock::once`.
 //! match lock.no_wait().run(|held| write_report(held.token())).await {
@@ -57,13 +57,12 @@ macro_rules! behaves_like {
 
 // The first definition of a link applies. These replace the links to other pages, which rustdoc does not have.
 /// [ACL]: ErrorKind::Denied
-/// [Deployments]: ConnectionInfo
-/// [Fencing]: leasehold_fencing
-/// [Guarantees]: LostReason
-/// [quorum lock]: QuorumClient
-/// [Recipes]: Client::health
-/// [Scheduled jobs]: Slot
-/// [testcontainers]: https://docs.rs/testcontainers
+/// [fence]: leasehold_fencing
+/// [lease]: Lock::renewed
+/// [order]: Lock::acquire
+/// [request handlers]: Lock::run_spawned
+/// [an error type of your own]: Done::into_result
+/// [scheduled job]: Lock::once
 ///
 #[doc = include_str!("../guide.md")]
 pub mod guide {}
@@ -171,24 +170,51 @@ mod pages {
     #[doc = include_str!("../README.md")]
     mod package_readme {}
 
-    #[doc = include_str!("../../../docs/deployments.md")]
-    mod deployments {}
+    #[doc = include_str!("../../../docs/handlers.md")]
+    mod handlers {}
+
+    #[doc = include_str!("../../../docs/nested-calls.md")]
+    mod nested_calls {}
+
+    #[doc = include_str!("../../../docs/leases.md")]
+    mod leases {}
+
+    #[doc = include_str!("../../../docs/scheduled-jobs.md")]
+    mod scheduled_jobs {}
+
+    #[doc = include_str!("../../../docs/primitives.md")]
+    mod primitives {}
 
     #[doc = include_str!("../../../docs/fencing.md")]
     mod fencing {}
 
-    #[doc = include_str!("../../../docs/quorum.md")]
+    #[doc = include_str!("../../../docs/idempotency.md")]
+    mod idempotency {}
+
+    #[doc = include_str!("../../../docs/testing-your-code.md")]
+    mod testing_your_code {}
+
+    #[doc = include_str!("../../../docs/connecting.md")]
+    mod connecting {}
+
+    #[doc = include_str!("../../../docs/failover.md")]
+    mod failover {}
+
+    #[doc = include_str!("../../../docs/reference/quorum.md")]
     mod quorum {}
+
+    #[doc = include_str!("../../../docs/reference/stores.md")]
+    mod stores {}
+
+    #[doc = include_str!("../../../docs/reference/switching.md")]
+    mod switching {}
+
+    #[doc = include_str!("../../../docs/reference/tokens.md")]
+    mod tokens {}
 
     /// ```
     #[doc = include_str!("../../../docs/examples/axum_service.rs")]
     #[doc = include_str!("../../../tests/pages/axum_service.rs")]
     /// ```
     mod axum_service {}
-
-    #[doc = include_str!("../../../docs/scheduled-jobs.md")]
-    mod scheduled_jobs {}
-
-    #[doc = include_str!("../../../docs/switching.md")]
-    mod switching {}
 }

@@ -7,9 +7,6 @@ use leasehold_fencing::{FenceError, Token, migration};
 use tokio_postgres::{Client, NoTls};
 
 // `run` extracts these files from docs/fencing.md.
-mod with_sqlx {
-    include!(concat!(env!("EXAMPLES"), "/sqlx.rs"));
-}
 mod with_diesel {
     include!(concat!(env!("EXAMPLES"), "/diesel.rs"));
 }
@@ -31,15 +28,12 @@ async fn main() -> Result {
     }
     admin.batch_execute("CREATE TABLE orders AS SELECT 42 AS id, 'paid' AS state").await?;
 
-    check(&admin, "sqlx", |token| async move {
-        with_sqlx::ship(&sqlx::PgPool::connect(url).await?, &token).await
-    })
-    .await?;
     check(&admin, "diesel", |token| async move {
         let ship = move || with_diesel::ship(&mut diesel::PgConnection::establish(url).unwrap(), &token);
         tokio::task::spawn_blocking(ship).await.unwrap()
     })
     .await?;
+    check_diesel_under_a_lock(&admin, url).await?;
     check(&admin, "SeaORM", |token| async move {
         with_sea_orm::ship(&sea_orm::Database::connect(url).await?, &token).await
     })
@@ -66,6 +60,23 @@ where
     assert!(matches!(error, FenceError::Stale { stored, .. } if stored == valid.mark()), "{error:?}");
     assert_eq!(take_state(admin).await?, "paid", "{library}");
     println!("passed: {library}: {error}");
+    Ok(())
+}
+
+async fn check_diesel_under_a_lock(admin: &Client, url: &str) -> Result {
+    let locks = leasehold::memory::Store::new().client();
+    let ship = async || {
+        let connection = diesel::PgConnection::establish(url).unwrap();
+        with_diesel::lock_and_ship(&locks, connection).await.map_err(|error| error.to_string())
+    };
+    ship().await?;
+    assert_eq!(take_state(admin).await?, "shipped");
+
+    let resource = "resource = 'lock:orders:42'";
+    admin.batch_execute(&format!("UPDATE fence_mark SET seq = seq + 3600000000 WHERE {resource}")).await?;
+    assert_eq!(ship().await.unwrap_err(), "a later holder has the order");
+    assert_eq!(take_state(admin).await?, "paid");
+    admin.batch_execute(&format!("DELETE FROM fence_mark WHERE {resource}")).await?;
     Ok(())
 }
 

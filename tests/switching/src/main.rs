@@ -3,7 +3,7 @@
 mod setup;
 mod sharing;
 
-// `run` extracts these from docs/switching.md.
+// `run` extracts these from docs/reference/switching.md.
 #[path = "block_4.rs"]
 mod by_name;
 #[path = "block_3.rs"]

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use imports::Graph;
 
-/// The layers of the core crate, from top to bottom. docs/architecture.md describes them.
+/// The layers of the core crate, from top to bottom. docs/internals/architecture.md describes them.
 const LAYERS: [&str; 29] = [
     "blocking",
     "memory",

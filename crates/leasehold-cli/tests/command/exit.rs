@@ -1,4 +1,4 @@
-//! One test for each row of the exit code table in `docs/command.md`.
+//! One test for each row of the exit code table in `docs/reference/command.md`.
 
 use leasehold::Outcome;
 use leasehold_testkit::Server;

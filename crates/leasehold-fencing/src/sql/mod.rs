@@ -2,10 +2,10 @@
 //!
 //! # Cost in PostgreSQL
 //!
-//! `docs/sql.md` has the measurements and their method. The mark check is one more statement, which locks a row and
-//! takes an advisory lock, in a measured transaction of only four statements. A claim also writes the mark and looks up
-//! the floor. The separate claim adds about 0.2 ms per hold, and the cost is the second transaction rather than its
-//! round trip. These alternatives were no faster:
+//! `docs/reference/sql.md` has the measurements and their method. The mark check is one more statement, which locks a
+//! row and takes an advisory lock, in a measured transaction of only four statements. A claim also writes the mark and
+//! looks up the floor. The separate claim adds about 0.2 ms per hold, and the cost is the second transaction rather
+//! than its round trip. These alternatives were no faster:
 //!
 //! - Sending the claim, `COMMIT`, `BEGIN` and the mark check as one message.
 //! - Sending the mark check with `BEGIN`: `EXECUTE` costs as much as the round trip that it saves.

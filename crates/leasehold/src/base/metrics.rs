@@ -1,7 +1,7 @@
 //! The library's metrics, with one function per event. Without the `metrics` feature, they do nothing.
 //!
-//! A test compares the names with the table in docs/operations.md. Lock names are never used as labels, because
-//! there can be millions of them.
+//! A test compares the names with the table in docs/reference/monitoring.md. Lock names are never used as labels,
+//! because there can be millions of them.
 #![cfg_attr(not(feature = "metrics"), allow(unused, reason = "`record!` discards its arguments"))]
 
 use super::clock::{Clock, Moment};

@@ -146,7 +146,7 @@ impl<C> ClientBuilder<C> {
     ///
     /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`. A
     /// [`Denied`](crate::ErrorKind::Denied) error prints all the rules for your prefix and server version. To adapt
-    /// those in `docs/operations.md` by hand:
+    /// those in `docs/reference/acl.md` by hand:
     ///
     /// | Case | Change |
     /// |---|---|

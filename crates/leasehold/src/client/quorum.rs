@@ -15,8 +15,8 @@ use crate::types::{Error, Health, Inspection};
 /// and fencing tokens. Cheap to clone.
 ///
 /// A lock survives the failure or data loss of any minority of the servers, at the cost of a command to each of them.
-/// `docs/quorum.md` explains when to use it and what it guarantees. [`AnyClient`](crate::AnyClient) lets one code path
-/// serve both kinds of client.
+/// `docs/reference/quorum.md` explains when to use it and what it guarantees. [`AnyClient`](crate::AnyClient) lets one
+/// code path serve both kinds of client.
 ///
 /// It offers exclusive locks only. It supports `stall_after`, `health`, `list`, `watch`, which polls, and
 /// `request_stop`, which arrives with the next renewal. It does not support [`hand_off`](crate::Guard::hand_off),

@@ -1,6 +1,6 @@
 //! The life cycle of a hold: acquiring, waiting, renewing, losing and releasing.
 //!
-//! `README.md` here has the states of an owner and the tasks, and `docs/architecture.md` the invariants.
+//! `README.md` here has the states of an owner and the tasks, and `docs/internals/architecture.md` the invariants.
 //!
 //! Each module imports only those after it: [`driver`], [`tasks`], [`ops`], [`events`], [`context`], [`shutdown`],
 //! [`state`].

@@ -1,7 +1,7 @@
 //! Runs the real client and its scripts on a model of the servers, in simulated time and with seeded faults.
 //!
 //! It replaces the client's `Environment`: the transport, the clock, the executor and the client ID.
-//! `tests/guarantees.md` describes what this covers, and `docs/testing.md` how to replay a seed.
+//! `tests/guarantees.md` describes what this covers, and `docs/internals/testing.md` how to replay a seed.
 //!
 //! A run prints a `digest` of its history, and `LEASEHOLD_TEST_TRACE=1` writes its trace even if it passes. If two runs
 //! of one seed differ, compare their traces. The usual causes are an unbiased `select!`, the order of a hash map, and a

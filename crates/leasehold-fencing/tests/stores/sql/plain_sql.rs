@@ -1,4 +1,4 @@
-//! Runs the SQL from `docs/plain-sql.md`, alone and together with the fence.
+//! Runs the SQL from `docs/reference/plain-sql.md`, alone and together with the fence.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use crate::support::databases;
 use crate::support::tokens::token;
 
-const PAGE: &str = include_str!("../../../../../docs/plain-sql.md");
+const PAGE: &str = include_str!("../../../../../docs/reference/plain-sql.md");
 
 /// Returns the statements of the first SQL block under `heading`, with the named parameters filled in.
 pub(super) fn statements(heading: &str, values: &[(&str, String)]) -> Vec<AssertSqlSafe<String>> {

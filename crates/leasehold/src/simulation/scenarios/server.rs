@@ -1,4 +1,4 @@
-//! One server fault of `docs/failures.md` in each test, while locks are in every phase.
+//! One server fault of `docs/internals/faults.md` in each test, while locks are in every phase.
 //!
 //! The faults that depend on fred, or on an error reply of Redis, are tested on real servers.
 

@@ -19,7 +19,7 @@ const CLUSTER_NODE: &str =
 const MISSING_PERMISSION: &str = "{server} denied a permission ({reply}); the user needs: ";
 
 /// For each start of an error reply: the kind, whether the script may have changed something, and the message.
-/// The first match applies. A test compares this table with docs/failures.md.
+/// The first match applies. A test compares this table with docs/internals/faults.md.
 ///
 /// The scripts are written so that a refusal hits their first write, and so changes nothing. But a reply that
 /// [ends the connection](ends_connection) may belong to another call.

@@ -6,7 +6,7 @@
 //! matters because a full or read-only server decides there whether the script may write at all. On
 //! Redis 6, an `HDEL` without effect replaces each `PEXPIRE` that would have none.
 //!
-//! `lib/` has the functions that the entry points include. `docs/protocol.md` describes the stored data.
+//! `lib/` has the functions that the entry points include. `docs/internals/protocol.md` describes the stored data.
 
 mod assemble;
 #[cfg(test)]

@@ -28,7 +28,7 @@ fn rule_names_only_what_the_version_has() {
 
 #[test]
 fn rule_matches_the_docs() {
-    let docs = include_str!("../../../../../../../docs/operations.md");
+    let docs = include_str!("../../../../../../../docs/reference/acl.md");
     let docs = docs.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(docs.contains(&format!("```text {} ```", rule("app:", (7, 0)))));
     assert!(docs.contains(&format!("```text {SENTINEL_RULE} ```")));

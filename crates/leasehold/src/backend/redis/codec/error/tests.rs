@@ -47,7 +47,7 @@ fn error_code_selects_the_kind() {
 
 #[test]
 fn server_error_table_matches_the_docs() {
-    let docs = include_str!("../../../../../../../docs/failures.md");
+    let docs = include_str!("../../../../../../../docs/internals/faults.md");
     let (_, docs) = docs.split_once("## Server errors\n").unwrap();
     let rows: Vec<_> = docs.lines().filter(|line| line.starts_with("| `")).collect();
     assert_eq!(rows.len(), SERVER_ERRORS.len());
