@@ -158,7 +158,8 @@ impl<DB: Dialect> SqlFence<DB> {
     /// Creates a fence for tokens in `scope`. The scope `orders` covers the resources `orders`,
     /// `orders:42` and `orders/42`.
     ///
-    /// If the lock client has a key prefix, the scope must start with it.
+    /// A resource is the lock's whole name, including the client's prefix. The lock `lock:orders:42` therefore needs the
+    /// scope `lock:orders`.
     #[must_use]
     pub fn new(scope: impl Into<Arc<str>>) -> Self {
         Self {
@@ -167,39 +168,6 @@ impl<DB: Dialect> SqlFence<DB> {
             kept: Arc::default(),
             database: PhantomData,
         }
-    }
-
-    /// Sets the isolation level of the fence's transactions. The default is the database's own.
-    #[must_use]
-    pub fn isolation(mut self, isolation: Isolation) -> Self {
-        self.context.isolation = isolation;
-        self
-    }
-
-    /// Keeps the marks in the `fence_mark` table of `schema`, which must exist. In MySQL this names a
-    /// database, and in SQLite an attached one. The name is quoted, so pass it as the catalog spells it.
-    ///
-    /// Services fence each other only if they use the same table. By default, PostgreSQL finds the table
-    /// through `search_path`, which can differ between roles. The fence then logs a warning if the schema comes from
-    /// `$user` or the role's settings, or if the database has a second `fence_mark`. When you first set a schema, name
-    /// the one that has the marks.
-    ///
-    /// # Examples
-    ///
-    /// ```
-    /// # use leasehold_fencing::*;
-    /// # #[cfg(feature = "postgres")] {
-    /// let fence = PgFence::new("orders").schema("shop");
-    /// assert!(fence.migration().contains(r#"CREATE TABLE IF NOT EXISTS "shop".fence_mark"#));
-    /// # }
-    /// ```
-    #[must_use]
-    pub fn schema(mut self, schema: &str) -> Self {
-        self.context.table = MarkTable::in_schema(schema, DB::SYNTAX.quote);
-        // The claims that a clone has made are in another table.
-        self.context.cache = Arc::default();
-        self.context.turns = Arc::default();
-        self
     }
 
     /// Claims the token's resource, unless this fence already has, and begins a transaction.
@@ -285,7 +253,42 @@ impl<DB: Dialect> SqlFence<DB> {
         SqlClaim::begin_on(&claims, pool, connection, None).await
     }
 
+    /// Sets the isolation level of the fence's transactions. The default is the database's own.
+    #[must_use]
+    pub fn isolation(mut self, isolation: Isolation) -> Self {
+        self.context.isolation = isolation;
+        self
+    }
+
+    /// Keeps the marks in the `fence_mark` table of `schema`, which must exist. In MySQL this names a
+    /// database, and in SQLite an attached one. The name is quoted, so pass it as the catalog spells it.
+    ///
+    /// Services fence each other only if they use the same table. By default, PostgreSQL finds the table
+    /// through `search_path`, which can differ between roles. The fence then logs a warning if the schema comes from
+    /// `$user` or the role's settings, or if the database has a second `fence_mark`. When you first set a schema, name
+    /// the one that has the marks.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use leasehold_fencing::*;
+    /// # #[cfg(feature = "postgres")] {
+    /// let fence = PgFence::new("orders").schema("shop");
+    /// assert!(fence.migration().contains(r#"CREATE TABLE IF NOT EXISTS "shop".fence_mark"#));
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn schema(mut self, schema: &str) -> Self {
+        self.context.table = MarkTable::in_schema(schema, DB::SYNTAX.quote);
+        // The claims that a clone has made are in another table.
+        self.context.cache = Arc::default();
+        self.context.turns = Arc::default();
+        self
+    }
+
     /// Fences a transaction that you have opened, with one token or several. Call it before any other statement.
+    ///
+    /// It takes the place of the usual [`begin`](Self::begin) when other code opens the transaction.
     ///
     /// It claims each resource and locks its mark until the transaction ends. At least one token must be in the fence's
     /// scope. In PostgreSQL, MySQL and MariaDB it calls `fence_check`, which [`migrate`](Self::migrate) installs.
@@ -334,7 +337,7 @@ impl<DB: Dialect> SqlFence<DB> {
     }
 
     /// Claims the token's resource without opening a transaction. Use it to shut out earlier holders
-    /// before there is anything to read.
+    /// before there is anything to read. The usual [`begin`](Self::begin) makes the claim itself.
     ///
     /// It asks the database each time, but does not keep the mark locked. To fence a transaction with a second token,
     /// use [`begin_all`](Self::begin_all).
