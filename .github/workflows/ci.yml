@@ -1,4 +1,4 @@
-# A short check of each change. `.ci/run` is the complete one; see docs/contributing.md.
+# A short check of each change. `.ci/run` is the complete one; see docs/internals/contributing.md.
 name: CI
 
 on:

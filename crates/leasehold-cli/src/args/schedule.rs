@@ -207,8 +207,7 @@ pub(crate) struct Jobs {
 ///
 /// Details:
 ///
-/// A paused job is not reported as overdue. `run --force` still runs it, and clients of release 0.3.0 or earlier ignore
-/// the pause. Exits with 1 if the job has no record.
+/// A paused job is not reported as overdue. `run --force` still runs it. Exits with 1 if the job has no record.
 ///
 /// Pausing a paused job can extend its pause, but never shortens it. `leasehold resume` ends the whole pause, even if
 /// someone else has extended it. A script should therefore use --for instead of `resume`.

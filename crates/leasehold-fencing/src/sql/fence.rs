@@ -104,7 +104,7 @@ const MAX_NAME_BYTES: usize = 1024;
 /// In PostgreSQL, a claim also ends a blocking session if its token is older and it has been waiting for its client for
 /// 5 s. The role must be allowed to see and end that session: it is the same role, or the claim's role has
 /// `pg_read_all_stats` and `pg_signal_backend`. A statement that the server is still executing is never interrupted. An
-/// uncommitted claim of release 0.4 or earlier, or of plain statements, does not show its token and is not ended.
+/// uncommitted claim that was made with plain statements does not show its token and is not ended.
 ///
 /// # Lost claims
 ///

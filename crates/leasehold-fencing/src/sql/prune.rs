@@ -33,8 +33,7 @@ impl<DB: Dialect> SqlFence<DB> {
     /// `claim_or_repair` gets a valid holder past the floor. The floor does not reject plain
     /// tokens (below 10^15), so do not mix both kinds for one lock.
     ///
-    /// Releases 0.2 to 0.4 apply the floor to every scope, and their `prune` must not run at the same time as this one.
-    /// Release 0.1 ignores floors, so upgrade it first.
+    /// If some services run an older release of this crate, read the upgrade steps in the changelog before you prune.
     ///
     /// It works in transactions of 500 marks, and needs MySQL 8.0 or MariaDB 10.6 on those databases.
     ///

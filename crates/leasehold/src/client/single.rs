@@ -78,6 +78,9 @@ impl Client {
     ///
     /// The key differs from the name only if the name could be a key of another lock, such as `order:{42}:queue`.
     ///
+    /// Braces mark a Redis hash tag, as in `lock:order:{42}`. In a cluster, locks with the same tag share a shard.
+    /// If a SQL database or an object store checks the lock's tokens, keep the name and its prefix within 1,024 bytes.
+    ///
     /// # Errors
     ///
     /// [`ErrorKind::Invalid`](crate::ErrorKind::Invalid) if the name is empty or exceeds 4,096 bytes with its prefix.
@@ -130,6 +133,8 @@ impl Client {
     /// It sends each primary a read and a write that has no effect, and opens the push connection if that is closed.
     /// With [acknowledgement](ClientBuilder::acknowledge), it writes and deletes an unused key and waits for the
     /// replicas. During an outage it returns after about one [command timeout](ClientBuilder::command_timeout).
+    ///
+    /// These requests use a name that starts with the client's prefix, so the ACL must allow all keys with that prefix.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

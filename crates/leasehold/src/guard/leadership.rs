@@ -67,8 +67,6 @@ impl Leadership {
     /// The work of [`Election::run`](crate::Election::run) cannot change the value. Instead call `campaign` in a loop,
     /// and run the work of each term with `leadership.held().timeout(work)`. Pause between two terms.
     ///
-    /// The [streams](crate::Election::observe) of version 0.2.0 do not report this change.
-    ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

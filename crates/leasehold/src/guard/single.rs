@@ -26,6 +26,9 @@ use crate::types::{Busy, ClientHolder, Error, HandOff, Holder, Refused, Remainin
 /// that shuts down waits up to 2 s for such releases, so a guard that is alive when `main` returns is released.
 /// Prefer [`release`](Self::release), which reports whether the lock was held to the end.
 ///
+/// The lock stays taken until its lease expires if the process ends through `process::exit` or a fatal signal. The same
+/// can happen if the guard is dropped after the last runtime has shut down, because nothing then waits for the release.
+///
 /// A guard in a future is dropped with that future, even if a write is still in flight. If a timeout or a closed
 /// connection can drop the future, do the work in [`run_spawned`](Self::run_spawned).
 ///

@@ -130,7 +130,6 @@ impl Slot {
     ///
     /// An attempt counts before the work starts, so a crash uses one. When all have failed, callers get
     /// [`ErrorKind::Exhausted`](crate::ErrorKind::Exhausted). Each caller applies its own limit to the shared count.
-    /// Clients of release 0.2.0 do not count their attempts.
     ///
     /// # Errors
     ///

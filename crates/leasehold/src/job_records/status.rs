@@ -64,9 +64,6 @@ impl JobStatus {
     ///
     /// After an occurrence or a period has failed, only the result of that slot or of a later one counts. A run for an
     /// earlier slot, for a future one, or for a name that is not a time neither clears nor replaces the failure.
-    ///
-    /// A client of release 0.2.0 stores only its last success. If it clears a failure and then succeeds in a slot that
-    /// does not count, the job is failed again until the next success that counts.
     #[must_use]
     pub fn is_failed(&self) -> bool {
         self.attempts.failing
@@ -107,15 +104,15 @@ impl JobStatus {
     /// lower the number, so alert when it rises.
     ///
     /// A slot counts when its last attempt fails or is stopped, or when a later occurrence or period starts although it
-    /// has failed or was missed. Until then the job is [failed](Self::is_failed) or [overdue](Self::is_overdue). Setting the server's clock
-    /// back by more than an interval counts once. Clients before release 0.4.0 do not count.
+    /// has failed or was missed. Until then the job is [failed](Self::is_failed) or [overdue](Self::is_overdue).
+    /// Setting the server's clock back by more than an interval counts once.
     #[must_use]
     pub fn lost_runs(&self) -> u64 {
         self.lost.saturating_add(self.next_run.as_ref().is_some_and(|next| next.is_void(self.read_at)).into())
     }
 
-    /// Returns when a client of release 0.4.0 or later first wrote the record. If this changes, the server has lost the
-    /// record, and a failure may have been lost with it.
+    /// Returns when the record was first written. If this changes, the server has lost the record, and a failure
+    /// may have been lost with it.
     #[must_use]
     pub fn created_at(&self) -> Option<SystemTime> {
         self.created.map(Into::into)

@@ -57,11 +57,9 @@ impl Lock {
     /// continues.
     ///
     /// If the job is already paused, this can extend the pause, but never shortens it. It then logs a warning, and the
-    /// pause keeps its reason unless this call extends it. To shorten a pause, resume the job first. Clients of release
-    /// 0.4.0 replace the pause instead.
+    /// pause keeps its reason unless this call extends it. To shorten a pause, resume the job first.
     ///
-    /// Clients before release 0.4.0 ignore a pause: they run the job, and report it as overdue if it does not run. If the
-    /// server loses its data, a scheduler that has read the pause restores it.
+    /// If the server loses its data, a scheduler that has read the pause restores it.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]

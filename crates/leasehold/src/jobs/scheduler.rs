@@ -108,7 +108,8 @@ pub struct Scheduler {
 impl Scheduler {
     /// Runs `work` for each occurrence that this instance wins, until `shutdown` completes. A run that is in progress
     /// then finishes first. To end it early, let `shutdown` cancel a token that the work checks, and return an error from
-    /// the work, because `Ok` closes the slot.
+    /// the work, because `Ok` closes the slot. The interrupted run has used an attempt, so another instance repeats it
+    /// only if the slot allows more.
     ///
     /// `work` runs as in [`Lock::once`]. Its error or panic is recorded and logged, and the loop continues. If `work`
     /// changes what it captures, use [`run_mut`](Self::run_mut).

@@ -98,7 +98,7 @@ impl Lock {
     /// The holder learns of it through [`Held::stop_requested`](crate::Held::stop_requested), and keeps the lock until
     /// it releases it, so two jobs never overlap. If it does not react, [`force_release`](Self::force_release) is the
     /// next step. `reason` can be empty, and anyone who may read the lock can read it. A hold keeps its first request,
-    /// also through a [hand-off](Guard::hand_off), unless a client of version 0.2.0 or earlier adopts it.
+    /// also through a [hand-off](Guard::hand_off).
     ///
     /// The request is pushed if the holder's push connection is open. That is the case once the hold is a second old,
     /// except on a quorum, on Redis 6 and behind a proxy. Otherwise, or if the message is lost, the next renewal

@@ -49,6 +49,17 @@ impl Lock {
     /// `Busy` means that a reply from about the time of the limit showed another holder. Without such a reply, the call
     /// fails with the outage, such as [`TimedOut`](crate::ErrorKind::TimedOut). Against a healthy server the result is
     /// the hold or `Busy`, however short the limit.
+    ///
+    /// # Overload
+    ///
+    /// While more calls arrive than a lock can serve, its queue grows until the waiters reach their limits. Callers
+    /// with a shorter limit than the others then always give up before their turn, so give all callers the same limit.
+    ///
+    /// A writer, or a request for several permits, has to wait at the head of the queue until enough smaller holds have
+    /// ended. If it reaches its limit there, the client remembers its place for a minute. The client's next call that
+    /// has a limit and asks for the same share of that primitive starts from that place. The place is not passed on if
+    /// you drop the future instead of using this option, or if you set [`max_waiters`](Self::max_waiters). Large
+    /// requests can then starve.
     #[doc(alias("try_lock_for", "lock_timeout", "timeout", "waitTime"))]
     #[must_use = "this returns a new handle and leaves the original unchanged"]
     pub fn max_wait(&self, limit: Duration) -> Self {

@@ -15,11 +15,18 @@ use crate::types::error::Error;
 /// `serde` feature it is serialized as that string. Any client that has the string and access to the server can
 /// adopt the hold, and only the first one succeeds.
 ///
+/// The lock is never free in between, so a web server can lock an import and leave the work to a worker. The sender
+/// must stop working under the lock when it hands the hold off.
+///
+/// Choose a lease that is longer than the string can take to arrive. If the lease expires first, the lock becomes free,
+/// and [`adopt`](crate::Client::adopt) fails with [`Lost`](crate::ErrorKind::Lost). Acquire the lock with
+/// [`confirm_first`](crate::Lock::confirm_first), so that the guard has its full lease from the start.
+///
 /// ```
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), leasehold::Error> {
 /// # let client = leasehold::memory::Store::new().client();
-/// let guard = client.lock("lock:import")?.acquire().await?;
+/// let guard = client.lock("lock:import")?.confirm_first().acquire().await?;
 /// let text = guard.hand_off()?.to_string();
 /// // In the other process:
 /// let guard = client.adopt(&text.parse()?).await?;

@@ -1,6 +1,6 @@
 -- Push messages. Scripts publish after all their writes.
 
--- All arguments are strings. See "Push messages" in docs/protocol.md for the kinds.
+-- All arguments are strings. See "Push messages" in docs/internals/protocol.md for the kinds.
 local function format_message(ctx, kind, owner, token_str, ttl)
   return kind .. ' ' .. owner .. ' ' .. token_str .. ' ' .. ctx.stamp .. ' ' .. ttl
     .. ' ' .. #ctx.name .. ' ' .. ctx.name

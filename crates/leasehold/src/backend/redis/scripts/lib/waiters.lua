@@ -1,4 +1,4 @@
--- Waiter entries, tombstones and cleanup of the waiters hash. docs/protocol.md lists all its fields.
+-- Waiter entries, tombstones and cleanup of the waiters hash. docs/internals/protocol.md lists all its fields.
 --   w:<owner>  <lease> <claim time> <kind> <share>[/<capacity>] <client> <who>
 --   v:<owner>  a tombstone: [<reply to a change> ]<end, us>
 --   z          when the next sweep is due
