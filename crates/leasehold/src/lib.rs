@@ -59,13 +59,12 @@ macro_rules! behaves_like {
 
 // The first definition of a link applies. These replace the links to other pages, which rustdoc does not have.
 /// [ACL]: ErrorKind::Denied
-/// [Deployments]: ConnectionInfo
-/// [Fencing]: leasehold_fencing
-/// [Guarantees]: LostReason
-/// [quorum lock]: QuorumClient
-/// [Recipes]: Client::health
-/// [Scheduled jobs]: Slot
-/// [testcontainers]: https://docs.rs/testcontainers
+/// [fence]: leasehold_fencing
+/// [lease]: Lock::renewed
+/// [order]: Lock::acquire
+/// [request handlers]: Lock::run_spawned
+/// [an error type of your own]: Done::into_result
+/// [scheduled job]: Lock::once
 ///
 #[doc = include_str!("../guide.md")]
 pub mod guide {}
@@ -178,24 +177,51 @@ mod pages {
     #[doc = include_str!("../README.md")]
     mod package_readme {}
 
-    #[doc = include_str!("../../../docs/deployments.md")]
-    mod deployments {}
+    #[doc = include_str!("../../../docs/handlers.md")]
+    mod handlers {}
+
+    #[doc = include_str!("../../../docs/nested-calls.md")]
+    mod nested_calls {}
+
+    #[doc = include_str!("../../../docs/leases.md")]
+    mod leases {}
+
+    #[doc = include_str!("../../../docs/scheduled-jobs.md")]
+    mod scheduled_jobs {}
+
+    #[doc = include_str!("../../../docs/primitives.md")]
+    mod primitives {}
 
     #[doc = include_str!("../../../docs/fencing.md")]
     mod fencing {}
 
-    #[doc = include_str!("../../../docs/quorum.md")]
+    #[doc = include_str!("../../../docs/idempotency.md")]
+    mod idempotency {}
+
+    #[doc = include_str!("../../../docs/testing-your-code.md")]
+    mod testing_your_code {}
+
+    #[doc = include_str!("../../../docs/connecting.md")]
+    mod connecting {}
+
+    #[doc = include_str!("../../../docs/failover.md")]
+    mod failover {}
+
+    #[doc = include_str!("../../../docs/reference/quorum.md")]
     mod quorum {}
+
+    #[doc = include_str!("../../../docs/reference/stores.md")]
+    mod stores {}
+
+    #[doc = include_str!("../../../docs/reference/switching.md")]
+    mod switching {}
+
+    #[doc = include_str!("../../../docs/reference/tokens.md")]
+    mod tokens {}
 
     /// ```
     #[doc = include_str!("../../../docs/examples/axum_service.rs")]
     #[doc = include_str!("../../../tests/pages/axum_service.rs")]
     /// ```
     mod axum_service {}
-
-    #[doc = include_str!("../../../docs/scheduled-jobs.md")]
-    mod scheduled_jobs {}
-
-    #[doc = include_str!("../../../docs/switching.md")]
-    mod switching {}
 }
