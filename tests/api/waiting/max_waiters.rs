@@ -83,3 +83,21 @@ async fn dead_waiters_do_not_count_towards_the_limit() {
     drop(guard);
     drop(within("the waiter acquires", TIMEOUT, waiter).await.unwrap());
 }
+
+#[tokio::test]
+async fn waiter_that_exceeds_the_size_does_not_keep_a_free_permit_from_others() {
+    let server = Server::start().await;
+    let mut inspector = Inspector::on(&server).await;
+    let client = client(&server).await;
+    let semaphore = client.semaphore("a", 3).unwrap().max_waiters(1).unwrap();
+    let _first = semaphore.acquire().await.unwrap();
+    let large = semaphore.clone();
+    let waiter = tokio::spawn(async move { large.acquire_many(3).await });
+    inspector.wait_for_queue_len("a", 1).await;
+    assert_eq!(semaphore.acquire().await.unwrap_err().kind(), ErrorKind::QueueFull);
+
+    semaphore.resize(2).await.unwrap();
+    let _second = semaphore.acquire().await.unwrap();
+    assert_eq!(semaphore.acquire().await.unwrap_err().kind(), ErrorKind::QueueFull);
+    waiter.abort();
+}

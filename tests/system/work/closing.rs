@@ -7,7 +7,8 @@ use std::thread;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use leasehold::{ErrorKind, LostReason, Outcome, Schedule, Slot, blocking};
+use futures_util::future::BoxFuture;
+use leasehold::{ErrorKind, Lock, LostReason, Outcome, Schedule, Slot, blocking};
 use leasehold_testkit::Server;
 use leasehold_tests::log::Log;
 use leasehold_tests::{Limited, client, ms};
@@ -39,6 +40,68 @@ async fn spawned_work_finishes_while_waits_and_plain_guards_end_at_once() {
     assert_eq!(done.unwrap().release.unwrap(), Outcome::Released);
     assert_eq!(waited, 99);
     assert_eq!(started.elapsed().as_secs(), 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn spawned_work_keeps_the_locks_that_it_has_acquired() {
+    type Work = fn(Lock) -> BoxFuture<'static, ()>;
+    let works: [Work; 2] = [
+        |stock| async move { drop((stock.acquire().await.unwrap(), sleep(SECOND * 10).await)) }.boxed(),
+        |stock| {
+            async move { stock.run(|_| sleep(SECOND * 10)).await.unwrap().into_output().unwrap() }.boxed()
+        },
+    ];
+    for work in works {
+        let (client, rival) = client_and_rival();
+        let stock = client.lock("a").unwrap();
+        let order = client.lock("order").unwrap();
+        assert!(timeout(SECOND, order.run_spawned(move |_| work(stock))).await.is_err());
+        assert_eq!(tokio::join!(client.close_within(HOUR), seconds_to_acquire(&rival)).1, 9);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn spawned_work_uses_the_closing_client_while_other_callers_cannot() {
+    let (client, rival) = client_and_rival();
+    let stock = client.lock("a").unwrap();
+    let holder = rival.acquire().await.unwrap();
+    let work_client = client.clone();
+    let work = async move |_| {
+        // This wait begins before the client closes, and the other calls afterwards.
+        stock.acquire().await.unwrap().release().await.unwrap();
+        stock.run_spawned(async |_| ()).await.unwrap().into_output().unwrap();
+        stock.watch().next().await.unwrap().unwrap();
+        work_client.health().await.is_ready()
+    };
+    let elsewhere = async {
+        sleep(SECOND * 2).await;
+        let other = client.lock("b").unwrap();
+        assert_eq!(other.acquire().await.unwrap_err().kind(), ErrorKind::Closed);
+        assert_eq!(other.watch().next().await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
+        assert!(!client.health().await.is_ready());
+        drop(holder);
+    };
+    let close = async {
+        sleep(SECOND).await;
+        client.close_within(HOUR).await;
+    };
+    let order = client.lock("order").unwrap();
+    let started = Instant::now();
+    let (done, (), ()) = tokio::join!(order.run_spawned(work), elsewhere, close);
+    assert!(done.unwrap().into_output().unwrap());
+    assert_eq!(started.elapsed().as_secs(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn further_lock_of_work_that_outlasts_the_limit_is_left_to_expire() {
+    let log = Log::capture();
+    let (client, rival) = client_and_rival();
+    let stock = client.lock("a").unwrap();
+    let work = async move |_| drop((stock.acquire().await.unwrap(), pending::<()>().await));
+    assert!(timeout(SECOND, client.lock("order").unwrap().run_spawned(work)).await.is_err());
+    client.close_within(SECOND).await;
+    assert!(seconds_to_acquire(&rival).await >= (LEASE * 2 / 3).as_secs());
+    assert_eq!(log.containing("work was still executing").len(), 2);
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::thread;
 
-use futures_util::FutureExt as _;
 use futures_util::future::join_all;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use leasehold::memory::Store;
 use leasehold::{ErrorKind, Held, LostReason, Outcome, Slot, blocking};
 use leasehold_testkit::Server;
+use leasehold_tests::log::Log;
 use leasehold_tests::{Limited, client, ms};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -105,7 +106,8 @@ async fn limited_call_is_busy_while_a_concurrent_call_runs() {
     let lock = Store::new().client().lock("a").unwrap();
     let guard = lock.acquire().await.unwrap();
     let limited = async {
-        assert!(lock.no_wait().run(async |_| ()).await.is_busy());
+        let busy = lock.no_wait().run(async |_| ()).await.unwrap_busy();
+        assert!(busy.holder().is_none() && busy.to_string().contains("in the same scope"), "{busy}");
         assert!(lock.max_wait(SECOND).run(async |_| ()).await.is_busy());
         assert!(!lock.max_wait(SECOND * 2).run(async |_| ()).await.is_busy());
     };
@@ -194,6 +196,36 @@ async fn spawned_work_keeps_the_locks_of_its_scope() {
     };
     assert!(timeout(SECOND, handler).await.is_err());
     assert_eq!(seconds_to_acquire(&rival).await, 9);
+}
+
+#[tokio::test(start_paused = true)]
+async fn spawned_work_stops_if_a_lock_of_its_scope_is_lost() {
+    let client = Store::new().client();
+    let enclosing = client.lock("a").unwrap().max_hold(SECOND).unwrap().acquire().await.unwrap();
+    let guard = client.lock("b").unwrap().acquire().await.unwrap();
+    let token = guard.cancellation_token();
+    let error = enclosing.scope(guard.run_spawned(|_| sleep(SECOND * 5))).await.unwrap_err();
+    assert_eq!((error.lost_reason(), error.lock()), (Some(LostReason::MaxHold), Some("a")));
+    assert!(token.is_cancelled());
+    assert_eq!(seconds_to_acquire(&client.lock("b").unwrap()).await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn wait_behind_a_call_that_is_not_polled_is_logged_once() {
+    let log = Log::capture();
+    let lock = Store::new().client().lock("a").unwrap();
+    let guard = lock.acquire().await.unwrap();
+    let consume = async {
+        let mut calls = stream::iter(0..3).map(|_| lock.run(|_| sleep(ms(10)))).buffered(2);
+        drop(calls.next().await);
+        lock.run(async |_| ()).await
+    };
+    let mut deadlock = pin!(guard.scope(consume));
+    assert!(timeout(SECOND * 9, &mut deadlock).await.is_err());
+    assert_eq!(log.containing("for its turn"), [""; 0]);
+    assert!(timeout(SECOND * 100, &mut deadlock).await.is_err());
+    let lines = log.containing("for its turn");
+    assert!(matches!(&lines[..], [line] if line.contains("buffered")), "{lines:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -14,7 +14,7 @@ use leasehold_tests::{Limited, client, current_thread_runtime, ms};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-use super::{SECOND, client_and_rival, seconds_to_acquire, settle};
+use super::{LEASE, SECOND, client_and_rival, seconds_to_acquire, settle};
 
 #[tokio::test(start_paused = true)]
 async fn returns_the_output_and_the_outcome_of_the_release() {
@@ -116,6 +116,20 @@ async fn loss_drops_the_work_and_is_logged_only_if_the_caller_has_gone() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn work_that_outlives_its_caller_by_a_lease_is_logged_once() {
+    let log = Log::capture();
+    let lock = Store::new().client().lock("a").unwrap();
+    lock.run_spawned(|_| sleep(LEASE * 3)).await.unwrap().into_output().unwrap();
+
+    assert!(timeout(SECOND, lock.run_spawned(|_| pending::<()>())).await.is_err());
+    sleep(LEASE.saturating_sub(SECOND)).await;
+    assert_eq!(log.containing("max_hold"), [""; 0]);
+    sleep(LEASE * 10).await;
+    let lines = log.containing("max_hold");
+    assert!(matches!(&lines[..], [line] if line.contains(r#"lock="a""#)), "{lines:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn panic_reaches_the_caller_or_else_the_log() {
     async fn fail(_: Held) {
         sleep(SECOND * 2).await;
@@ -186,7 +200,7 @@ fn runtime_that_shuts_down_leaves_the_lock_to_expire() {
     drop(service);
     assert!(held.cancellation_token().is_cancelled());
     assert!(observer.block_on(rival.no_wait().acquire()).is_busy());
-    assert_eq!(log.containing("Call `close_within` first").len(), 1);
+    assert_eq!(log.containing("Call `close_within` before this runtime shuts down").len(), 1);
 }
 
 #[test]

@@ -76,6 +76,22 @@ impl Shop {
         std::mem::replace(old, new)
     }
 
+    /// The HTTP server of the holder stops once the write's caller has gone.
+    async fn terminate_holder_during_its_write(&mut self) {
+        let write = self.database.block_next_write().await;
+        let mut old = self.replace(&write.instance).await;
+        old.process.terminate();
+        old.process.expect_reply("drained").await;
+        // If the lock passed on now, the next holder would read the stock from before the write.
+        tokio::time::sleep(ms(200)).await;
+        drop(write);
+        assert!(old.process.wait_for_exit().await.success());
+
+        // The lease lasts 30 s, so only a release can pass the lock on in time.
+        let product = client(&self.redis).await.lock("product").unwrap();
+        drop(product.max_wait(SOON).acquire().await.unwrap());
+    }
+
     async fn assert_no_sale_is_missing(&self) {
         let totals = self.database.totals().await;
         assert_eq!(totals.missing, 0, "{totals:?}");
@@ -102,21 +118,16 @@ async fn no_sale_is_lost_through_disconnects_timeouts_and_sigterm() {
     shop.wait_for_interruptions().await;
     shop.assert_no_sale_is_missing().await;
 
-    // The holder receives SIGTERM during its write. Its HTTP server stops once the write's caller has gone.
-    let write = shop.database.block_next_write().await;
-    let mut old = shop.replace(&write.instance).await;
-    old.process.terminate();
-    old.process.expect_reply("drained").await;
-    // If the lock passed on now, the next holder would read the stock from before the write.
-    tokio::time::sleep(ms(200)).await;
-    drop(write);
-    assert!(old.process.wait_for_exit().await.success());
-
-    // The lease lasts 30 s, so only a release can pass the lock on in time.
-    let product = client(&shop.redis).await.lock("product").unwrap();
-    drop(product.max_wait(SOON).acquire().await.unwrap());
-
+    shop.terminate_holder_during_its_write().await;
     shop.wait_for_interruptions().await;
+    shop.close_and_check().await;
+}
+
+#[tokio::test]
+async fn no_sale_is_lost_through_sigterm_if_each_order_takes_two_locks() {
+    let Some(mut shop) = Shop::open("two_locks").await else { return };
+    eventually("the shop sells", TIMEOUT, async || shop.database.totals().await.sales >= 100).await;
+    shop.terminate_holder_during_its_write().await;
     shop.close_and_check().await;
 }
 

@@ -39,6 +39,8 @@ const WRITE: &str = "UPDATE product SET stock = $1, sales = sales + 1 FROM pg_sl
 #[derive(Clone, Copy)]
 enum Mode {
     RunSpawned,
+    /// Spawned work runs under a lock for the order, and acquires the product's lock itself.
+    TwoLocks,
     Run,
     /// Like `Run`, with a short lease and a fenced transaction.
     RunFenced,
@@ -46,6 +48,7 @@ enum Mode {
 
 struct Shop {
     mode: Mode,
+    client: Client,
     product: Lock,
     database: PgPool,
     fence: PgFence,
@@ -59,6 +62,7 @@ async fn main() {
     let [mode, name, redis_url, prefix, database_url] = &arguments[..] else { panic!("{arguments:?}") };
     let mode = match mode.as_str() {
         "run_spawned" => Mode::RunSpawned,
+        "two_locks" => Mode::TwoLocks,
         "run" => Mode::Run,
         "run_fenced" => Mode::RunFenced,
         _ => panic!("unknown mode {mode}"),
@@ -73,6 +77,7 @@ async fn main() {
     }
     let shop = Arc::new(Shop {
         mode,
+        client: client.clone(),
         product,
         fence: PgFence::new(format!("{prefix}product")),
         database: PgPool::connect_with(database).await.unwrap(),
@@ -100,6 +105,12 @@ fn exit_with_parent() {
     std::process::exit(1);
 }
 
+/// Makes the test fail. A panic in spawned work would only be logged.
+fn exit_with(error: &leasehold::Error) -> ! {
+    eprintln!("an order that had begun was not completed: {error}");
+    std::process::exit(1)
+}
+
 async fn order(
     State(shop): State<Arc<Shop>>,
     Extension(is_writing): Extension<Arc<AtomicBool>>,
@@ -107,6 +118,14 @@ async fn order(
     let database = shop.database.clone();
     let done = match shop.mode {
         Mode::RunSpawned => shop.product.run_spawned(|_| sell(database, is_writing)).await,
+        Mode::TwoLocks => {
+            let order = shop.client.lock(&format!("order:{}", fastrand::u64(..))).unwrap();
+            let work = async move |_| {
+                let _product = shop.product.acquire().await.unwrap_or_else(|error| exit_with(&error));
+                sell(database, is_writing).await
+            };
+            order.run_spawned(work).await
+        }
         Mode::Run => shop.product.run(|_| sell(database, is_writing)).await,
         Mode::RunFenced => return fenced_order(&shop, &is_writing).await,
     };

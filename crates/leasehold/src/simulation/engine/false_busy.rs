@@ -47,3 +47,19 @@ fn last_try_is_not_blocked_by_the_grant_of_its_own_call() {
         release(ends_within(SECOND, waiter).await.unwrap()).await;
     });
 }
+
+/// No server can vote yet, so each attempt fails, and the call continues with a new owner.
+#[test]
+fn call_on_a_quorum_is_not_blocked_by_its_own_earlier_attempt() {
+    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+        rig.world.network().latency = 1..=15;
+        for limit in (60..300).step_by(4) {
+            let builder = rig.deployment.quorum_builder().settle(LEASE * 4);
+            let client = builder.connect_in(rig.process.environment(false)).await.unwrap();
+            let lock = client.lock(&format!("a{limit}")).unwrap();
+            let error = lock.max_wait(ms(limit)).acquire().await.unwrap_err();
+            assert_ne!(error.kind(), ErrorKind::Busy, "{limit} ms: {error}");
+            client.close_within(SHORT).await;
+        }
+    });
+}

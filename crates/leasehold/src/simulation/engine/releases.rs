@@ -1,6 +1,7 @@
 //! Releases, in the caller's task and in the background.
 
 use super::*;
+use crate::simulation::world::Trace;
 
 /// A release may reach the server after the same client has acquired the lock again.
 #[test]
@@ -29,6 +30,7 @@ fn background_release_is_retried_with_a_tombstone_until_a_permanent_error() {
         rig.plan("release", [RESET, LOADING, DENIED]);
         drop(rig.hold("a", LEASE).await);
         assert_eq!(rig.sent_within(LEASE).await, ["release 1", "release 1 tombstone", "release 1 tombstone"]);
+        assert_eq!(Trace::current().count("given up a background release"), 1);
     });
 }
 

@@ -131,3 +131,19 @@ fn slow_reply_is_attempted_three_times() {
         assert_eq!(rig.sent(), ["try 1"; 3]);
     });
 }
+
+#[test]
+fn call_that_does_not_wait_gives_up_if_every_owner_has_a_tombstone() {
+    for call in ["acquire", "acquire_all", "wait_until_free"] {
+        Rig::run(async |rig| {
+            let request = if call == "acquire_all" { call } else { "try" };
+            rig.plan(request, std::iter::repeat_n(Fault::Reply("void|1".to_owned()), 10));
+            let error = match call {
+                "acquire" => rig.lock.no_wait().acquire().await.unwrap_err(),
+                "acquire_all" => rig.client.all(["a", "b"]).unwrap().no_wait().acquire().await.unwrap_err(),
+                _ => rig.lock.no_wait().wait_until_free().await.unwrap_err(),
+            };
+            assert_eq!((error.kind(), rig.count(request)), (ErrorKind::Unavailable, 3), "{call}");
+        });
+    }
+}

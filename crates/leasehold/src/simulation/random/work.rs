@@ -15,7 +15,7 @@ use crate::simulation::busy::BusyCheck;
 use crate::simulation::history::{History, Operation, Scope, Share, tolerate};
 use crate::simulation::ms;
 use crate::simulation::world::{Process, World};
-use crate::{Error, Guard, Held, Lock, RwLock, Semaphore};
+use crate::{Error, ErrorKind, Guard, Held, Lock, RwLock, Semaphore};
 
 /// The time between two steps of a helper that watches the cancellation token.
 const STEP_INTERVAL: Duration = ms(40);
@@ -56,6 +56,8 @@ pub(super) struct Caller {
     pub(super) history: History,
     pub(super) process: Process,
     pub(super) primitive: Primitive,
+    /// The lock that spawned work acquires in addition. No call waits for another lock while it holds this one.
+    pub(super) further_lock: Lock,
     /// Notified when work is about to start.
     pub(super) work_starts: Arc<Notify>,
 }
@@ -72,7 +74,8 @@ impl Caller {
         let longest = if rng.u8(..5) == 0 { 2_500 } else { 300 };
         let duration = ms(rng.u64(1..longest));
         let patience = self.patience(duration);
-        let result = match rng.u8(..4) {
+        let result = match rng.u8(..6) {
+            4 | 5 => timeout(patience, self.run_spawned_with_further_lock(guard, operation, duration)).await,
             0 => timeout(patience, self.run_spawned(guard, operation, duration)).await,
             1 => timeout(patience, self.run_with_helper(guard, operation, duration)).await,
             2 => {
@@ -94,6 +97,31 @@ impl Caller {
         let work = move |_| {
             operation.begin_work();
             this.send_statement(operation, duration)
+        };
+        tolerate(guard.run_spawned(work).await).map(drop)
+    }
+
+    /// The client may begin to close before, during or after the work's own acquisition.
+    async fn run_spawned_with_further_lock(
+        &self,
+        guard: Guard,
+        mut operation: Operation,
+        duration: Duration,
+    ) -> Option<()> {
+        let this = self.clone();
+        let work = async move |held: Held| {
+            operation.begin_work();
+            operation.work_for(ms(this.world.rng().u64(..40))).await;
+            let mut further = this.history.begin(&this.process, this.further_lock.name(), Share::LOCK);
+            let result = this.further_lock.acquire().await;
+            let is_refused = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::Closed);
+            assert!(!is_refused || !held.is_held(), "the closing client has refused spawned work");
+            let guard = tolerate(result)?;
+            further.acquired(&guard);
+            further.begin_work();
+            // The operation must end before the guard is dropped, also if this future is dropped.
+            async move { further.work_for(duration.min(ms(300))).await }.await;
+            Some(())
         };
         tolerate(guard.run_spawned(work).await).map(drop)
     }

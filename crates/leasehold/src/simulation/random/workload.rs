@@ -1,7 +1,7 @@
-//! Random calls of every primitive. Any call may be dropped at any of its awaits.
+//! Random calls of every primitive. Any call may be dropped, or left unpolled for a while, at any of its awaits.
 
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::Poll;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::plan::Plan;
+use super::plan::{Plan, Severity};
 use super::slots::SlotLog;
 use super::stops::StopLog;
 use super::work::{Caller, Primitive};
@@ -97,8 +97,15 @@ impl Worker {
     pub(super) async fn run(mut self) {
         while !self.shared.stop.is_cancelled() && !self.process.is_closing() {
             sleep(self.millis_up_to(800)).await;
-            let polls = if self.rng.u8(..5) == 0 { self.rng.usize(1..12) } else { usize::MAX };
-            drop_after(polls, Box::pin(self.call())).await;
+            let polls = if self.rng.u8(..5) < 2 { self.rng.usize(1..12) } else { usize::MAX };
+            let pause = self.rng.bool().then(|| self.millis_up_to(1_500));
+            let mut call = Box::pin(self.call());
+            let is_finished = poll_at_most(polls, call.as_mut()).await;
+            // Without a pause, an unfinished call is dropped.
+            if !is_finished && let Some(pause) = pause {
+                sleep(pause).await;
+                call.await;
+            }
         }
     }
 
@@ -134,6 +141,7 @@ impl Worker {
             (11, _) if self.rng.bool() => self.rush().await,
             (12 | 13, Some(client)) => self.take_number(&client).await,
             (14 | 15, _) => self.ask_to_stop().await,
+            (16, Some(client)) => self.call_beside_unpolled_call(&client).await,
             (20.., _) => self.run_work().await,
             _ => self.take_lock().await,
         }
@@ -214,9 +222,24 @@ impl Worker {
             history: self.shared.history.clone(),
             process: self.process.clone(),
             primitive,
+            further_lock: self.any.lock("further").unwrap(),
             work_starts: self.work_starts.clone(),
         };
         caller.call(share, check).await
+    }
+
+    /// The semaphore has permits for all callers, so only a fault or the unpolled call could make the last call fail.
+    async fn call_beside_unpolled_call(&mut self, client: &Client) -> Option<()> {
+        let semaphore = client.semaphore("spacious", 100).unwrap();
+        drop(tolerate(semaphore.acquire().await)?);
+        let mut unpolled = pin!(semaphore.acquire());
+        if poll_at_most(self.rng.usize(1..3), unpolled.as_mut()).await {
+            return Some(());
+        }
+        let result = semaphore.max_wait(ms(200)).acquire().await;
+        let may_fail = self.shared.plan.severity != Severity::None || self.process.is_closing();
+        assert!(result.is_ok() || may_fail, "{result:?}");
+        Some(())
     }
 
     /// Acquires so many locks at once that the client batches its calls.
@@ -464,12 +487,12 @@ impl Worker {
     }
 }
 
-/// Polls `future` at most `polls` times, and then drops it at the await where it has stopped.
-async fn drop_after<F: Future>(mut polls: usize, future: F) {
-    let mut future = pin!(future);
+/// Polls `future` at most `polls` times, and returns whether it has finished.
+async fn poll_at_most<F: Future>(mut polls: usize, mut future: Pin<&mut F>) -> bool {
     poll_fn(|context| {
         polls -= 1;
-        if future.as_mut().poll(context).is_ready() || polls == 0 { Poll::Ready(()) } else { Poll::Pending }
+        let is_finished = future.as_mut().poll(context).is_ready();
+        if is_finished || polls == 0 { Poll::Ready(is_finished) } else { Poll::Pending }
     })
-    .await;
+    .await
 }

@@ -157,3 +157,40 @@ fn a_silent_minority_does_not_delay_a_caller_on_a_free_quorum_lock() {
         }
     });
 }
+
+/// The record expires on the frozen server, which then lets its waiters pass.
+#[test]
+fn a_caller_on_a_quorum_does_not_pass_a_holder_that_only_the_leader_has_lost() {
+    for frozen_for in [ms(6_000), ms(6_400), ms(6_800)] {
+        Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+            let holder = hold(&rig.quorum_lock().await).await;
+            let lock = rig.quorum_lock().await;
+            let observers = observe(&rig, &[lock.max_wait(LEASE), lock], 6).await;
+            rig.world.network().machines[0].is_frozen = true;
+            sleep(frozen_for).await;
+            rig.world.network().machines[0].is_frozen = false;
+            sleep(SECOND * 10).await;
+            assert!(holder.is_held());
+            assert!(observers.iter().all(Observer::is_empty));
+
+            release(holder).await;
+            assert_pass_within(SECOND * 4, observers).await;
+        });
+    }
+}
+
+#[test]
+fn a_caller_on_a_quorum_does_not_wait_for_a_later_holder() {
+    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+        let lock = rig.quorum_lock().await;
+        let holder = hold(&lock).await;
+        let observers = observe(&rig, std::slice::from_ref(&lock), 1).await;
+        let next = queue_up(&rig, &[lock], 1).await.remove(0);
+        lose_pushes(&rig);
+        // The caller learns that it has passed only after the next holder has its majority.
+        rig.plan("inspect", std::iter::repeat_n(DelayRequest(SHORT), 3));
+        release(holder).await;
+        let _next = ends_within(SECOND * 4, next).await.unwrap();
+        assert_pass_within(SECOND * 4, observers).await;
+    });
+}
