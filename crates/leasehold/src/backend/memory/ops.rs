@@ -53,6 +53,12 @@ pub(super) fn acquire(
     let waiter = Waiter { owner, link: link.clone(), share, lease, claim_lease, holder_info, since };
     let is_barrier = keys.kind() == Kind::Barrier;
     let busy = |entry: &Entry, shared: &Shared| entry.busy(shared.now, request.max_recheck_delay);
+    // The waiters may all need more than the size, so a caller whose share is free first tries without a place.
+    let tries_first = request.max_waiters > 0 && share.is_hold() && entry.position(owner).is_none();
+    if tries_first && entry.fits(share) && !shared.hand_over(entry, keys, None).blocked && entry.fits(share) {
+        let lease = shared.start_hold(entry, &waiter, Some(request.holder_info));
+        return held(entry, lease, false);
+    }
     let ticket = match request.mode {
         Mode::Wait(ticket) if is_barrier || !entry.queue.is_empty() || !entry.fits(share) => ticket,
         _ => {

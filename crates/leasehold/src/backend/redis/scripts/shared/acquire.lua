@@ -115,7 +115,10 @@ local full, gone
 if not (will_serve and share <= capacity) then
   full, gone = queue_is_full(ctx, request, queued_ticket)
 end
-if full then
+if full and has_share and takes_hold then
+  -- The waiters may all need more than the size. The caller then needs no place in the queue, so it continues as a try.
+  request.waits = false
+elseif full then
   return {'full', now, 0, grants, describe_blocker(ctx, record, holds_if_few(ctx, record, false), request.check_max)}
 end
 local stored = {ticket = queued_ticket, entry = entry}
@@ -159,4 +162,4 @@ if not reply then
   require_writable(name)
 end
 publish_grants(ctx, outcome)
-return reply or {'busy', now, more, grants, remaining, state, holder, metadata, holder_who}
+return reply or {full and 'full' or 'busy', now, more, grants, remaining, state, holder, metadata, holder_who}
