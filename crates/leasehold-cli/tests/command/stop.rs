@@ -1,8 +1,9 @@
 //! `stop`, and `force-release` of a shared hold.
 
 use std::process::Stdio;
+use std::time::Duration;
 
-use leasehold_testkit::Server;
+use leasehold_testkit::{Server, eventually};
 use serde_json::json;
 use tokio::process::Child;
 
@@ -17,6 +18,14 @@ fn job(clean_up: &str) -> String {
 async fn start(server: &Server, options: &[&str], job: &str) -> (Child, String) {
     let mut run = leasehold(server, &["run", "a", "-c", job]).args(options).spawn().unwrap();
     let token = read_until(&mut run.stdout, "\n").await.trim().to_owned();
+    // A request that is made while the holder subscribes reaches it only with its next renewal. Redis 6 has no tracking,
+    // so there the holder does not subscribe.
+    let mut admin = server.admin().await;
+    eventually("the holder has subscribed", Duration::from_secs(60), async || {
+        server.version_number() < (7, 0)
+            || admin.call(&["CLIENT", "LIST", "TYPE", "pubsub"]).await.text().contains("id=")
+    })
+    .await;
     (run, token)
 }
 
