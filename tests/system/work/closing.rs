@@ -68,7 +68,7 @@ async fn spawned_work_uses_the_closing_client_while_other_callers_cannot() {
     let work_client = client.clone();
     let work = async move |_| {
         // This wait begins before the client closes, and the other calls afterwards.
-        stock.acquire().await.unwrap().release().await.unwrap();
+        drop(stock.acquire().await.unwrap());
         stock.run_spawned(async |_| ()).await.unwrap().into_output().unwrap();
         stock.watch().next().await.unwrap().unwrap();
         work_client.health().await.is_ready()

@@ -91,7 +91,7 @@ impl Client {
 
     /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This closes every clone.
     ///
-    /// Waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never released while its work
+    /// Except in spawned work, waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never released while its work
     /// is executing, and the client renews it until then:
     ///
     /// | The hold belongs to | What happens | The lock is released |
@@ -99,9 +99,11 @@ impl Client {
     /// | A guard without work | The hold is lost with [`LostReason::Closed`](crate::LostReason::Closed). | At once |
     /// | `run`, `once`, [`Held::timeout`](crate::Held::timeout), an election or a scheduler | The hold is lost, which drops the work at its next await. | When the work has been dropped |
     /// | Their blocking forms | The hold is lost, so `is_held` returns `false`. | When the work has returned |
-    /// | [`run_spawned`](Lock::run_spawned) | The work continues, but cannot acquire further locks. | When the work has finished |
+    /// | [`run_spawned`](Lock::run_spawned) | The work continues. | When the work has finished |
     ///
-    /// Each hold follows its own row, so a `run` inside spawned work is still dropped.
+    /// Spawned work can use the client as before. It keeps the locks that it has acquired and those of its
+    /// [scope](crate::Held::scope), and it can acquire more. That does not extend to a task or thread that it starts
+    /// itself, or to a guard that was only moved into it. Start such work in the guard's scope instead.
     ///
     /// At the limit, the remaining holds are lost and their locks are left to expire. The same applies to a release that
     /// the server does not answer in time.

@@ -14,7 +14,9 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::shutdown::ShutdownHooks;
-use super::state::{CleanupQueue, Lateness, PendingRequests, ReleaseJob, Table, WarningLimit, Watches};
+use super::state::{
+    CleanupQueue, Lateness, PendingRequests, ReleaseJob, SpawnedTasks, Table, WarningLimit, Watches,
+};
 use crate::backend::api::{Backend, BackendError};
 use crate::base::{Background, Backoff, Clock, Keys, Moment, OwnerId, Rng};
 use crate::types::{Error, ErrorKind, Phase};
@@ -37,9 +39,8 @@ pub(crate) struct Context {
     pub(crate) clock: Clock,
     /// The background releases that have not been attempted yet. New requests for the same name wait for them.
     pub(crate) releases: Arc<PendingRequests>,
-    /// The waits that could not send their first request at once. Later waits for the same lock line up behind them, so
-    /// that the calls join the queue in order.
-    pub(super) delayed_calls: Arc<PendingRequests>,
+    /// The tasks that `close` waits for.
+    pub(crate) spawned: SpawnedTasks,
     /// Part of every owner ID, by which the client recognizes its own owners in replies and push messages.
     pub(crate) client_id: Uuid,
     pub(super) rng: Rng,
@@ -60,6 +61,8 @@ pub(crate) struct Context {
     pub(super) lateness: Mutex<Lateness>,
     /// Limits how often the client warns that a call was dropped while the user's code ran under its hold.
     pub(super) abandoned_work: Mutex<WarningLimit>,
+    /// Limits how often the client warns that it has given up a background release.
+    pub(super) failed_releases: Mutex<WarningLimit>,
     /// The mutex does not poison. A panic during an update can affect one owner, but must not stop all others.
     table: Arc<Mutex<Table>>,
     /// The counter that makes each of this client's owner IDs unique.
@@ -85,7 +88,7 @@ impl Context {
             settings,
             clock,
             releases,
-            delayed_calls: Arc::default(),
+            spawned: SpawnedTasks::default(),
             client_id,
             // The random numbers only add jitter to delays. Half of the client's UUID gives each client its own seed.
             rng: Rng::new(client_id.as_u64_pair().1),
@@ -97,6 +100,7 @@ impl Context {
             watches: Mutex::default(),
             lateness: Mutex::default(),
             abandoned_work: Mutex::default(),
+            failed_releases: Mutex::default(),
             table,
             next_owner: AtomicU64::new(1),
             process_id: background.process_id(),
@@ -121,6 +125,11 @@ impl Context {
             return Err(Error::new(ErrorKind::Closed, message));
         }
         Ok(())
+    }
+
+    /// Returns `true` if the client is closing, unless it still waits for the spawned work that calls this.
+    pub(super) fn is_closed_to_caller(&self) -> bool {
+        !self.table().lifecycle.admits(self.spawned.has_current_task())
     }
 
     pub(super) fn table(&self) -> MutexGuard<'_, Table> {
@@ -189,9 +198,9 @@ impl Context {
         self.until_attempted(keys, self.releases.attempted(keys)).await;
     }
 
-    /// Waits until the requests behind a token from [`PendingRequests`] have been attempted. A release counts as
-    /// attempted when it has ended or has failed twice, and the first request of a wait when it has been sent. The wait
-    /// ends after a command timeout plus two round trips, so that a stuck request does not block the caller.
+    /// Waits until the releases behind a token from [`PendingRequests`] have been attempted, which means that they have
+    /// ended or have failed twice. The wait ends after a command timeout plus two round trips, so that a stuck release
+    /// does not block the caller.
     pub(super) async fn until_attempted(&self, keys: &Keys, attempted: Option<CancellationToken>) {
         // There is no token if no request is pending. Otherwise it is cancelled once they have been attempted.
         let Some(attempted) = attempted else { return };

@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use super::context::{Context, Settings};
 use super::events::{push, withdrawal, work};
-use super::state::{OwnerState, Record};
+use super::state::{Lifecycle, OwnerState, Record};
 use super::tasks::{cleanup, leader_value, recheck, renewal, watch};
 use crate::backend::api::{Backend, PushHandler};
 use crate::base::{Background, panic};
@@ -136,29 +136,26 @@ async fn panicked(task: &'static str, run: impl Future<Output = ()>) -> bool {
 }
 
 /// Closes the client, and gives up on the remaining releases after `within`. Waiters are cancelled first, so that
-/// releasing the holds does not grant a lock to them.
+/// releasing the holds does not grant a lock to them. Spawned work can use the client until it ends.
 pub(crate) async fn close(driver: &Driver, within: Duration) {
     let context = &driver.context;
     // A process that inherited the client through `fork` has none of its tasks, and the parent still uses the locks.
     if context.is_forked() {
         return;
     }
-    // This comes first, so that a concurrent call cannot add an owner or a hold that the steps below would miss. From
-    // now on, the table accepts neither.
-    context.table().closing = true;
-    // This refuses new watchers and returns the existing watches.
-    let watches = context.watches.lock().close();
-    // Dropping the watches wakes their watchers, so it happens after the mutex is unlocked.
-    drop(watches);
+    // Each step first advances the lifecycle, so that a concurrent call cannot add an owner or a hold that it would miss.
+    let waiters = cancel_waits(context, Lifecycle::Draining);
     let graceful = async {
-        let waiters = cancel_pending(context);
-        // Queues the releases of the abandoned owners, which may still be in a queue on the server.
-        withdrawal::release_all(context);
         // `idle` waits until all queued releases have finished, so the waiters have then left the server's queues. Half
         // of the time is reserved for the holds, since an unreleased hold blocks its lock for the rest of its lease.
         let _ = tokio::time::timeout(within / 2, context.cleanup.idle()).await;
-        let holds = end_holds(context);
+        // The other holds end before the spawned work, which may be waiting for their locks.
+        let holds = end_holds(context, Lifecycle::Draining);
         debug!(waiters, holds, "closing");
+        context.spawned.finished().await;
+
+        cancel_waits(context, Lifecycle::Closed);
+        end_holds(context, Lifecycle::Closed);
         // `end_holds` has counted each hold's release as unfinished, even if it must wait for work. So this also waits
         // for that work, while the holds are still renewed.
         context.cleanup.idle().await;
@@ -166,16 +163,30 @@ pub(crate) async fn close(driver: &Driver, within: Duration) {
     };
     if tokio::time::timeout(within, graceful).await.is_err() {
         warn!(?within, "closing timed out; locks that were not released will expire with their leases");
-        // The time may have run out before `graceful` reached the holds.
-        end_holds(context);
+        cancel_waits(context, Lifecycle::Closed);
+        // The time may have run out before `graceful` reached the holds. Those of spawned work are left to expire.
+        end_holds(context, Lifecycle::Draining);
         leave_unfinished_work(context);
         driver.abort().await;
     }
 }
 
-/// Removes all pending owners, which makes their callers return a `Closed` error. Returns their number.
-fn cancel_pending(context: &Context) -> usize {
-    let owners = context.table().owners_where(|state| matches!(state, OwnerState::Pending(_)));
+/// Advances the client to `lifecycle`, and makes the calls that it does not admit fail with `Closed`. Returns the number
+/// of their owners.
+fn cancel_waits(context: &Context, lifecycle: Lifecycle) -> usize {
+    let owners = {
+        let mut table = context.table();
+        // A concurrent or earlier call of `close` may be further.
+        table.lifecycle = table.lifecycle.max(lifecycle);
+        table.owners_where(
+            |state| matches!(state, OwnerState::Pending(pending) if !lifecycle.admits(pending.is_spawned_work)),
+        )
+    };
+    if lifecycle == Lifecycle::Closed {
+        let watches = context.watches.lock().close();
+        // Dropping the watches wakes their watchers, so it happens after the mutex is unlocked.
+        drop(watches);
+    }
     for &owner in &owners {
         // The table was unlocked after the list was made, so the caller may have left in the meantime.
         let Some(OwnerState::Pending(pending)) = context.table().remove(owner) else { continue };
@@ -187,12 +198,15 @@ fn cancel_pending(context: &Context) -> usize {
             waker.wake();
         }
     }
+    // The abandoned owners may still be in a queue on the server.
+    withdrawal::release_all(context);
     owners.len()
 }
 
-/// Ends each hold as soon as no work executes under it. Returns the number of holds.
-fn end_holds(context: &Context) -> usize {
-    let records = context.table().held_records();
+/// Ends each hold that `lifecycle` does not admit, as soon as no work executes under it. Returns their number.
+fn end_holds(context: &Context, lifecycle: Lifecycle) -> usize {
+    let mut records = context.table().held_records();
+    records.retain(|record| !lifecycle.admits(record.is_from_spawned_work));
     for record in &records {
         work::close_hold(context, record);
     }

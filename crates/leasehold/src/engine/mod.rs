@@ -19,7 +19,7 @@ mod tasks;
 pub(crate) use context::Settings;
 pub(crate) use driver::{Driver, close};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
-pub(crate) use events::work::{end_work, move_to_current_task};
+pub(crate) use events::work::{end_work, lease_of, move_to_current_task};
 pub(crate) use ops::acquisition::Acquired;
 pub(crate) use ops::change::{change, change_share};
 pub(crate) use ops::confirm::{confirm, proclaim, reissue};
@@ -38,5 +38,5 @@ pub(crate) use ops::wait::wait;
 pub(crate) use ops::watch::{Watcher, observe};
 #[cfg(feature = "blocking")]
 pub(crate) use shutdown::SHUTDOWN_WAIT;
-pub(crate) use state::{IfAbandoned, Record, Spec, WorkKind};
+pub(crate) use state::{IfAbandoned, Record, SpawnedTasks, Spec, WorkKind};
 pub(crate) use tasks::leader_value::LeaderValue;

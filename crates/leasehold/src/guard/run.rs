@@ -9,7 +9,7 @@ use super::held::Held;
 use super::multi::{AllGuard, AllHeld};
 use super::scope::{self, SCOPE};
 use super::single::Guard;
-use super::spawn::spawn;
+use super::spawn::{spawn, while_scope_is_held};
 use super::work::{Executing, while_held};
 use crate::base::LostReason;
 use crate::engine::{IfAbandoned, WorkKind};
@@ -101,6 +101,7 @@ impl Guard {
     {
         self.take_turn().await?;
         let holds = vec![self.held()];
+        let work = |held: Held| while_scope_is_held(vec![held.clone()], Box::pin(async { work(held).await }));
         spawn(holds, self.run_and_release(IfAbandoned::LeaveToExpire, work)).await
     }
 
@@ -160,6 +161,7 @@ impl AllGuard {
     {
         self.take_turn().await?;
         let AllHeld(holds) = self.held();
+        let work = |all: AllHeld| while_scope_is_held(all.0.clone(), Box::pin(async { work(all).await }));
         spawn(holds, self.run_and_release(IfAbandoned::LeaveToExpire, work)).await
     }
 

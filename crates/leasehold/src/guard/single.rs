@@ -15,7 +15,7 @@ use super::work::while_held;
 use crate::backend::api::Share;
 use crate::base::{HoldState, Kind, Outcome};
 use crate::engine::{self, Driver, Record, Spec};
-use crate::types::{Busy, ClientHolder, Error, HandOff, Holder, Refused, Remaining, limits};
+use crate::types::{Busy, Error, HandOff, Refused, Remaining, limits};
 
 /// A held lock. It dereferences to [`Held`], which has the token and the state.
 ///
@@ -152,8 +152,7 @@ impl Guard {
     fn turn_error(&self, refusal: &NoTurn) -> Error {
         let error = match refusal {
             NoTurn::Busy => {
-                let holder = ClientHolder::anonymous(self.owner_id(), self.record.sequence());
-                let busy = Busy::new(Remaining::For(self.remaining()), Some(Holder::Client(holder)));
+                let busy = Busy { is_in_scope: true, ..Busy::new(Remaining::For(self.remaining()), None) };
                 Error::from_busy(busy.with_lock(self.lock()))
             }
             NoTurn::WouldDeadlock => Error::invalid(

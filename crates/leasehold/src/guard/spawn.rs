@@ -1,27 +1,33 @@
 //! Runs a guard's work in a task of its own, and passes the result to the caller or to the log.
 
+use std::convert::Infallible;
+use std::future::pending;
 use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::thread;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span, error, warn};
 
 use super::held::Held;
+use super::multi::AllHeld;
 use super::scope::{self, SCOPE};
 use super::single::Guard;
 use super::turn::Turn;
-use super::work::Executing;
-use crate::base::{Outcome, panic};
-use crate::engine::{self, IfAbandoned, WorkKind};
+use super::work::{Executing, while_held};
+use crate::base::{HoldState, Outcome, panic};
+use crate::engine::{self, IfAbandoned, SpawnedTasks, WorkKind};
 use crate::types::{Done, Error, ErrorKind};
 
-/// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty.
+/// Spawns `run`, which owns the guards of `holds`, and waits for its result. `holds` must not be empty. The output of
+/// the work is that of [`while_scope_is_held`].
 pub(super) async fn spawn<T: Send + 'static>(
     holds: Vec<Held>,
-    run: impl Future<Output = Result<Done<T>, Error>> + Send + 'static,
+    run: impl Future<Output = Result<Done<Result<T, Error>>, Error>> + Send + 'static,
 ) -> Result<Done<T>, Error> {
     let lock = holds[0].lock().to_owned();
     let driver = holds[0].driver.clone();
@@ -33,18 +39,29 @@ pub(super) async fn spawn<T: Send + 'static>(
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
     let executing = Executing::begin(holds.clone(), WorkKind::Spawned, None);
 
+    let drivers: Vec<_> = holds.iter().chain(&scope).map(|held| held.driver.clone()).collect();
+    let run = run.map(|done| {
+        let Done { output, stopped, lock, release } = done?;
+        Ok(Done { output: output?, stopped, lock, release })
+    });
+
     let mut report = Report { lock: lock.clone(), span: Span::current(), result: None };
-    let (send_report, receive_report) = oneshot::channel();
+    let (mut send_report, receive_report) = oneshot::channel();
     let task = async move {
         for Held { driver, record, .. } in &holds {
             engine::move_to_current_task(&driver.context, record);
         }
-        report.result = Some(AssertUnwindSafe(SCOPE.scope(scope, run)).catch_unwind().await);
+        report.result = tokio::select! {
+            biased;
+            result = AssertUnwindSafe(SCOPE.scope(scope, run)).catch_unwind() => Some(result),
+            never = warn_if_left_running(send_report.closed(), &holds[0]) => match never {},
+        };
         enclosing.finish();
         drop(executing);
         // If the caller has gone, this drops the report.
         drop(send_report.send(report));
     };
+    let task = SpawnedTasks::track(drivers.iter().map(|driver| &driver.context.spawned), task);
 
     driver.background.spawn_work(&runtime, task.in_current_span());
     match receive_report.await.ok().and_then(|mut report| report.result.take()) {
@@ -55,6 +72,46 @@ pub(super) async fn spawn<T: Send + 'static>(
             Err(Error::new(ErrorKind::Closed, message).with_lock(&lock).with_may_have_run(true))
         }
     }
+}
+
+/// Polls the spawned `work` of the holds `own`, and drops it if a hold of the current scope is lost.
+pub(super) async fn while_scope_is_held<T>(
+    own: Vec<Held>,
+    mut work: BoxFuture<'static, T>,
+) -> Result<T, Error> {
+    let mut scope = scope::current();
+    // The work does not rely on a hold that was released before it began. `Enclosing` keeps the others.
+    scope.retain(|held| held.state() != HoldState::Released);
+    if scope.is_empty() {
+        return Ok(work.await);
+    }
+    let scope = AllHeld(scope);
+    let result = while_held(Pin::new(&mut work), || scope.state(), scope.ended()).await;
+    result.map_err(|reason| {
+        // The work's helpers must stop before its own locks are released. A hold that it has re-entered has other users.
+        own.iter().filter(|held| !is_reentered(held)).for_each(|held| held.cancellation_token().cancel());
+        Error::lost(reason).with_lock(scope.name_for_error())
+    })
+}
+
+/// Returns whether the guard of `held` has re-entered its hold in a scope, and has its turn.
+fn is_reentered(held: &Held) -> bool {
+    held.turn.strong_count() > 0
+}
+
+/// Logs a warning if the task is still running one lease after `caller_gone` has completed.
+async fn warn_if_left_running(caller_gone: impl Future<Output = ()>, held: &Held) -> Infallible {
+    caller_gone.await;
+    if let Some(lease) = engine::lease_of(&held.driver.context, &held.record) {
+        tokio::time::sleep(lease).await;
+        warn!(
+            lock = held.lock(),
+            ?lease,
+            "spawned work is still running one lease after its caller has gone. If it hangs, only `max_hold` or \
+             `stall_after` frees its lock"
+        );
+    }
+    pending().await
 }
 
 /// Keeps the holds of the caller's scope, on which the work relies even after the caller has gone.
@@ -68,7 +125,7 @@ struct Enclosing {
 impl Enclosing {
     /// Leaves out those of the work's `own` holds that it has not re-entered, so that it reports their release.
     fn keep(scope: &[Held], own: &[Held]) -> Self {
-        let direct = || own.iter().filter(|own| own.turn.strong_count() == 0);
+        let direct = || own.iter().filter(|own| !is_reentered(own));
         let is_direct = |held: &Held| direct().any(|own| Arc::ptr_eq(&own.record, &held.record));
         let others: Vec<_> = scope.iter().filter(|held| !is_direct(held)).cloned().collect();
         Self {

@@ -4,16 +4,21 @@
 //! semaphore in this process counts. Each turn has a semaphore of its own, from which the calls nested in its work take
 //! their turns. A nested call therefore never waits for the call that encloses it.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tracing::warn;
 
 use crate::base::Kind;
 use crate::engine::Record;
 
 /// The size of a read-write lock's semaphores, and the largest turn. tokio allows this size on 32-bit targets too.
 const MAX_PERMITS: u32 = 1 << 28;
+
+/// The wait for a turn after which the client warns of a deadlock.
+const WARN_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub(crate) struct Turn {
@@ -44,7 +49,7 @@ impl Turn {
     ) -> Result<Self, NoTurn> {
         let size = permits_for(share);
         let (semaphore, capacity) = semaphore_within(record, enclosing.as_deref());
-        let mut permits = vec![acquire(semaphore, size.min(capacity), max_wait).await?];
+        let mut permits = vec![acquire(record, semaphore, size.min(capacity), max_wait).await?];
 
         // A call that needs more than its enclosing call has takes the rest from further out. It does not wait for
         // that, because two such calls would wait for each other.
@@ -86,6 +91,7 @@ fn permits_for(share: u64) -> u32 {
 }
 
 async fn acquire(
+    record: &Record,
     semaphore: Arc<Semaphore>,
     count: u32,
     max_wait: Option<Duration>,
@@ -94,7 +100,18 @@ async fn acquire(
     if let Ok(permit) = semaphore.clone().try_acquire_many_owned(count) {
         return Ok(permit);
     }
-    let wait = semaphore.acquire_many_owned(count);
+    let wait = async {
+        let mut permit = pin!(semaphore.acquire_many_owned(count));
+        if let Ok(permit) = tokio::time::timeout(WARN_AFTER, &mut permit).await {
+            return permit;
+        }
+        warn!(
+            lock = record.keys.full_name(),
+            "a call has waited {WARN_AFTER:?} for its turn behind a concurrent call in the same scope. If that call \
+             is no longer polled, as in a buffered stream, this is a deadlock"
+        );
+        permit.await
+    };
     let permit = match max_wait {
         None => wait.await.ok(),
         Some(Duration::ZERO) => None,

@@ -22,6 +22,9 @@ pub(crate) struct Executing {
 impl Executing {
     /// The caller must check that the holds are still held *after* this call, because the client may be closing.
     pub(crate) fn begin(holds: Vec<Held>, kind: WorkKind, if_abandoned: Option<IfAbandoned>) -> Self {
+        // Closing must not interrupt a call inside spawned work either.
+        let is_in_spawned_work = holds.iter().any(|held| held.driver.context.spawned.has_current_task());
+        let kind = if is_in_spawned_work { WorkKind::Spawned } else { kind };
         for held in &holds {
             held.record.usage().begin_work(kind);
         }

@@ -56,23 +56,28 @@ impl Lock {
     /// Use this wherever the caller can be dropped, as in a request handler. A loss of the lock still drops `work`.
     ///
     /// `work` runs in the caller's `tracing` span, and in the caller's [scope](Held::scope), whose locks it keeps too.
-    /// It does not see other task-local values. If it panics, the panic continues in the caller.
+    /// The loss of any of them drops it. It does not see other task-local values. If it panics, the panic continues in the caller.
     ///
     /// If the caller has gone, the client logs a panic or a loss, and drops the output of `work`. An error in that
     /// output is not logged, so log it in `work`.
     ///
-    /// [`Client::close_within`](crate::Client::close_within) waits for the task. If the runtime shuts down first, it
-    /// drops `work`, and the lock stays taken until its lease expires. A task that hangs keeps the lock, which
-    /// [`max_hold`](Self::max_hold) limits.
+    /// [`Client::close_within`](crate::Client::close_within) waits for the task, which can still use the client. If the
+    /// runtime shuts down first, it drops `work`, and the lock is no longer renewed. A thread that `work` has started
+    /// can then outlast the lease.
+    ///
+    /// A task that hangs keeps the lock, so set [`max_hold`](Self::max_hold). The client logs a warning if the task is
+    /// still running one lease after its caller has gone.
     ///
     /// ```
+    /// # use std::time::Duration;
     /// # async fn sell_one(_: u64) -> std::io::Result<u32> { Ok(3) }
     /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let client = leasehold::memory::Store::new().client();
     /// let product = 7;
-    /// let lock = client.lock(&format!("lock:product:{product}"))?.max_wait(std::time::Duration::from_secs(1));
-    /// let stock = lock.run_spawned(move |_held| sell_one(product)).await?.into_result()?;
+    /// let lock = client.lock(&format!("lock:product:{product}"))?;
+    /// let lock = lock.max_wait(Duration::from_secs(1)).max_hold(Duration::from_secs(10))?;
+    /// let stock = lock.run_spawned(async move |_| sell_one(product).await).await?.into_result()?;
     /// # Ok(()) }
     /// ```
     ///

@@ -34,6 +34,8 @@ pub struct Busy {
     pub(crate) queue_full: bool,
     /// A withdrawal has found that the holds are, on average, smaller than the request.
     pub(crate) has_smaller_holders: bool,
+    /// The caller's own scope has the lock, and a concurrent call in that scope uses it.
+    pub(crate) is_in_scope: bool,
 }
 
 impl Busy {
@@ -50,6 +52,7 @@ impl Busy {
             place: None,
             queue_full: false,
             has_smaller_holders: false,
+            is_in_scope: false,
         }
     }
 
@@ -63,7 +66,8 @@ impl Busy {
         &self.lock
     }
 
-    /// Returns the holder, or `None` if the lock is about to be handed over to another waiter.
+    /// Returns the holder, or `None` if the lock is about to be handed over to another waiter. It is also `None` if
+    /// a concurrent call in the caller's own [scope](crate::Held::scope) uses the lock.
     #[must_use]
     pub fn holder(&self) -> Option<&Holder> {
         self.holder.as_ref()
@@ -92,6 +96,7 @@ impl Busy {
 impl fmt::Display for Busy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.holder, self.remaining) {
+            _ if self.is_in_scope => f.write_str("in use by a concurrent call in the same scope")?,
             (Some(Holder::Resting(last)), Remaining::For(duration)) => {
                 write!(
                     f,
@@ -191,18 +196,6 @@ pub struct ClientHolder {
 }
 
 impl ClientHolder {
-    /// Describes a holder of which only the owner ID and the token are known.
-    pub(crate) fn anonymous(owner: String, token: u64) -> Self {
-        Self {
-            owner,
-            token,
-            since: None,
-            lease: None,
-            observed_at: ServerTime(0),
-            holder_info: String::new(),
-        }
-    }
-
     /// Returns the owner ID, which consists of the client's UUID and a number that is new for each acquisition.
     #[must_use]
     pub fn owner(&self) -> &str {

@@ -90,6 +90,12 @@ pub(crate) trait Backend: Send + Sync + 'static {
         Ok(seen.into_iter().map(untracked).collect())
     }
 
+    /// Returns for how long the holder that has a majority of a quorum has held the lock. Returns `None` if there is no
+    /// such holder, and on any other backend.
+    async fn age_of_majority_hold(&self, _keys: &Keys, _timeout: Duration) -> Result<Option<Duration>> {
+        Ok(None)
+    }
+
     /// Fails if the shard of this lock could not give a hold now: it refuses writes, is full, or lacks the replicas
     /// that the client requires. Stores nothing.
     async fn probe(&self, _keys: &Keys, _timeout: Duration) -> Result<()> {

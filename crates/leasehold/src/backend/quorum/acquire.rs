@@ -146,9 +146,9 @@ pub(super) async fn enqueue(
                 };
             }
             // A server that has lost the record must not let the caller pass a holder that still has a majority. After
-            // a hand-over that let it pass, the holder is a later one.
+            // a hand-over that let it pass, the holder may be a later one, which the engine checks.
             AcquireReply::Free { passed: Ticket(0) }
-                if inspect::is_held_by_majority(quorum, keys, timeout).await? =>
+                if inspect::age_of_majority_hold(quorum, keys, timeout).await?.is_some() =>
             {
                 continue;
             }

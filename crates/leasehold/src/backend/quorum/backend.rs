@@ -161,6 +161,10 @@ impl Backend for Quorum {
         inspect::inspect(&self.state, keys, timeout).await
     }
 
+    async fn age_of_majority_hold(&self, keys: &Keys, timeout: Duration) -> Result<Option<Duration>> {
+        inspect::age_of_majority_hold(&self.state, keys, timeout).await
+    }
+
     async fn request_stop(&self, request: RequestStop<'_>, timeout: Duration) -> Result<bool> {
         release::request_stop(&self.state, request, timeout).await
     }

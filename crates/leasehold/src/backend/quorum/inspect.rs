@@ -40,34 +40,40 @@ pub(super) async fn inspect(quorum: &Arc<QuorumState>, keys: &Keys, timeout: Dur
     combine(quorum, &views, &failures)
 }
 
-/// Returns whether one holder has a majority. Unlike [`inspect`], it waits only for the replies that decide that.
-pub(super) async fn is_held_by_majority(
+/// Returns the age of the oldest vote of the holder that has a majority, if there is one. Unlike [`inspect`], it waits
+/// only for the replies that decide that.
+pub(super) async fn age_of_majority_hold(
     quorum: &Arc<QuorumState>,
     keys: &Keys,
     timeout: Duration,
-) -> Result<bool> {
+) -> Result<Option<Duration>> {
     let mut replies = fan_out(quorum, quorum.all(), |_, backend| {
         let keys = keys.clone();
         async move { backend.inspect(&keys, timeout).await }
     });
     let mut unknown = quorum.members.len();
-    let mut votes: HashMap<String, usize> = HashMap::new();
+    let mut ages: HashMap<String, Vec<Duration>> = HashMap::new();
     let mut failures = Votes::default();
     while let Some((server, result)) = replies.next().await {
-        match result {
-            Ok(Seen::Free { .. }) => {}
-            Ok(Seen::Held(hold) | Seen::Resting(hold)) => *votes.entry(hold.holder.owner).or_default() += 1,
-            // All foreign values count as one holder.
-            Ok(Seen::Foreign(_)) => *votes.entry(String::new()).or_default() += 1,
+        let vote = match result {
+            Ok(Seen::Free { .. }) => None,
+            Ok(Seen::Held(hold) | Seen::Resting(hold)) => Some((hold.holder.held_for(), hold.holder.owner)),
+            // All foreign values count as one holder, of unknown age.
+            Ok(Seen::Foreign(_)) => Some((None, String::new())),
             Err(error) => {
                 failures.record_error(server, error);
                 continue;
             }
+        };
+        if let Some((age, owner)) = vote {
+            ages.entry(owner).or_default().push(age.unwrap_or(Duration::MAX));
         }
         unknown -= 1;
-        let most_votes = votes.values().copied().max().unwrap_or(0);
-        if most_votes >= quorum.majority || most_votes + unknown < quorum.majority {
-            return Ok(most_votes >= quorum.majority);
+        let most_votes = ages.values().max_by_key(|ages| ages.len()).map_or(&[][..], Vec::as_slice);
+        if most_votes.len() >= quorum.majority {
+            return Ok(most_votes.iter().copied().max());
+        } else if most_votes.len() + unknown < quorum.majority {
+            return Ok(None);
         }
     }
     Err(no_majority(&quorum.members, &failures).without_effect())

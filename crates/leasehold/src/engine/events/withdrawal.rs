@@ -20,7 +20,7 @@ use super::timers;
 use crate::base::{Moment, OwnerId};
 use crate::engine::context::Context;
 use crate::engine::state::{
-    Abandoned, GrantSharing, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win,
+    Abandoned, GrantSharing, Lifecycle, OwnerState, PendingAcquire, ReleaseJob, Stage, Table, Win,
 };
 use crate::lease::GrantedLease;
 use crate::types::{Busy, Holder};
@@ -106,8 +106,9 @@ pub(crate) fn abandon(
     let grant = if let Stage::Won(Win::Granted(grant)) = pending.stage { Some(grant) } else { None };
     let has_waiters = table.waiters.get(&job.keys).is_some_and(|lock| lock.waiting().next().is_some());
     // Sharing is not `Allowed` if the call wanted no hold, or has itself taken its grant from a dropped call. The offer
-    // also needs another waiter, and a client that is not closing, because a closing client starts no holds.
-    let may_offer = may_offer && pending.sharing == GrantSharing::Allowed && has_waiters && !table.closing;
+    // also needs another waiter, and a client that is not closing, because closing releases the abandoned owners.
+    let is_open = table.lifecycle == Lifecycle::Open;
+    let may_offer = may_offer && pending.sharing == GrantSharing::Allowed && has_waiters && is_open;
     // An owner without a grant can still get one only if it is queued for a hold on a server that replies, which is
     // what `can_withdraw` checks.
     if !may_offer || (grant.is_none() && !pending.can_withdraw()) {
@@ -139,7 +140,11 @@ pub(super) fn offer(context: &Context, mut table: MutexGuard<'_, Table>, owner: 
     let spec = abandoned.spec.clone();
     let Some(waiter) = table.newest_waiter_like(&spec) else { return release(context, table, owner) };
     timers::recheck_within(context, &mut table, &spec.keys, grant.remaining);
+    // Other calls must no longer wait for the owner's release, because the waiter may not be polled for a long time.
+    let departure = table.abandoned(owner).and_then(|abandoned| abandoned.release.pending.take());
     wake(table, waiter, Stage::Offered { owner, grant: Box::new(grant) });
+    // This wakes those calls, so it follows `wake`, which unlocks the table.
+    drop(departure);
     debug!(lock = spec.keys.name(), owner = %context.owner_id(owner), "passing a grant to another waiter");
 }
 

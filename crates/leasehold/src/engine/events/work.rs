@@ -5,6 +5,8 @@
 //! `Record` is the state that its guards share. It includes the `Usage`, which counts both kinds of work. The hold's
 //! *observers* are the tasks that wait for a change of its state.
 
+use std::time::Duration;
+
 use parking_lot::MutexGuard;
 use tracing::warn;
 
@@ -97,4 +99,9 @@ pub(crate) fn move_to_current_task(context: &Context, record: &Record) {
     if record.guards() == 1 {
         context.table().move_to_current_task(record.owner.count);
     }
+}
+
+/// Returns the lease of a hold, or `None` if the hold has ended.
+pub(crate) fn lease_of(context: &Context, record: &Record) -> Option<Duration> {
+    context.table().hold(record.owner.count).map(|hold| hold.schedule.lease())
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use tracing::{debug, warn};
 
+use super::retry::may_retry;
 use super::time_limit::TimeLimit;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Moment, OwnerId, metrics};
@@ -66,6 +67,10 @@ pub(crate) struct Acquisition<'a> {
     registered: bool,
     /// A hold has started, or an owner that has left may have changed the server. Errors then set `may_have_run`.
     changed_server: bool,
+    /// The call is a part of spawned work, so it continues while a closing client waits for that work.
+    is_spawned_work: bool,
+    /// How many of the call's owners the server has rejected because of a tombstone.
+    tombstones: u8,
 }
 
 impl<'a> Acquisition<'a> {
@@ -87,6 +92,8 @@ impl<'a> Acquisition<'a> {
             started: context.now(),
             registered: false,
             changed_server: false,
+            is_spawned_work: context.spawned.has_current_task(),
+            tombstones: 0,
         };
         acquisition.register(PendingAcquire::new(spec.clone()))?;
         Ok(acquisition)
@@ -99,12 +106,13 @@ impl<'a> Acquisition<'a> {
     }
 
     /// Adds the current owner to the table with the state `pending`.
-    fn register(&mut self, pending: PendingAcquire) -> Result<(), Error> {
+    fn register(&mut self, mut pending: PendingAcquire) -> Result<(), Error> {
         let mut table = self.context.table();
-        // `close` sets this flag and then cancels the pending owners once. It would miss an owner that is added later.
-        if table.closing {
+        // `close` advances the lifecycle and then cancels the pending owners. It would miss one that is added later.
+        if !table.lifecycle.admits(self.is_spawned_work) {
             return Err(self.closed_error());
         }
+        pending.is_spawned_work = self.is_spawned_work;
         table.insert_pending(self.owner.count, pending);
         self.registered = true;
         Ok(())
@@ -140,19 +148,18 @@ impl<'a> Acquisition<'a> {
         !self.registered
     }
 
-    /// Continues as the abandoned owner whose grant was offered, and abandons the current one.
-    pub(crate) fn take_over(&mut self, owner: u64, grant: GrantedLease) -> Result<(), Error> {
+    /// Continues as the abandoned owner whose grant was offered, and abandons the current one. Returns `false`, and
+    /// changes nothing, if the client has begun to close.
+    #[must_use]
+    pub(crate) fn take_over(&mut self, owner: u64, grant: GrantedLease) -> bool {
         let mut table = self.context.table();
-        // These are the former table entries of the two owners. There are none if the client is closing.
-        let (current, abandoned) =
-            table.take_over(self.owner.count, owner, grant).ok_or_else(|| self.closed_error())?;
+        let Some((current, _abandoned)) = table.take_over(self.owner.count, owner, grant) else {
+            return false;
+        };
         let previous = std::mem::replace(&mut self.owner, self.context.owner_id(owner));
         // The previous owner is still queued. `true` lets another waiter use a grant that it may get.
         withdrawal::abandon(self.context, table, previous, &current, true);
-        // Dropping this entry wakes the calls that wait for its release. Tasks are woken only with the table unlocked,
-        // so this follows `abandon`, which unlocks it.
-        drop(abandoned);
-        Ok(())
+        true
     }
 
     /// Ends the acquisition of an owner that needs no further release. Fails if the client has been closed.
@@ -172,6 +179,26 @@ impl<'a> Acquisition<'a> {
         // A successor keeps the ticket and the latest holder and error. `previous` is `None` if the owner had already
         // left the table.
         self.register(previous.map_or_else(|| PendingAcquire::new(self.spec.clone()), |old| old.successor()))
+    }
+
+    /// Like [`restart`](Self::restart), but the new owner joins the queue at its end.
+    pub(super) fn restart_without_ticket(&mut self) -> Result<(), Error> {
+        let mut successor = self.with_pending(|pending| pending.successor())?;
+        successor.ticket = None;
+        self.unregister(false);
+        self.owner = self.context.new_owner();
+        self.register(successor)
+    }
+
+    /// Counts a tombstone of the current owner, and fails if there were too many for a call that does not wait. A new
+    /// owner has none, so only repeated failures on a quorum or a faulty server reach that limit.
+    pub(super) fn count_tombstone(&mut self) -> Result<(), Error> {
+        if !may_retry(self.tombstones.into()) {
+            let message = "the server has rejected each attempt of this call as one that had already ended";
+            return Err(self.error(BackendError::not_applied(BackendErrorKind::Unavailable, message)));
+        }
+        self.tombstones += 1;
+        Ok(())
     }
 
     /// Registers the owner as a waiter. This must precede any request that may join the queue, because a grant can
@@ -224,8 +251,7 @@ impl<'a> Acquisition<'a> {
         result.ok_or_else(|| self.closed_error())
     }
 
-    /// Returns `true` if this call has not sent a request yet, and has had no error. Only such a call must keep its
-    /// order among the client's other calls for the lock.
+    /// Returns `true` if this call has not sent a request yet, and has had no error.
     pub(super) fn is_first_request(&self) -> bool {
         !self.is_blocked && self.with_pending(|pending| pending.is_new()).unwrap_or(false)
     }
@@ -301,12 +327,13 @@ impl<'a> Acquisition<'a> {
             .map_err(|_| self.error(BackendError::unexpected_reply("acquire")))?;
         // Only a numbered permit has a number.
         record.set_number(number);
+        record.is_from_spawned_work = self.is_spawned_work;
         // Logged before the hold is in the table. If a `tracing` subscriber panicked after that, the hold would have no
         // guard and be renewed indefinitely.
         debug!(lock = spec.keys.name(), owner = %self.owner, token, waited = ?now.since(self.started), lease = ?spec.lease, "acquired");
         let mut table = context.table();
         // `close` may have begun since the reply arrived. It ends only the holds that are in the table by then.
-        if table.closing {
+        if !table.lifecycle.admits(self.is_spawned_work) {
             return Err(self.closed_error());
         }
         // A request that is in flight or has timed out could arrive after the release, and acquire the lock again.

@@ -99,9 +99,9 @@ pub(crate) async fn try_acquire_all(
             Ok(AcquireAllReply::Refused(index, error)) => {
                 return Err(all.get(index).unwrap_or(&all[0]).error(error));
             }
-            // One of the owners has a tombstone. The reply does not say which, so all are replaced. New owners have no
-            // tombstones, so this does not count as a retry.
+            // One of the owners has a tombstone. The reply does not say which, so all are replaced.
             Ok(AcquireAllReply::OwnerEnded) => {
+                all[0].count_tombstone()?;
                 all.iter_mut().try_for_each(Acquisition::restart)?;
                 continue;
             }

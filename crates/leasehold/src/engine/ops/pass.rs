@@ -15,7 +15,7 @@ use super::queue::{OnWait, Progress, recover, wait_for_turn};
 use super::release::send_release;
 use super::retry::may_retry;
 use super::time_limit::Patience;
-use crate::base::Kind;
+use crate::base::{Kind, Moment};
 use crate::engine::context::Context;
 use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Win};
 use crate::types::Error;
@@ -33,14 +33,17 @@ pub(crate) async fn pass(
     // Registers the owner before its first request, because a push message can arrive before the reply.
     acquisition.become_waiter();
     let limit = acquisition.limit;
+    let started = context.now();
     let mut progress = on_wait.map(Progress::new).map(Box::new);
     let call = async {
         if patience.max_wait() == Some(Duration::ZERO) {
             return Box::pin(pass_now(&mut acquisition)).await;
         }
-        // `&mut 0` is the retry counter for the backoff, which this call does not need afterwards.
-        if let Some(win) = wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut 0).await? {
-            return finish(&acquisition, win).await;
+        let mut retry = 0;
+        while let Some(win) = wait_for_turn(&mut acquisition, progress.as_deref_mut(), &mut retry).await? {
+            if Box::pin(confirm_pass(&mut acquisition, started, &mut retry)).await? {
+                return finish(&acquisition, win).await;
+            }
         }
         // The time limit has passed. The call reports `Busy` only if a reply from about that time shows it.
         match acquisition.busy_at_limit()? {
@@ -55,6 +58,34 @@ pub(crate) async fn pass(
         return result.unwrap_or_else(|| Err(acquisition.no_reply_error()));
     }
     acquisition.result_of_limited_call(result)
+}
+
+/// Returns whether a caller that has passed may return. Otherwise it queues again as a new owner.
+///
+/// On a quorum, the server with the queue can lose its record of a holder that still has a majority, and then lets the
+/// waiters pass. Such a hold is older than the call, which began at `started`. A hold that follows a real hand-over is
+/// not.
+async fn confirm_pass(
+    acquisition: &mut Acquisition<'_>,
+    started: Moment,
+    retry: &mut u32,
+) -> Result<bool, Error> {
+    let Acquisition { context, spec, .. } = *acquisition;
+    // The quorum itself checks a caller that passes without having queued.
+    if acquisition.with_pending(|pending| pending.ticket.is_none())? {
+        return Ok(true);
+    }
+    let waited = context.now().since(started);
+    let age = context.backend.age_of_majority_hold(&spec.keys, context.settings.command_timeout).await;
+    if age.as_ref().is_ok_and(|age| age.is_none_or(|age| age < waited)) {
+        return Ok(true);
+    }
+    // The old ticket would pass again at once.
+    acquisition.restart_without_ticket()?;
+    if let Err(error) = age {
+        recover(acquisition, Stage::Failed(error), retry).await?;
+    }
+    Ok(false)
 }
 
 /// Asks with one request whether the caller may pass. At a barrier, the caller counts as an arrived party until it has
@@ -77,7 +108,11 @@ async fn pass_now(acquisition: &mut Acquisition<'_>) -> Result<Acquired<()>, Err
                 return acquisition.confirm_busy(busy).await;
             }
             Stage::Failed(error) if !may_retry(retry) => return Err(acquisition.error(error)),
-            // Backs off after a temporary error, replaces an owner that has a tombstone, or fails.
+            Stage::Tombstoned => {
+                acquisition.count_tombstone()?;
+                recover(acquisition, Stage::Tombstoned, &mut retry).await?;
+            }
+            // Backs off after a temporary error, or fails.
             stage => recover(acquisition, stage, &mut retry).await?,
         }
     }

@@ -18,7 +18,7 @@ use std::task::Poll;
 use tracing::{debug, warn};
 
 use super::acquisition::Acquisition;
-use super::join::Join;
+use super::join;
 use crate::backend::api::{BackendError, BackendErrorKind};
 use crate::base::{Kind, LostReason};
 use crate::engine::events::withdrawal;
@@ -49,7 +49,12 @@ pub(super) async fn wait_for_turn(
             Stage::Won(win) => return Ok(Some(win)),
             // Another call of this client has ended without using its grant. This call continues as that owner.
             Stage::Offered { owner, grant } => {
-                return acquisition.take_over(owner, *grant).map(|()| Some(Win::Granted(*grant)));
+                if acquisition.take_over(owner, *grant) {
+                    return Ok(Some(Win::Granted(*grant)));
+                }
+                // Closing has released that grant. Spawned work keeps waiting, and any other call fails at its next step.
+                acquisition.resume_waiting();
+                continue;
             }
             Stage::Withdrawn => return Ok(None),
             // A failure or a refusal. The wait continues with a new request, unless `recover` returns an error.
@@ -71,17 +76,16 @@ async fn join_queue(acquisition: &mut Acquisition<'_>) -> Result<(), Error> {
     // The phase only labels errors.
     acquisition.phase = Phase::Acquire;
     while !is_out_of_time(acquisition)? {
-        // Waits for a connection, and keeps this call behind the client's earlier calls for the lock.
-        let join = Join::after_earlier_calls(acquisition).await;
+        let ready = join::ready(acquisition).await;
         // `None` means that the client is already subscribed or has to poll, so one request is enough.
         if subscribe().is_none() {
             // A grant can arrive before the reply, and is ignored unless the owner is registered as a waiter.
             acquisition.become_waiter();
-            join.send(acquisition, Purpose::Wait).await;
+            acquisition.send_if_ready(Purpose::Wait, ready).await;
             break;
         }
         // Only a stage of `Waiting` afterwards means that the lock is busy, and that a subscription is worth opening.
-        join.send_unsubscribed(acquisition).await?;
+        join::send_unsubscribed(acquisition, ready).await?;
         if !matches!(acquisition.stage()?, Stage::Waiting) {
             break;
         }

@@ -87,7 +87,8 @@ fn leave_after_shutdown(context: &Context, record: &Record) {
         warn!(
             lock = record.keys.name(),
             "the runtime shut down during spawned work, so its lock stays taken until its lease expires. Call \
-             `close_within` first, which waits for the work"
+             `close_within` before this runtime shuts down. With actix-web, that is in `shutdown_signal`, because its \
+             workers have stopped when `run` returns"
         );
     }
 }

@@ -84,8 +84,9 @@ pub(super) async fn try_now(acquisition: &mut Acquisition<'_>) -> Result<Acquire
                 return Err(acquisition.annotate(Error::new(ErrorKind::Foreign, message)));
             }
             // The stage is `Tombstoned`, because only a waiter reaches the others. The server ignores this owner from
-            // now on, so the retry needs a new one. A new owner has no tombstone, so this needs no limit of attempts.
+            // now on, so the retry needs a new one.
             _ => {
+                acquisition.count_tombstone()?;
                 acquisition.restart()?;
                 context.back_off(retry).await;
             }

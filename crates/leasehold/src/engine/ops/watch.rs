@@ -36,7 +36,8 @@ pub(crate) struct Watcher {
 
 impl Watcher {
     pub(crate) fn new(context: Arc<Context>, keys: Keys) -> Self {
-        let results = if context.is_forked() { None } else { context.watches.lock().add(&keys) };
+        let is_refused = context.is_forked() || context.is_closed_to_caller();
+        let results = if is_refused { None } else { context.watches.lock().add(&keys) };
         // `add` has scheduled an immediate read, which the watch task sends.
         context.wake_watch.notify_one();
         Self { context, keys, results }
@@ -61,6 +62,10 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
+        // A watcher that was refused must not be subtracted from the watchers of spawned work.
+        if self.results.is_none() {
+            return;
+        }
         // True if this was the last watcher, and the server still tracks the key of a free lock. The watch task then
         // ends that tracking, which would otherwise leave an entry in the server's tracking table.
         let must_untrack = self.context.watches.lock().remove(&self.keys);

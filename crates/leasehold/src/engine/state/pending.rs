@@ -47,6 +47,8 @@ pub(crate) struct PendingAcquire {
     /// The error of the latest request, if it failed. A call that times out reports it instead of a busy lock.
     pub(crate) error: Option<Box<BackendError>>,
     pub(crate) sharing: GrantSharing,
+    /// The call is a part of spawned work, so it continues while a closing client waits for that work.
+    pub(crate) is_spawned_work: bool,
 }
 
 /// How far an owner has got with joining the lock's queue.
@@ -184,6 +186,7 @@ impl PendingAcquire {
             wants_busy: true,
             error: None,
             sharing: GrantSharing::Never,
+            is_spawned_work: false,
         }
     }
 
@@ -196,6 +199,7 @@ impl PendingAcquire {
             sighting: self.sighting.clone(),
             wants_busy: self.wants_busy,
             error: self.error.clone(),
+            is_spawned_work: self.is_spawned_work,
             // The new owner has no grant, so it has not taken one over.
             sharing: if self.sharing == GrantSharing::Never {
                 GrantSharing::Never
@@ -223,7 +227,7 @@ impl PendingAcquire {
         // The owner is still queued if its withdrawal has failed. `Known` becomes `Unknown`, because `wrote_nothing`
         // would otherwise cancel the release if the try finds the lock busy.
         let residue = if self.residue == ServerResidue::None { self.residue } else { ServerResidue::Unknown };
-        Self { residue, ..Self::new(self.spec) }
+        Self { residue, is_spawned_work: self.is_spawned_work, ..Self::new(self.spec) }
     }
 
     /// Whether the owner is in the queue or about to join it. Only then can a grant be meant for it.
@@ -259,8 +263,7 @@ impl PendingAcquire {
         self.sighting = Some(Box::new(Sighting { busy, at: sent }));
     }
 
-    /// Whether this owner has no ticket, no error and nothing on the server, as before its first request. Only that
-    /// request must keep its order among the client's other calls for the lock.
+    /// Whether this owner has no ticket, no error and nothing on the server, as before its first request.
     pub(crate) fn is_new(&self) -> bool {
         self.ticket.is_none() && self.error.is_none() && self.residue == ServerResidue::None
     }

@@ -1,9 +1,7 @@
-//! Requests that have not been attempted yet, in order for each name, so that other requests can wait for them.
+//! The background releases that have not been attempted yet.
 //!
-//! A client has two such lists. One has its background releases. A new acquisition of the same name waits for them, or
-//! it would find the lock held by its own client. A runtime that shuts down does too, or the process would exit before
-//! they are sent. The other list has the waits that could not send their first request at once. Later waits for the
-//! same name wait for them, so that the calls join the server's queue in the order in which they began.
+//! A new request for the same name waits for them, so that it does not find a hold that its caller has dropped. A
+//! runtime that shuts down does too, or the process would exit before they are sent.
 //!
 //! A *departure* is the release of a call that ended without a guard, such as a cancelled wait.
 //!

@@ -36,6 +36,8 @@ pub(crate) struct Record {
     pub(crate) owner: OwnerId,
     /// An acquire request of this owner may still arrive, so the release must leave a tombstone.
     pub(crate) needs_tombstone: bool,
+    /// Spawned work has acquired the hold, so a closing client keeps it while it waits for such work.
+    pub(crate) is_from_spawned_work: bool,
     /// The number of a numbered permit plus one, which takes half the space of an `Option<u16>`.
     number: Option<NonZeroU16>,
     /// The label of the hold's metrics.
@@ -102,6 +104,7 @@ impl Record {
             keys: spec.keys.clone(),
             owner,
             needs_tombstone: false,
+            is_from_spawned_work: false,
             number: None,
             class: spec.class.clone(),
             acquired_at: now,

@@ -20,6 +20,7 @@ use super::holders::{HolderKey, Holders};
 use super::pending::{Abandoned, GrantSharing, PendingAcquire, Purpose, ServerResidue, Stage};
 use super::record::Record;
 use super::renewal_queue::{RenewalQueue, bucket_end};
+use super::spawned::Lifecycle;
 use super::spec::Spec;
 use super::tracked::Tracked;
 use super::vacated::VacatedTickets;
@@ -92,8 +93,8 @@ pub(crate) struct Table {
     pub(crate) holders: Holders,
     /// When the renewal task wakes unless it is notified.
     renewal_wakeup: Moment,
-    /// `close` has been called, so no owner may be added and no hold may start.
-    pub(crate) closing: bool,
+    /// Decides which calls may still add an owner or start a hold.
+    pub(crate) lifecycle: Lifecycle,
     /// Only used for metrics.
     clock: Clock,
 }
@@ -177,7 +178,7 @@ impl Table {
         // arrive.
         let tombstone = self.abandoned(owner)?.release.tombstone;
         let pending = self.pending(waiter)?.with_offered_grant(grant, tombstone);
-        let abandoned = (!self.closing).then(|| self.remove(owner))??;
+        let abandoned = (self.lifecycle == Lifecycle::Open).then(|| self.remove(owner))??;
         // The waiter is removed last, because removing a lock's last waiter discards its recheck timer and the readings
         // of the server's clock from which a grant's deadline is computed.
         self.insert_pending(owner, pending);

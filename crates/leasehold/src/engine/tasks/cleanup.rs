@@ -9,12 +9,13 @@
 //! so that another waiter can use its grant.
 
 use std::collections::VecDeque;
+use std::fmt::Display;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use tracing::debug;
+use tracing::{debug, warn};
 
 use crate::backend::api::ReleaseReply;
 use crate::base::{Outcome, panic};
@@ -74,6 +75,8 @@ pub(crate) async fn run(
                 let active = ActiveJob { context, job, failures: 0, left_queue: false };
                 if backlog.len() + failing.len() < MAX_BACKLOG {
                     backlog.push_back(active);
+                } else {
+                    report_failure(context, &active.job, &format_args!("{MAX_BACKLOG} releases are waiting to be sent"));
                 }
             }
             () = stop.cancelled(), if !stopping => {
@@ -147,8 +150,10 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     // A client that is stopping gives up only after a second attempt, because the first may have used a dead
     // connection.
     if !error.may_recover() {
+        report_failure(context, job, &error);
         return Next::Done;
     } else if stop.is_cancelled() && attempt > 0 {
+        report_failure(context, job, &error);
         return Next::GiveUp;
     }
     // Stopping cuts the delay short for one last attempt.
@@ -157,6 +162,20 @@ async fn attempt<'a>(mut active: ActiveJob<'a>, stop: &CancellationToken) -> Nex
     job.tombstone = true;
     active.failures = attempt.saturating_add(1);
     Next::Retry(active)
+}
+
+/// Logs that the release of a hold will not be sent again, unless there was such a warning in the last minute.
+fn report_failure(context: &Context, job: &ReleaseJob, cause: &dyn Display) {
+    // The server skips a queue entry that is left behind, or its grant expires within seconds.
+    if job.is_departure {
+        return;
+    }
+    let Some(releases) = context.failed_releases.lock().count(context.now()) else { return };
+    warn!(
+        lock = job.keys.name(),
+        releases,
+        "the client has given up a background release, so the lock may stay taken until its lease expires: {cause}"
+    );
 }
 
 /// Marks a job as finished and updates its owner when dropped, whether the job succeeded, panicked or never ran.

@@ -48,18 +48,21 @@ fn last_try_is_not_blocked_by_the_grant_of_its_own_call() {
     });
 }
 
-/// No server can vote yet, so each attempt fails, and the call continues with a new owner.
+/// The first try finds a foreign holder. The call then gets the lock on the leader, but no server can vote yet, so it
+/// continues with a new owner.
 #[test]
 fn call_on_a_quorum_is_not_blocked_by_its_own_earlier_attempt() {
-    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
-        rig.world.network().latency = 1..=15;
-        for limit in (60..300).step_by(4) {
+    for limit in (80..240).step_by(8) {
+        Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+            rig.world.network().latency = 5..=5;
             let builder = rig.deployment.quorum_builder().settle(LEASE * 4);
             let client = builder.connect_in(rig.process.environment(false)).await.unwrap();
-            let lock = client.lock(&format!("a{limit}")).unwrap();
-            let error = lock.max_wait(ms(limit)).acquire().await.unwrap_err();
-            assert_ne!(error.kind(), ErrorKind::Busy, "{limit} ms: {error}");
-            client.close_within(SHORT).await;
-        }
-    });
+            for server in 0..3 {
+                rig.world.network().admin(server, &["SET", "a", "other", "PX", "20"]);
+            }
+            let error = client.lock("a").unwrap().max_wait(ms(limit)).acquire().await.unwrap_err();
+            let holder = error.busy().and_then(|busy| busy.holder()?.client());
+            assert!(holder.is_none(), "{limit} ms: {error}");
+        });
+    }
 }

@@ -1,7 +1,6 @@
-//! A client's calls join the queue at once, in the order in which they began.
+//! A client's calls join the queue at once, so they are served in the order in which they began.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::sleep;
@@ -13,16 +12,14 @@ use crate::simulation::ms;
 use crate::simulation::world::Layout;
 
 async fn peer(scene: &Scene, name: &str) -> Peer {
-    if let Layout::Quorum(_) = scene.deployment.layout {
-        return scene.quorum_peer(name, scene.deployment.quorum_builder().settle(Duration::ZERO)).await;
-    }
     scene.peer(name, scene.deployment.builder()).await
 }
 
-/// The first call opens the push connection, so the calls begin before, during and after the subscription.
+/// The first call opens the push connection, so the calls begin before, during and after the subscription. On a
+/// quorum, the calls before it first try the lock, so later ones can overtake them.
 #[test]
 fn the_first_waits_of_a_client_are_served_in_order() {
-    for layout in [Layout::Standalone, Layout::Cluster, Layout::Quorum(3)] {
+    for layout in [Layout::Standalone, Layout::Cluster] {
         for latency in [1, 3, 10] {
             Scene::run(layout, async |scene| {
                 scene.world.network().latency = latency..=latency;
@@ -31,6 +28,8 @@ fn the_first_waits_of_a_client_are_served_in_order() {
                 // Loads the script. Requests that are repeated after `NOSCRIPT` can change their order.
                 lock.max_wait(ms(200)).acquire().await.unwrap_err();
                 let waiter = peer(&scene, "waiter").await;
+                // Opens the connection to the lock's shard. Calls that wait for it can change their order.
+                waiter.any.lock(NAME).unwrap().inspect().await.unwrap();
                 let served = Arc::new(Mutex::new(Vec::new()));
                 for call in 0..8 {
                     let lock = waiter.any.lock(NAME).unwrap();

@@ -42,7 +42,7 @@ async fn closed_error_covers_earlier_owners() {
         if sent {
             acquisition.send(Purpose::Try).await;
         }
-        lock.driver.context.table().closing = true;
+        lock.driver.context.table().lifecycle = crate::engine::state::Lifecycle::Closed;
         assert_eq!(acquisition.restart().unwrap_err().may_have_changed_server(), sent);
     }
 }

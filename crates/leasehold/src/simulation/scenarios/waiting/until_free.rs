@@ -163,8 +163,8 @@ fn a_silent_minority_does_not_delay_a_caller_on_a_free_quorum_lock() {
 fn a_caller_on_a_quorum_does_not_pass_a_holder_that_only_the_leader_has_lost() {
     for frozen_for in [ms(6_000), ms(6_400), ms(6_800)] {
         Rig::run_with(Layout::Quorum(3), identity, async |rig| {
-            let holder = hold(&rig.quorum_lock().await).await;
             let lock = rig.quorum_lock().await;
+            let holder = hold(&rig.quorum_lock().await).await;
             let observers = observe(&rig, &[lock.max_wait(LEASE), lock], 6).await;
             rig.world.network().machines[0].is_frozen = true;
             sleep(frozen_for).await;
