@@ -199,8 +199,8 @@ pub(crate) enum Answer {
 pub(crate) async fn order(product: &Lock, stock: &Stock) -> Result<Answer> {
     let stock = stock.clone();
     // Keep this limit below the server's request timeout.
-    let product = product.max_wait(Duration::from_millis(500));
-    match product.run_spawned(move |held| sell_one(stock, held.token())).await {
+    let product = product.max_wait(Duration::from_millis(500)).max_hold(Duration::from_secs(30))?;
+    match product.run_spawned(async move |held| sell_one(stock, held.token()).await).await {
         Err(error) if error.kind() == ErrorKind::Busy => Ok(Answer::Busy),
         done => Ok(done?.into_output()??),
     }
