@@ -145,5 +145,5 @@ fn each_occurrence_succeeds_or_shows_in_the_samples_under_random_faults() {
             assert!(!is_alarming(samples.last().unwrap()), "seed {seed}: the fleet has not recovered");
         });
     }
-    assert!(*lost.lock() > 20, "the faults cost only {lost:?} runs");
+    assert!(*lost.lock() > test_size::choose(6, 20, 20), "the faults cost only {lost:?} runs");
 }
