@@ -282,7 +282,7 @@ async fn minimum_hold_time_applies_to_both_versions() {
     .await;
 }
 
-/// The old scripts grant the lock to every waiter, and the new client then passes it on.
+/// The scripts before 0.5.0 grant the lock to every waiter, and the new client then passes it on.
 #[tokio::test]
 async fn wait_until_free_keeps_its_place_between_old_waiters() {
     Pair::per_release(async |Pair { mut old, new, .. }| {
@@ -300,7 +300,10 @@ async fn wait_until_free_keeps_its_place_between_old_waiters() {
         assert!(old.release(&holder).await);
         join(first).await;
         join(second).await;
-        assert_eq!(old.message().await.owner, waiter.id);
+        // Since 0.5.0, the old client's own release makes the grant, and reports it in the reply instead of a message.
+        if !old.is_since_0_5() {
+            assert_eq!(old.message().await.owner, waiter.id);
+        }
         assert!(old.claim(&waiter).await.is_some());
         assert!(!last.is_finished());
 

@@ -4,6 +4,7 @@
 //! the arguments that the release sent. The current client is used through its public API only.
 
 mod acknowledgement;
+mod archive;
 mod exclusive;
 mod jobs;
 mod old;
@@ -17,6 +18,7 @@ mod slots;
 mod snapshot;
 mod stop;
 mod timeout;
+mod until_free;
 mod withdrawal;
 
 use std::sync::Arc;

@@ -60,17 +60,17 @@ async fn record_snapshot() {
     let version = library_version();
     let snapshot = current_scripts();
     assert_library_sends(&snapshot).await;
-    let dir = root().join(&version);
-    let records = slots::record().await;
+    let slots_json = slots::record().await;
+    let records_json = records::record().await;
+    let slots_digest = sha1(&slots_json);
+    let records_digest = sha1(&records_json);
+    let files = [(slots::FILE.to_owned(), slots_json), (records::FILE.to_owned(), records_json)];
     let digest = snapshot
-        .save(&dir, &Snapshot::all())
+        .save(&root().join(&version), files.into())
         .unwrap_or_else(|error| panic!("cannot create the snapshot of {version}: {error}"));
-    fs::write(dir.join(slots::FILE), &records).unwrap();
     println!("add to RELEASES in tests/system/compat/snapshot.rs: ({version:?}, {digest:?})");
-    println!("add to RELEASES in tests/system/compat/slots/fixture.rs: ({version:?}, {:?})", sha1(&records));
-    let records = records::record().await;
-    fs::write(dir.join(records::FILE), &records).unwrap();
-    println!("add to RELEASES in tests/system/compat/records/mod.rs: ({version:?}, {:?})", sha1(&records));
+    println!("add to RELEASES in tests/system/compat/slots/fixture.rs: ({version:?}, {slots_digest:?})");
+    println!("add to RELEASES in tests/system/compat/records/mod.rs: ({version:?}, {records_digest:?})");
 }
 
 /// Reads the version of the published crates. This package has a placeholder version of its own.
@@ -167,7 +167,8 @@ async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapsh
         Err::<(), _>(())
     };
     let _ = job.once(&slot, stop_and_fail).await.unwrap();
-    slots::close(&job, &slot).await;
+    // A stopped run is not repeated in its slot.
+    slots::close(&job, &Slot::named("next").unwrap()).await;
     job.register_job(&Slot::every(Duration::from_secs(60)).unwrap()).await.unwrap();
     job.pause_job("", None).await.unwrap();
     job.forget_job().await.unwrap();

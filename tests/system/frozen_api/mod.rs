@@ -30,6 +30,7 @@ const RELEASES: &[(&str, &str, &[&str])] = &[
     ("0.2.0", "c73a342cdb2e609e5ce1756005061e71deb27039", released::v0_2_0::FEATURES),
     ("0.3.0", "6f28966b3b1bd1c14445807becded2d2a6a8a540", released::v0_3_0::FEATURES),
     ("0.4.0", "741851b109807080028681a4c773de15a99baf3a", released::v0_4_0::FEATURES),
+    ("0.5.0", "691e997116a28b7c73631badd8992784892e6178", released::v0_5_0::FEATURES),
 ];
 
 #[test]

@@ -2590,3 +2590,89 @@ fn locks_RwLock(value: leasehold::locks::RwLock) -> leasehold::RwLock { value }
 use leasehold::locks::Semaphore as _;
 fn locks_Semaphore(value: leasehold::locks::Semaphore) -> leasehold::Semaphore { value }
 }
+pub mod v0_5_0 {
+pub const FEATURES: &[&str] = &["leasehold-fencing/default", "leasehold-fencing/http", "leasehold-fencing/issue", "leasehold-fencing/mysql", "leasehold-fencing/object-store", "leasehold-fencing/postgres", "leasehold-fencing/redis", "leasehold-fencing/serde", "leasehold-fencing/sqlite", "leasehold-fencing/tracing", "leasehold/blocking", "leasehold/default", "leasehold/memory", "leasehold/metrics", "leasehold/schedule", "leasehold/serde", "leasehold/tls", "leasehold/tls-aws-lc", "leasehold/tls-ring", "leasehold/unix-sockets"];
+fn fencing_FenceError_from_sql<E>(error: E, tokens: impl std::convert::AsRef<[leasehold_fencing::Token]>) -> (leasehold_fencing::FenceError<E>,) where E: std::error::Error { let exact = (<leasehold_fencing::FenceError<E>>::from_sql(error, tokens),); exact }
+fn fencing_FencedObject_delete<'this>(this: &'this mut leasehold_fencing::FencedObject) -> impl std::future::Future<Output = std::result::Result<(), leasehold_fencing::FenceError<object_store::Error>>> + Send { <leasehold_fencing::FencedObject>::delete(this) }
+fn fencing_SqlFence_begin_all<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, pool: &sqlx::Pool<DB>, tokens: impl std::convert::AsRef<[leasehold_fencing::Token]>) -> impl std::future::Future<Output = std::result::Result<leasehold_fencing::FencedTx<DB>, leasehold_fencing::FenceError<sqlx::Error>>> where DB: leasehold_fencing::Dialect { <leasehold_fencing::SqlFence<DB>>::begin_all(this, pool, tokens) }
+fn fencing_SqlFence_begin_all_is_Send<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, pool: &sqlx::Pool<DB>, tokens: impl std::convert::AsRef<[leasehold_fencing::Token]> + Send) -> impl std::future::Future<Output = std::result::Result<leasehold_fencing::FencedTx<DB>, leasehold_fencing::FenceError<sqlx::Error>>> + Send where DB: leasehold_fencing::Dialect, DB: Send { <leasehold_fencing::SqlFence<DB>>::begin_all(this, pool, tokens) }
+fn fencing_SqlFence_check<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, tx: &mut sqlx::Transaction<'_, DB>, tokens: impl std::convert::AsRef<[leasehold_fencing::Token]>) -> impl std::future::Future<Output = std::result::Result<(), leasehold_fencing::FenceError<sqlx::Error>>> where DB: leasehold_fencing::Dialect { <leasehold_fencing::SqlFence<DB>>::check(this, tx, tokens) }
+fn fencing_SqlFence_check_is_Send<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, tx: &mut sqlx::Transaction<'_, DB>, tokens: impl std::convert::AsRef<[leasehold_fencing::Token]> + Send) -> impl std::future::Future<Output = std::result::Result<(), leasehold_fencing::FenceError<sqlx::Error>>> + Send where DB: leasehold_fencing::Dialect, DB: Send { <leasehold_fencing::SqlFence<DB>>::check(this, tx, tokens) }
+fn fencing_SqlFence_migrate_strict<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, pool: &sqlx::Pool<DB>) -> impl std::future::Future<Output = std::result::Result<(), sqlx::Error>> where DB: leasehold_fencing::Dialect { <leasehold_fencing::SqlFence<DB>>::migrate_strict(this, pool) }
+fn fencing_SqlFence_migrate_strict_is_Send<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, pool: &sqlx::Pool<DB>) -> impl std::future::Future<Output = std::result::Result<(), sqlx::Error>> + Send where DB: leasehold_fencing::Dialect { <leasehold_fencing::SqlFence<DB>>::migrate_strict(this, pool) }
+fn fencing_SqlFence_prune_whole_table<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, pool: &sqlx::Pool<DB>, age: std::time::Duration) -> impl std::future::Future<Output = std::result::Result<u64, sqlx::Error>> where DB: leasehold_fencing::Dialect { <leasehold_fencing::SqlFence<DB>>::prune_whole_table(this, pool, age) }
+fn fencing_SqlFence_prune_whole_table_is_Send<'this, DB>(this: &'this leasehold_fencing::SqlFence<DB>, pool: &sqlx::Pool<DB>, age: std::time::Duration) -> impl std::future::Future<Output = std::result::Result<u64, sqlx::Error>> + Send where DB: leasehold_fencing::Dialect { <leasehold_fencing::SqlFence<DB>>::prune_whole_table(this, pool, age) }
+fn fencing_SqlFence_never_prune<DB>(this: leasehold_fencing::SqlFence<DB>, resources: impl std::iter::IntoIterator<Item = impl std::convert::Into<std::string::String>>) -> (leasehold_fencing::SqlFence<DB>,) where DB: leasehold_fencing::Dialect { let exact = (<leasehold_fencing::SqlFence<DB>>::never_prune(this, resources),); exact }
+fn fencing_Token_is_FromIterator(value: leasehold_fencing::Tokens) -> impl std::iter::FromIterator<leasehold_fencing::Token> { value }
+fn fencing_Token_is_AsRef(value: leasehold_fencing::Token) -> impl std::convert::AsRef<[leasehold_fencing::Token]> { value }
+use leasehold_fencing::Tokens as _;
+fn fencing_Tokens(value: leasehold_fencing::Tokens) -> leasehold_fencing::Tokens { value }
+fn fencing_Tokens_is_Send(value: leasehold_fencing::Tokens) -> impl std::marker::Send { value }
+fn fencing_Tokens_is_Sync(value: leasehold_fencing::Tokens) -> impl std::marker::Sync { value }
+fn fencing_Tokens_is_Unpin(value: leasehold_fencing::Tokens) -> impl std::marker::Unpin { value }
+fn fencing_Tokens_is_UnwindSafe(value: leasehold_fencing::Tokens) -> impl std::panic::UnwindSafe { value }
+fn fencing_Tokens_is_RefUnwindSafe(value: leasehold_fencing::Tokens) -> impl std::panic::RefUnwindSafe { value }
+fn fencing_Tokens_is_Debug(value: leasehold_fencing::Tokens) -> impl std::fmt::Debug { value }
+fn fencing_Tokens_is_Clone(value: leasehold_fencing::Tokens) -> impl std::clone::Clone { value }
+fn fencing_Tokens_is_PartialEq(value: leasehold_fencing::Tokens) -> impl std::cmp::PartialEq { value }
+fn fencing_Tokens_is_Eq(value: leasehold_fencing::Tokens) -> impl std::cmp::Eq { value }
+fn fencing_Tokens_is_Hash(value: leasehold_fencing::Tokens) -> impl std::hash::Hash { value }
+fn fencing_Tokens_is_Deref(value: leasehold_fencing::Tokens) -> impl std::ops::Deref<Target = [leasehold_fencing::Token]> { value }
+fn fencing_Tokens_is_AsRef(value: leasehold_fencing::Tokens) -> impl std::convert::AsRef<[leasehold_fencing::Token]> { value }
+fn fencing_Tokens_is_Display(value: leasehold_fencing::Tokens) -> impl std::fmt::Display { value }
+fn fencing_Tokens_is_FromStr(value: leasehold_fencing::Tokens) -> impl std::str::FromStr<Err = leasehold_fencing::MalformedToken> { value }
+use leasehold_fencing::claim_or_repair as _;
+fn fencing_claim_or_repair<R, C, E>(issuer: &R, token: leasehold_fencing::Token, claim: impl std::ops::AsyncFnOnce(leasehold_fencing::Token) -> std::result::Result<C, leasehold_fencing::FenceError<E>> + std::clone::Clone) -> impl std::future::Future<Output = std::result::Result<(leasehold_fencing::Token, C), leasehold_fencing::RepairError<E, R::Error>>> where R: leasehold_fencing::Reissue { leasehold_fencing::claim_or_repair::<R, C, E>(issuer, token, claim) }
+use leasehold_fencing::migration as _;
+use leasehold_fencing::migration::mysql as _;
+fn fencing_migration_mysql(database: std::option::Option<&str>) -> (std::vec::Vec<std::string::String>,) { let exact = (leasehold_fencing::migration::mysql(database),); exact }
+use leasehold_fencing::migration::postgres as _;
+fn fencing_migration_postgres(schema: std::option::Option<&str>) -> (std::vec::Vec<std::string::String>,) { let exact = (leasehold_fencing::migration::postgres(schema),); exact }
+use leasehold_fencing::migration::sqlite as _;
+fn fencing_migration_sqlite(database: std::option::Option<&str>) -> (std::vec::Vec<std::string::String>,) { let exact = (leasehold_fencing::migration::sqlite(database),); exact }
+fn AllGuard_run_spawned<F, W>(this: leasehold::AllGuard, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> where F: std::ops::FnOnce(leasehold::AllHeld) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::AllGuard>::run_spawned::<F, W>(this, work) }
+fn AllGuard_run_spawned_is_Send<F, W>(this: leasehold::AllGuard, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> + Send where F: std::ops::FnOnce(leasehold::AllHeld) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::AllGuard>::run_spawned::<F, W>(this, work) }
+fn AllHeld_tokens<'this>(this: &'this leasehold::AllHeld) -> (leasehold_fencing::Tokens,) { let exact = (<leasehold::AllHeld>::tokens(this),); exact }
+fn AllHeld_ended<'this>(this: &'this leasehold::AllHeld) -> impl std::future::Future<Output = leasehold::HoldEnd> + Send { <leasehold::AllHeld>::ended(this) }
+fn AllLocks_run_spawned<'this, F, W>(this: &'this leasehold::AllLocks, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> where F: std::ops::FnOnce(leasehold::AllHeld) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::AllLocks>::run_spawned::<F, W>(this, work) }
+fn AllLocks_run_spawned_is_Send<'this, F, W>(this: &'this leasehold::AllLocks, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> + Send where F: std::ops::FnOnce(leasehold::AllHeld) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::AllLocks>::run_spawned::<F, W>(this, work) }
+fn Busy_lock<'this>(this: &'this leasehold::Busy) -> (&'this str,) { let exact = (<leasehold::Busy>::lock(this),); exact }
+fn ConnectionInfo_to_fred_node_config<'this>(this: &'this leasehold::ConnectionInfo) -> (std::result::Result<fred::types::config::Config, leasehold::Error>,) { let exact = (<leasehold::ConnectionInfo>::to_fred_node_config(this),); exact }
+fn Guard_run_spawned<F, W>(this: leasehold::Guard, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> where F: std::ops::FnOnce(leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Guard>::run_spawned::<F, W>(this, work) }
+fn Guard_run_spawned_is_Send<F, W>(this: leasehold::Guard, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> + Send where F: std::ops::FnOnce(leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Guard>::run_spawned::<F, W>(this, work) }
+fn Held_ended<'this>(this: &'this leasehold::Held) -> impl std::future::Future<Output = leasehold::HoldEnd> + Send { <leasehold::Held>::ended(this) }
+use leasehold::HoldEnd as _;
+fn HoldEnd(value: leasehold::HoldEnd) -> leasehold::HoldEnd { value }
+fn HoldEnd_2() -> leasehold::HoldEnd { leasehold::HoldEnd::Released }
+fn HoldEnd_3() -> leasehold::HoldEnd { leasehold::HoldEnd::HandedOff }
+fn HoldEnd_4(value: leasehold::HoldEnd) -> (leasehold::LostReason,) { let leasehold::HoldEnd::Lost { 0: field, .. } = value else { loop {} }; let exact = (field,); exact }
+fn HoldEnd_5(field0: leasehold::LostReason) -> leasehold::HoldEnd { leasehold::HoldEnd::Lost(field0) }
+fn HoldEnd_is_Send(value: leasehold::HoldEnd) -> impl std::marker::Send { value }
+fn HoldEnd_is_Sync(value: leasehold::HoldEnd) -> impl std::marker::Sync { value }
+fn HoldEnd_is_Unpin(value: leasehold::HoldEnd) -> impl std::marker::Unpin { value }
+fn HoldEnd_is_UnwindSafe(value: leasehold::HoldEnd) -> impl std::panic::UnwindSafe { value }
+fn HoldEnd_is_RefUnwindSafe(value: leasehold::HoldEnd) -> impl std::panic::RefUnwindSafe { value }
+fn HoldEnd_is_Debug(value: leasehold::HoldEnd) -> impl std::fmt::Debug { value }
+fn HoldEnd_is_Clone(value: leasehold::HoldEnd) -> impl std::clone::Clone { value }
+fn HoldEnd_is_Copy(value: leasehold::HoldEnd) -> impl std::marker::Copy { value }
+fn HoldEnd_is_PartialEq(value: leasehold::HoldEnd) -> impl std::cmp::PartialEq { value }
+fn HoldEnd_is_Eq(value: leasehold::HoldEnd) -> impl std::cmp::Eq { value }
+fn HoldEnd_is_Hash(value: leasehold::HoldEnd) -> impl std::hash::Hash { value }
+fn HoldEnd_is_Display(value: leasehold::HoldEnd) -> impl std::fmt::Display { value }
+fn JobStatus_last_pause<'this>(this: &'this leasehold::JobStatus) -> (std::option::Option<&'this leasehold::Pause>,) { let exact = (<leasehold::JobStatus>::last_pause(this),); exact }
+fn Lock_run_spawned<'this, F, W>(this: &'this leasehold::Lock, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> where F: std::ops::FnOnce(leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Lock>::run_spawned::<F, W>(this, work) }
+fn Lock_run_spawned_is_Send<'this, F, W>(this: &'this leasehold::Lock, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> + Send where F: std::ops::FnOnce(leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Lock>::run_spawned::<F, W>(this, work) }
+fn NumberedPermits_run_spawned<'this, F, W>(this: &'this leasehold::NumberedPermits, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> where F: std::ops::FnOnce(u32, leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::NumberedPermits>::run_spawned::<F, W>(this, work) }
+fn NumberedPermits_run_spawned_is_Send<'this, F, W>(this: &'this leasehold::NumberedPermits, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> + Send where F: std::ops::FnOnce(u32, leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::NumberedPermits>::run_spawned::<F, W>(this, work) }
+fn Permit_run_spawned<F, W>(this: leasehold::Permit, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> where F: std::ops::FnOnce(u32, leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Permit>::run_spawned::<F, W>(this, work) }
+fn Permit_run_spawned_is_Send<F, W>(this: leasehold::Permit, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> + Send where F: std::ops::FnOnce(u32, leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Permit>::run_spawned::<F, W>(this, work) }
+fn Semaphore_run_spawned<'this, F, W>(this: &'this leasehold::Semaphore, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> where F: std::ops::FnOnce(leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Semaphore>::run_spawned::<F, W>(this, work) }
+fn Semaphore_run_spawned_is_Send<'this, F, W>(this: &'this leasehold::Semaphore, work: F) -> impl std::future::Future<Output = std::result::Result<leasehold::Done<W::Output>, leasehold::Error>> + Send where F: std::ops::FnOnce(leasehold::Held) -> W + std::marker::Send + 'static, W: std::future::Future<Output: std::marker::Send + 'static> + std::marker::Send + 'static { <leasehold::Semaphore>::run_spawned::<F, W>(this, work) }
+use leasehold::Tokens as _;
+fn Tokens(value: leasehold::Tokens) -> leasehold_fencing::Tokens { value }
+fn blocking_AllHeld_tokens<'this>(this: &'this leasehold::blocking::AllHeld) -> (leasehold_fencing::Tokens,) { let exact = (<leasehold::blocking::AllHeld>::tokens(this),); exact }
+fn blocking_AllHeld_ended<'this>(this: &'this leasehold::blocking::AllHeld) -> (leasehold::HoldEnd,) { let exact = (<leasehold::blocking::AllHeld>::ended(this),); exact }
+fn blocking_Held_ended<'this>(this: &'this leasehold::blocking::Held) -> (leasehold::HoldEnd,) { let exact = (<leasehold::blocking::Held>::ended(this),); exact }
+use leasehold::holds::HoldEnd as _;
+fn holds_HoldEnd(value: leasehold::holds::HoldEnd) -> leasehold::HoldEnd { value }
+}

@@ -1,7 +1,7 @@
 //! A minimal client of a release: the frozen scripts, with the keys and arguments that the release sent.
 //!
 //! `calls` has the requests of 0.1.0, `v0_2` those that 0.2.0 changed, and `slots` those that it added for slots.
-//! `v0_3` and `v0_4` have those that 0.3.0 and 0.4.0 added or changed. The client has a UUID of version 4 with every
+//! The later modules have those that their release added or changed. The client has a UUID of version 4 with every
 //! release, so it is never asked to stop. [`OldClient::acquire_stoppable`] makes an exception for one hold.
 //!
 //! This module shares no code with the library, so that it cannot follow a change by accident. Do not adapt it to
@@ -13,12 +13,14 @@ mod slots;
 mod v0_2;
 mod v0_3;
 mod v0_4;
+mod v0_5;
 
 use leasehold_testkit::{Admin, Reply, Server};
 
 pub(crate) use self::reply::{AcquireResult, Message};
 pub(crate) use self::slots::{FixedSlot, SlotReply};
 pub(crate) use self::v0_4::{JobSlot, Retry, StartReply, Withdrawal};
+pub(crate) use self::v0_5::UntilFree;
 use crate::compat::snapshot::Snapshot;
 use crate::compat::timeout::finish;
 

@@ -1,26 +1,27 @@
-//! The records of jobs and holds that each release wrote, in `<version>/records.json`.
+//! The records of jobs and holds that each release wrote, in `records.json` in its archive.
 //!
 //! `keys` has the command that recreates each key, `time_us` is when they were written, and `read` is how the release
-//! itself read them. These fields have the cases of `v0_3`. The object `since_0_4` has the same fields for the cases of
-//! `v0_4`. Never edit the file to make a test pass.
+//! itself read them. These fields have the cases of `v0_3`. The objects `since_0_4` and `since_0_5` have the same
+//! fields for the cases of `v0_4` and `v0_5`. Never edit the file to make a test pass.
 
 mod v0_3;
 mod v0_4;
+mod v0_5;
 
-use std::fs;
 use std::time::Duration;
 
 use leasehold::Client;
 use leasehold_testkit::{Admin, Server, keys};
 use serde_json::{Value, json};
 
-use crate::compat::snapshot::{root, sha1};
+use crate::compat::snapshot::load_records;
 use crate::compat::timeout::TIMEOUT;
 
 /// Each release that has these records, and the SHA-1 of its file. Entries are only ever added.
 const RELEASES: &[(&str, &str)] = &[
     ("0.3.0", "f0e6c9272c5f8d21ef59ff893b5ff80fd21a1354"),
     ("0.4.0", "7f0ac5b75cbfa9e6cfa7ebdf61315c8f7348be9f"),
+    ("0.5.0", "f94dfeb6ccb3878a791c03bac8254a1c21c660b1"),
 ];
 
 pub(crate) const FILE: &str = "records.json";
@@ -29,14 +30,15 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 /// Writes each kind of record with the current client, and returns the content of the file.
 pub(crate) async fn record() -> String {
-    format!("{{{}, \"since_0_4\": {{{}}}}}\n", v0_3::record().await, v0_4::record().await)
+    let since_0_3 = v0_3::record().await;
+    let since_0_4 = v0_4::record().await;
+    let since_0_5 = v0_5::record().await;
+    format!("{{{since_0_3}, \"since_0_4\": {{{since_0_4}}}, \"since_0_5\": {{{since_0_5}}}}}\n")
 }
 
 /// Reads the file of a release. Panics if it is missing or has changed.
 fn load((version, digest): (&str, &str)) -> Value {
-    let text = fs::read_to_string(root().join(version).join(FILE)).unwrap();
-    assert_eq!(sha1(&text), digest, "{version}/{FILE} has changed");
-    serde_json::from_str(&text).unwrap()
+    load_records(version, FILE, digest)
 }
 
 /// The client is an administrator, so that it needs no prefix.
@@ -75,6 +77,37 @@ async fn dump(admin: &mut Admin) -> Vec<Value> {
         stored.push(json!({"command": command, "key": key, "ttl_ms": ttl_ms, "values": values}));
     }
     stored
+}
+
+/// Starts a server with the keys in `object` for each release from `first`. Also returns a current client, and what the
+/// release read.
+async fn restore_since(first: &str, object: &str) -> Vec<(Server, Client, Value)> {
+    let mut restored = Vec::new();
+    for &release in RELEASES.iter().skip_while(|(version, _)| *version != first) {
+        let stored = &load(release)[object];
+        let server = Server::dedicated().await;
+        let recorded_at = stored["time_us"].as_i64().unwrap();
+        let moved = move_to_present(&stored.to_string(), recorded_at, time(&server).await);
+        let moved: Value = serde_json::from_str(&moved).unwrap();
+        write_keys(&server, &moved["keys"], |_, value| value.to_owned()).await;
+        let client = connect(&server).await;
+        restored.push((server, client, moved["read"].clone()));
+    }
+    assert!(!restored.is_empty());
+    restored
+}
+
+/// Moves each time within two days of the recording, as if that had happened `now`. Otherwise the pauses and the delays
+/// of retries would have ended. All times are in microseconds.
+fn move_to_present(text: &str, recorded_at: i64, now: i64) -> String {
+    const TWO_DAYS: u64 = 48 * 3_600_000_000;
+    let runs = text.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit());
+    runs.map(|run| str::from_utf8(run).unwrap())
+        .map(|run| match run.parse::<i64>() {
+            Ok(time) if time.abs_diff(recorded_at) < TWO_DAYS => (time - recorded_at + now).to_string(),
+            _ => run.to_owned(),
+        })
+        .collect()
 }
 
 /// Recreates the keys of a file. `adjust` receives each key's command and one of its values, and returns the value to

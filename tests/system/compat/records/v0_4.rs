@@ -7,7 +7,7 @@ use leasehold::{Client, ErrorKind, JobStatus, Lock, Outcome, Schedule, Slot, Slo
 use leasehold_testkit::{Server, eventually};
 use serde_json::{Value, json};
 
-use super::{HOUR, RELEASES, connect, describe_server, load, time, write_keys};
+use super::{HOUR, connect, describe_server, restore_since};
 use crate::compat::slots::{close, micros, refusal, start};
 use crate::compat::timeout::{TIMEOUT, finish};
 
@@ -104,34 +104,8 @@ async fn read(client: &Client) -> Vec<Value> {
     facts
 }
 
-/// Starts a server for each release that has these records. Also returns a current client, and what the release read.
 async fn restore_all() -> Vec<(Server, Client, Value)> {
-    let mut restored = Vec::new();
-    for &release in RELEASES.iter().skip_while(|(version, _)| *version != "0.4.0") {
-        let stored = &load(release)["since_0_4"];
-        let server = Server::dedicated().await;
-        let recorded_at = stored["time_us"].as_i64().unwrap();
-        let moved = move_to_present(&stored.to_string(), recorded_at, time(&server).await);
-        let moved: Value = serde_json::from_str(&moved).unwrap();
-        write_keys(&server, &moved["keys"], |_, value| value.to_owned()).await;
-        let client = connect(&server).await;
-        restored.push((server, client, moved["read"].clone()));
-    }
-    assert!(!restored.is_empty());
-    restored
-}
-
-/// Moves each time within two days of the recording, as if that had happened `now`. Otherwise the pauses and the delays
-/// of retries would have ended. All times are in microseconds.
-fn move_to_present(text: &str, recorded_at: i64, now: i64) -> String {
-    const TWO_DAYS: u64 = 48 * 3_600_000_000;
-    let runs = text.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit());
-    runs.map(|run| str::from_utf8(run).unwrap())
-        .map(|run| match run.parse::<i64>() {
-            Ok(time) if time.abs_diff(recorded_at) < TWO_DAYS => (time - recorded_at + now).to_string(),
-            _ => run.to_owned(),
-        })
-        .collect()
+    restore_since("0.4.0", "since_0_4").await
 }
 
 async fn job_field(server: &Server, job: &str, field: &str) -> String {

@@ -1,9 +1,8 @@
-//! The slot records that each release wrote, frozen in `<version>/slots.json`.
+//! The slot records that each release wrote, frozen in `slots.json` in its archive.
 //!
 //! The file is an array of cases. `call` describes a call of `once`, `keys` holds what it left on the server, and
 //! `success` is how the release itself read the record. Never edit the file to make a test pass.
 
-use std::fs;
 use std::time::Duration;
 
 use leasehold::{Client, Lock, Slot, Success};
@@ -11,7 +10,7 @@ use leasehold_testkit::{Server, keys};
 use serde_json::{Value, json};
 
 use super::{close, micros, millis};
-use crate::compat::snapshot::{Snapshot, root, sha1};
+use crate::compat::snapshot::{Snapshot, load_records};
 use crate::compat::timeout::TIMEOUT;
 
 /// Each release that has slots, and the SHA-1 of its file. Entries are only ever added.
@@ -19,6 +18,7 @@ const RELEASES: &[(&str, &str)] = &[
     ("0.2.0", "63d5dbb58dc839b9565fae338cd8f2a6d300cbc9"),
     ("0.3.0", "4ab596713948f7b0d4faff289606cfcc1d562845"),
     ("0.4.0", "009c622fcb44aadf68749c9c418a122f2a32f95f"),
+    ("0.5.0", "4c15784ede0ac59114b82238ec6339508b7e20f0"),
 ];
 
 pub(crate) const FILE: &str = "slots.json";
@@ -26,9 +26,7 @@ pub(crate) const FILE: &str = "slots.json";
 /// Returns the scripts and the cases of each release. Panics if a file is missing or has changed.
 pub(super) fn all() -> Vec<(Snapshot, Vec<Value>)> {
     let load = |(version, digest): (&str, &str)| {
-        let text = fs::read_to_string(root().join(version).join(FILE)).unwrap();
-        assert_eq!(sha1(&text), digest, "{version}/{FILE} has changed");
-        (Snapshot::of(version), serde_json::from_str(&text).unwrap())
+        (Snapshot::of(version), serde_json::from_value(load_records(version, FILE, digest)).unwrap())
     };
     RELEASES.iter().copied().map(load).collect()
 }

@@ -8,6 +8,7 @@ use sqlx::{AssertSqlSafe, Executor, Pool, raw_sql};
 use crate::support::databases;
 use crate::support::fence_check::on_each_server;
 use crate::support::released::Released as _;
+use crate::support::released_routines::ReleasedRoutine as _;
 use crate::support::tokens::token;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -159,5 +160,54 @@ async fn released_and_current_fences_honour_each_others_floors() {
         pool.released_prune(days_ago(60)).await;
         assert!(!accepts(&pool, &issued("invoices:2", 75)).await);
         assert!(!accepts(&pool, &issued("orders:1", 45)).await);
+    });
+}
+
+/// The sequence of a token that was issued in 2020.
+const PRUNED: u64 = 1_600_000_000_000_000;
+
+/// The rows that `prune` of 0.5.0 leaves in the scope `orders` in place of a mark with the sequence `PRUNED`. Do not
+/// change them.
+const FLOORS_OF_0_5: [(&str, u64); 3] =
+    [("", PRUNED + 1), ("#floor:", 1_000_000_000_000_000), ("#floor:orders:", PRUNED + 1)];
+
+async fn assert_floor_covers_only_its_scope<DB: Dialect>(pool: &Pool<DB>) {
+    assert!(!accepts(pool, &token("orders:1", PRUNED, 1)).await);
+    assert!(accepts(pool, &token("orders:1", PRUNED + 1, 2)).await);
+    assert!(accepts(pool, &token("invoices:1", PRUNED, 1)).await);
+}
+
+async fn check_floors_of_0_5<DB: Dialect>(pool: &Pool<DB>)
+where
+    for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
+{
+    let holder = match DB::NAME {
+        "PostgreSQL" => "decode(repeat('00', 16), 'hex')",
+        "MySQL" => "''",
+        _ => "zeroblob(16)",
+    };
+    let rows = FLOORS_OF_0_5.map(|(name, sequence)| format!("('{name}', {sequence}, {holder})"));
+    let insert = format!("INSERT INTO fence_mark (resource, seq, holder) VALUES {}", rows.join(", "));
+    raw_sql(AssertSqlSafe(insert)).execute(pool).await.unwrap();
+    assert_floor_covers_only_its_scope(pool).await;
+}
+
+#[tokio::test]
+async fn scoped_floors_of_0_5_still_apply() {
+    on_each_server!(|pool| {
+        check_floors_of_0_5(&pool).await;
+    });
+    let Some((pool, _database)) = databases::sqlite().await else { return };
+    check_floors_of_0_5(&pool).await;
+}
+
+#[tokio::test]
+async fn fence_check_of_0_5_honours_the_current_floors() {
+    on_each_server!(|pool| {
+        pool.install_released_routine().await;
+        let fence = SqlFence::new("orders");
+        fence.claim(&pool, &token("orders:1", PRUNED, 1)).await.unwrap();
+        assert_eq!(fence.prune(&pool, DAY).await.unwrap(), 1);
+        assert_floor_covers_only_its_scope(&pool).await;
     });
 }

@@ -16,6 +16,8 @@ pub(crate) mod redis;
 pub(crate) mod redis_store;
 #[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
 pub(crate) mod released;
+#[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
+pub(crate) mod released_routines;
 #[cfg(feature = "object-store")]
 pub(crate) mod s3_client;
 #[cfg(feature = "object-store")]

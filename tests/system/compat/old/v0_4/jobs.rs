@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use super::records::{Attempt, Records};
 use crate::compat::old::slots::{DAY_MS, FixedSlot, SlotReply, Success};
 use crate::compat::old::v0_3::{job_keys, schedule};
+use crate::compat::old::v0_5::named_args;
 use crate::compat::old::{HOLDER_INFO, OldClient, Owner, Resource};
 
 const KEEP_JOB_MS: u64 = 30 * DAY_MS;
@@ -218,7 +219,8 @@ impl OldClient {
     /// Sends a script for jobs. Returns `None` if the owner does not hold the lock.
     async fn eval_records(&mut self, script: &str, keys: &[String], args: &[&str]) -> Option<Records> {
         assert!(self.is_since_0_4(), "earlier releases have other arguments and replies");
-        Records::parse(&self.eval(script, &job_keys(keys), args).await)
+        let args = if self.is_since_0_5() { named_args(script, args) } else { args.to_vec() };
+        Records::parse(&self.eval(script, &job_keys(keys), &args).await)
     }
 }
 
