@@ -74,8 +74,11 @@ async fn spawned_work_uses_the_closing_client_while_other_callers_cannot() {
         work_client.health().await.is_ready()
     };
     let elsewhere = async {
-        sleep(SECOND * 2).await;
         let other = client.lock("b").unwrap();
+        let mut earlier_watch = other.watch();
+        earlier_watch.next().await.unwrap().unwrap();
+        sleep(SECOND * 2).await;
+        assert_eq!(earlier_watch.next().await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
         assert_eq!(other.acquire().await.unwrap_err().kind(), ErrorKind::Closed);
         assert_eq!(other.watch().next().await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
         assert!(!client.health().await.is_ready());

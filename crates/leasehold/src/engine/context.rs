@@ -41,6 +41,8 @@ pub(crate) struct Context {
     pub(crate) releases: Arc<PendingRequests>,
     /// The tasks that `close` waits for.
     pub(crate) spawned: SpawnedTasks,
+    /// Cancelled when `close` is called.
+    pub(super) closing: CancellationToken,
     /// Part of every owner ID, by which the client recognizes its own owners in replies and push messages.
     pub(crate) client_id: Uuid,
     pub(super) rng: Rng,
@@ -89,6 +91,7 @@ impl Context {
             clock,
             releases,
             spawned: SpawnedTasks::default(),
+            closing: CancellationToken::new(),
             client_id,
             // The random numbers only add jitter to delays. Half of the client's UUID gives each client its own seed.
             rng: Rng::new(client_id.as_u64_pair().1),
@@ -125,11 +128,6 @@ impl Context {
             return Err(Error::new(ErrorKind::Closed, message));
         }
         Ok(())
-    }
-
-    /// Returns `true` if the client is closing, unless it still waits for the spawned work that calls this.
-    pub(super) fn is_closed_to_caller(&self) -> bool {
-        !self.table().lifecycle.admits(self.spawned.has_current_task())
     }
 
     pub(super) fn table(&self) -> MutexGuard<'_, Table> {

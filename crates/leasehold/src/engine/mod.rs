@@ -21,6 +21,7 @@ pub(crate) use driver::{Driver, close};
 pub(crate) use events::loss::{ensure_held, hold_state, lose};
 pub(crate) use events::work::{end_work, lease_of, move_to_current_task};
 pub(crate) use ops::acquisition::Acquired;
+pub(crate) use ops::busy::MAX_AGE_OF_BUSY;
 pub(crate) use ops::change::{change, change_share};
 pub(crate) use ops::confirm::{confirm, proclaim, reissue};
 pub(crate) use ops::hand_off::{adopt, hand_off};

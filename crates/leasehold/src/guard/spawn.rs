@@ -39,7 +39,8 @@ pub(super) async fn spawn<T: Send + 'static>(
     // The work counts from now, so that a client that closes before the task starts does not interrupt it.
     let executing = Executing::begin(holds.clone(), WorkKind::Spawned, None);
 
-    let drivers: Vec<_> = holds.iter().chain(&scope).map(|held| held.driver.clone()).collect();
+    let drivers: Vec<_> =
+        holds.iter().chain(&scope).filter(|held| held.is_held()).map(|held| held.driver.clone()).collect();
     let run = run.map(|done| {
         let Done { output, stopped, lock, release } = done?;
         Ok(Done { output: output?, stopped, lock, release })

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::lock::Lock;
 use crate::base::Moment;
-use crate::engine::{Patience, TimeLimit};
+use crate::engine::{MAX_AGE_OF_BUSY, Patience, TimeLimit};
 use crate::types::{Error, ErrorKind};
 
 /// The time limit of one call on a handle.
@@ -29,6 +29,17 @@ impl<'a> Deadline<'a> {
 
     pub(crate) fn has_passed(self) -> bool {
         self.left() == Some(Duration::ZERO)
+    }
+
+    /// Returns whether the call goes on to wait after its first request has ended with `error`.
+    pub(crate) fn continues_after_first_try(self, error: &Error) -> bool {
+        if error.kind() != ErrorKind::Busy {
+            return error.is_temporary() && !self.has_passed();
+        }
+        // A call that was not polled for a while can read its first reply after the deadline. That reply does not show
+        // that the lock was still busy at the deadline, so the call must ask again.
+        let is_outdated = self.lock.patience.max_wait().is_some_and(|limit| limit > MAX_AGE_OF_BUSY);
+        !self.has_passed() || is_outdated
     }
 
     /// Returns `lock` with the remaining time as its limit.

@@ -178,9 +178,7 @@ impl AllLocks {
         let timers: Vec<_> = self.locks.iter().map(|lock| AcquireTimer::begin(&lock.spec.class)).collect();
         match self.try_all(deadline, reentry).await {
             // The waits retry during an outage, and record their own metrics.
-            Err(error)
-                if (error.kind() == ErrorKind::Busy || error.is_temporary()) && !deadline.has_passed() =>
-            {
+            Err(error) if deadline.continues_after_first_try(&error) => {
                 timers.into_iter().for_each(AcquireTimer::forget);
                 self.wait_for_each(deadline, reentry).await
             }

@@ -20,7 +20,7 @@ use crate::engine::state::Stage;
 use crate::types::{Busy, Error, ErrorKind, Phase};
 
 /// How long before the limit a request may have been sent, if its reply is to describe the moment of the limit.
-const MAX_AGE: Duration = Duration::from_millis(100);
+pub(crate) const MAX_AGE_OF_BUSY: Duration = Duration::from_millis(100);
 
 impl Acquisition<'_> {
     /// Returns what blocked the caller at its time limit, or `None` if no reply from about that time shows it.
@@ -32,7 +32,7 @@ impl Acquisition<'_> {
         }
         self.with_pending(|pending| {
             let sighting = pending.sighting.as_ref()?;
-            (sighting.at + MAX_AGE >= self.limit_at).then(|| sighting.busy.clone())
+            (sighting.at + MAX_AGE_OF_BUSY >= self.limit_at).then(|| sighting.busy.clone())
         })
     }
 

@@ -42,7 +42,7 @@ pub(crate) async fn health(context: &Context, prefix: &str) -> Health {
 /// Reads an unused lock on each shard. Returns the names of those locks, and whether all shards deliver push messages.
 async fn read_shards(context: &Context, prefix: &str) -> Result<(Vec<Keys>, bool), Error> {
     context.ensure_not_forked()?;
-    if context.is_closed_to_caller() {
+    if !context.table().lifecycle.admits(context.spawned.has_current_task()) {
         return Err(BackendError::closed().into());
     }
     let backend = &*context.backend;

@@ -1,7 +1,7 @@
 //! Operations that run in the caller's task.
 
 pub(super) mod acquisition;
-mod busy;
+pub(super) mod busy;
 pub(super) mod change;
 pub(super) mod claim;
 pub(super) mod confirm;

@@ -20,6 +20,10 @@ use crate::engine::context::Context;
 use crate::engine::state::{Purpose, ReleaseJob, Spec, Stage, Win};
 use crate::types::Error;
 
+/// How long the next holder may have had a quorum lock when a caller learns that it has passed. A hold that has expired
+/// on one server is older than this, unless its lease is very short.
+const MAX_AGE_OF_NEXT_HOLD: Duration = Duration::from_secs(1);
+
 /// Waits until the server lets the caller pass, which the result reports as `Held(())`. `patience` says how long the
 /// caller waits. `on_wait` is called when the holder or the caller's place in the queue changes.
 pub(crate) async fn pass(
@@ -63,8 +67,8 @@ pub(crate) async fn pass(
 /// Returns whether a caller that has passed may return. Otherwise it queues again as a new owner.
 ///
 /// On a quorum, the server with the queue can lose its record of a holder that still has a majority, and then lets the
-/// waiters pass. Such a hold is older than the call, which began at `started`. A hold that follows a real hand-over is
-/// not.
+/// waiters pass. A caller therefore ignores only a hold that can have followed a real hand-over: one that has just
+/// begun, and after the call `started`.
 async fn confirm_pass(
     acquisition: &mut Acquisition<'_>,
     started: Moment,
@@ -75,14 +79,22 @@ async fn confirm_pass(
     if acquisition.with_pending(|pending| pending.ticket.is_none())? {
         return Ok(true);
     }
-    let waited = context.now().since(started);
-    let age = context.backend.age_of_majority_hold(&spec.keys, context.settings.command_timeout).await;
-    if age.as_ref().is_ok_and(|age| age.is_none_or(|age| age < waited)) {
-        return Ok(true);
-    }
+    let max_age_at_pass = context.now().since(started).min(MAX_AGE_OF_NEXT_HOLD);
+    let passed_at = context.now();
+    let mut attempt = 0;
+    let error = loop {
+        let max_age = max_age_at_pass + context.now().since(passed_at);
+        match context.backend.age_of_majority_hold(&spec.keys, context.settings.command_timeout).await {
+            Ok(age) if age.is_none_or(|age| age < max_age) => return Ok(true),
+            // The holder's release may not have reached the other servers yet.
+            Ok(_) if may_retry(attempt) => context.back_off(attempt).await,
+            result => break result.err(),
+        }
+        attempt += 1;
+    };
     // The old ticket would pass again at once.
     acquisition.restart_without_ticket()?;
-    if let Err(error) = age {
+    if let Some(error) = error {
         recover(acquisition, Stage::Failed(error), retry).await?;
     }
     Ok(false)

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use super::retry::send_with_retries;
 use crate::backend::api::{BackendError, Observation, Observe};
@@ -32,15 +33,21 @@ pub(crate) struct Watcher {
     /// The number of the first read that is recent enough for this watcher, and the receiver of the watch task's
     /// results. `None` if the watcher was created after the client was closed, or in a forked child.
     results: Option<(u64, watch::Receiver<Latest>)>,
+    /// Cancelled when the client begins to close. A watcher of spawned work instead ends when the watches are closed.
+    ends_with: CancellationToken,
 }
 
 impl Watcher {
     pub(crate) fn new(context: Arc<Context>, keys: Keys) -> Self {
-        let is_refused = context.is_forked() || context.is_closed_to_caller();
-        let results = if is_refused { None } else { context.watches.lock().add(&keys) };
+        let ends_with = if context.spawned.has_current_task() {
+            CancellationToken::new()
+        } else {
+            context.closing.clone()
+        };
+        let results = if context.is_forked() { None } else { context.watches.lock().add(&keys) };
         // `add` has scheduled an immediate read, which the watch task sends.
         context.wake_watch.notify_one();
-        Self { context, keys, results }
+        Self { context, keys, results, ends_with }
     }
 
     /// Waits for a result that may differ from the previous one. Returns `None` once the client is closed, and in a
@@ -48,7 +55,7 @@ impl Watcher {
     pub(crate) async fn next(&mut self) -> Option<Result<Observation, Error>> {
         let (first_read, results) = self.results.as_mut().filter(|_| !self.context.is_forked())?;
         loop {
-            results.changed().await.ok()?;
+            self.ends_with.run_until_cancelled(results.changed()).await?.ok()?;
             // A read that began before this watcher was created may miss a change that its caller has already made.
             // Reads are numbered in the order in which they begin. The value is `None` until there is a result.
             if let Some((number, result)) = &*results.borrow_and_update()
@@ -62,10 +69,6 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        // A watcher that was refused must not be subtracted from the watchers of spawned work.
-        if self.results.is_none() {
-            return;
-        }
         // True if this was the last watcher, and the server still tracks the key of a free lock. The watch task then
         // ends that tracking, which would otherwise leave an entry in the server's tracking table.
         let must_untrack = self.context.watches.lock().remove(&self.keys);

@@ -35,13 +35,12 @@ impl Lifecycle {
 pub(crate) struct SpawnedTasks(TaskTracker);
 
 impl SpawnedTasks {
-    /// Counts `task` as a task of each of `clients`, from this call until the result is dropped. It also counts for the
-    /// clients of the current task, whose work it continues.
+    /// Counts `task` as a task of each of `clients`, from this call until the result is dropped.
     pub(crate) fn track<'a, F: Future>(
         clients: impl Iterator<Item = &'a Self>,
         task: F,
     ) -> tokio::task::futures::TaskLocalFuture<Vec<TaskTrackerToken>, F> {
-        let mut tokens = CLIENTS.try_with(Clone::clone).unwrap_or_default();
+        let mut tokens = Vec::new();
         for client in clients {
             if !client.is_among(&tokens) {
                 tokens.push(client.0.token());

@@ -52,7 +52,7 @@ fn last_try_is_not_blocked_by_the_grant_of_its_own_call() {
 /// continues with a new owner.
 #[test]
 fn call_on_a_quorum_is_not_blocked_by_its_own_earlier_attempt() {
-    for limit in (80..240).step_by(8) {
+    for limit in (80..160).step_by(4) {
         Rig::run_with(Layout::Quorum(3), identity, async |rig| {
             rig.world.network().latency = 5..=5;
             let builder = rig.deployment.quorum_builder().settle(LEASE * 4);
@@ -60,7 +60,13 @@ fn call_on_a_quorum_is_not_blocked_by_its_own_earlier_attempt() {
             for server in 0..3 {
                 rig.world.network().admin(server, &["SET", "a", "other", "PX", "20"]);
             }
-            let error = client.lock("a").unwrap().max_wait(ms(limit)).acquire().await.unwrap_err();
+            let lock = client.lock("a").unwrap().max_wait(ms(limit));
+            // A try reports `Busy` only if a majority has voted.
+            let occupy_other_server = async {
+                sleep(ms(70)).await;
+                rig.world.network().admin(1, &["SET", "a", "other", "PX", "5000"]);
+            };
+            let error = join!(biased; lock.acquire(), occupy_other_server).0.unwrap_err();
             let holder = error.busy().and_then(|busy| busy.holder()?.client());
             assert!(holder.is_none(), "{limit} ms: {error}");
         });

@@ -36,3 +36,17 @@ fn call_that_was_offered_a_grant_delays_no_other() {
         drop(timeout(SOON, semaphore.no_wait().acquire()).await.unwrap().unwrap());
     });
 }
+
+#[test]
+fn multi_lock_that_is_polled_after_its_limit_does_not_report_a_former_holder() {
+    Rig::run(async |rig| {
+        let holder = rig.holder(LEASE).await;
+        let all = rig.client.all(["a", "b"]).unwrap().max_wait(SHORT);
+        let mut unpolled = pin!(all.acquire());
+        assert!(unpolled.as_mut().now_or_never().is_none());
+        sleep(SOON).await;
+        release(holder).await;
+        sleep(SHORT).await;
+        drop(unpolled.await.unwrap());
+    });
+}

@@ -13,8 +13,12 @@ pub(crate) fn find_script(script: &[u8]) -> Option<(&'static str, &'static str)>
             &of.raise,
         ])
     });
-    let others =
-        [("acquire_all", &SCRIPTS.acquire_all), ("adopt", &SCRIPTS.adopt), ("change", &SCRIPTS.change)];
+    let others = [
+        ("acquire_all", &SCRIPTS.acquire_all),
+        ("adopt", &SCRIPTS.adopt),
+        ("change", &SCRIPTS.change),
+        ("unvote", &SCRIPTS.unvote),
+    ];
     let (name, found) =
         per_kind.chain(others).find(|(_, known)| known.sha == script || known.text.as_bytes() == script)?;
     Some((name, &found.text))

@@ -161,11 +161,19 @@ fn a_silent_minority_does_not_delay_a_caller_on_a_free_quorum_lock() {
 /// The record expires on the frozen server, which then lets its waiters pass.
 #[test]
 fn a_caller_on_a_quorum_does_not_pass_a_holder_that_only_the_leader_has_lost() {
-    for frozen_for in [ms(6_000), ms(6_400), ms(6_800)] {
+    for (frozen_for, holder_is_newer) in [(ms(6_000), false), (ms(6_400), true), (ms(6_800), false)] {
         Rig::run_with(Layout::Quorum(3), identity, async |rig| {
             let lock = rig.quorum_lock().await;
-            let holder = hold(&rig.quorum_lock().await).await;
+            let other = rig.quorum_lock().await;
+            let first = hold(&other).await;
+            let earlier_waiter = queue_up(&rig, &[other], usize::from(holder_is_newer)).await.pop();
             let observers = observe(&rig, &[lock.max_wait(LEASE), lock], 6).await;
+            let holder = if let Some(waiter) = earlier_waiter {
+                release(first).await;
+                ends_within(SECOND, waiter).await.unwrap()
+            } else {
+                first
+            };
             rig.world.network().machines[0].is_frozen = true;
             sleep(frozen_for).await;
             rig.world.network().machines[0].is_frozen = false;
@@ -186,11 +194,24 @@ fn a_caller_on_a_quorum_does_not_wait_for_a_later_holder() {
         let holder = hold(&lock).await;
         let observers = observe(&rig, std::slice::from_ref(&lock), 1).await;
         let next = queue_up(&rig, &[lock], 1).await.remove(0);
+        // The caller then learns that it has passed only after the next holder has its majority.
         lose_pushes(&rig);
-        // The caller learns that it has passed only after the next holder has its majority.
-        rig.plan("inspect", std::iter::repeat_n(DelayRequest(SHORT), 3));
         release(holder).await;
         let _next = ends_within(SECOND * 4, next).await.unwrap();
         assert_pass_within(SECOND * 4, observers).await;
+    });
+}
+
+#[test]
+fn a_caller_on_a_quorum_keeps_its_turn_while_the_release_is_on_its_way() {
+    Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+        let lock = rig.quorum_lock().await;
+        let holder = hold(&rig.quorum_lock().await).await;
+        let observers = observe(&rig, std::slice::from_ref(&lock), 1).await;
+        let _next = queue_up(&rig, &[lock], 1).await;
+        // The leader gets the script `release`, and the other servers get `unvote`.
+        rig.plan("unvote", std::iter::repeat_n(DelayRequest(ms(20)), 2));
+        release(holder).await;
+        assert_pass_within(SECOND, observers).await;
     });
 }
