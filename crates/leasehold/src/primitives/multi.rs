@@ -11,7 +11,7 @@ use crate::base::{AcquireTimer, HoldState};
 use crate::engine::{self, Acquired};
 use crate::guard::{AllGuard, AllHeld, Guard};
 use crate::lease::LeaseKind;
-use crate::types::{Done, Error, ErrorKind};
+use crate::types::{Done, Error};
 
 /// The most locks in a set. One script may acquire them all, and blocks the server meanwhile.
 const MAX_LOCKS: usize = 1_000;

@@ -195,7 +195,7 @@ fn a_caller_on_a_quorum_does_not_wait_for_a_later_holder() {
         let observers = observe(&rig, std::slice::from_ref(&lock), 1).await;
         let next = queue_up(&rig, &[lock], 1).await.remove(0);
         // The caller then learns that it has passed only after the next holder has its majority.
-        lose_pushes(&rig);
+        rig.world.network().on_push(rig.process.host, || Some(PushFault::Delayed(SHORT)));
         release(holder).await;
         let _next = ends_within(SECOND * 4, next).await.unwrap();
         assert_pass_within(SECOND * 4, observers).await;
