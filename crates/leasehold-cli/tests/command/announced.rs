@@ -1,4 +1,4 @@
-//! Addresses that a cluster or a Sentinel announces, and that cannot be reached.
+//! Addresses that a cluster or a Sentinel announces, and that cannot be reached or are not those of its peers.
 
 use leasehold_testkit::{Cluster, Sentinel};
 
@@ -35,4 +35,30 @@ async fn the_error_names_the_cluster_and_the_remedy() {
     seed.admin().await.call(&["CONFIG", "SET", "cluster-announce-port", "1"]).await;
     let announcer = format!("the cluster at {} announces", seed.address());
     assert_explained(&cluster.url(), cluster.prefix(), &name, &announcer, "cluster-announce-ip").await;
+}
+
+#[tokio::test]
+async fn a_node_that_names_itself_by_another_address_than_its_peers_is_listed() {
+    let builder = Cluster::builder().primaries(2).replicas(0).nodes(inspectable());
+    let Some(cluster) = builder.start().await else { return };
+    let node = &cluster.nodes()[1];
+    if node.version_number() < (7, 0) {
+        return;
+    }
+    let call = async |arguments: &[&str]| {
+        let output = execute(&mut leasehold_at(&cluster.url(), cluster.prefix(), arguments)).await;
+        assert_eq!(output.code, Some(0), "{arguments:?}: {output:?}");
+        output.out
+    };
+    let name = cluster.name_on(node, "a").await;
+    call(&["run", &name, "--slot=x", "true"]).await;
+    call(&["acquire", &name]).await;
+    for (setting, value) in
+        [("cluster-announce-hostname", "localhost"), ("cluster-preferred-endpoint-type", "hostname")]
+    {
+        assert_eq!(node.admin().await.call(&["CONFIG", "SET", setting, value]).await.error(), None);
+    }
+    for subcommand in ["list", "jobs"] {
+        assert!(call(&[subcommand]).await.contains(&name), "{subcommand}");
+    }
 }

@@ -51,6 +51,8 @@ pub(crate) struct Position {
 pub(crate) struct ShardScan {
     /// The hash slots that the primary owned when the scan began.
     pub(crate) slots: Vec<RangeInclusive<usize>>,
+    /// The primary's node ID, if the map had one.
+    pub(crate) node_id: Option<String>,
     pub(crate) stage: ShardStage,
     /// How many migration commands the primary had run before the first step, if it reports that.
     pub(crate) migration_commands: Option<u64>,

@@ -31,6 +31,8 @@ pub(crate) struct SlotRange {
     pub(crate) slots: RangeInclusive<usize>,
     /// The host and port of the primary, then those of its replicas. An empty host means the host that replied.
     pub(crate) nodes: Vec<(String, u16)>,
+    /// The node ID of the primary, which a proxy may leave out.
+    pub(crate) primary_id: Option<String>,
 }
 
 pub(crate) fn slot_ranges(reply: Value) -> Result<Vec<SlotRange>> {
@@ -42,8 +44,10 @@ fn slot_range(entry: Value) -> Option<SlotRange> {
     let mut fields = array(entry)?.into_iter();
     let mut slot = || fields.next()?.as_usize().filter(|slot| *slot < SLOTS);
     let slots = slot()?..=slot()?;
-    let primary = node(fields.next()?)?;
-    Some(SlotRange { slots, nodes: std::iter::once(primary).chain(fields.filter_map(node)).collect() })
+    let primary = fields.next()?;
+    let primary_id = array(primary.clone())?.get(2).and_then(Value::as_string);
+    let nodes = std::iter::once(node(primary)?).chain(fields.filter_map(node)).collect();
+    Some(SlotRange { slots, nodes, primary_id })
 }
 
 fn node(entry: Value) -> Option<(String, u16)> {

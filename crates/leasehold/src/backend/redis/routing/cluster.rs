@@ -234,6 +234,9 @@ fn install(routes: &Routes, from: &Address, ranges: &[SlotRange]) {
     let address = |node| announced(from, node);
     let owners: Vec<Arc<Shard>> =
         ranges.iter().map(|range| routes.shard(&address(&range.nodes[0]))).collect();
+    for (range, owner) in ranges.iter().zip(&owners) {
+        owner.id.lock().clone_from(&range.primary_id);
+    }
     let mut moved = Vec::new();
     let mut previous = Vec::new();
     routes.map.update(|map| {

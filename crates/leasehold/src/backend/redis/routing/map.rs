@@ -28,12 +28,20 @@ pub(super) struct Shard {
     pub(super) endpoint: Result<Endpoint>,
     /// The Sentinel whose report the client has followed.
     pub(super) sentinel: OnceLock<Address>,
+    /// The node ID in the latest slot map of a cluster.
+    pub(super) id: Mutex<Option<String>>,
     node: OnceLock<Result<Arc<RedisNode>>>,
 }
 
 impl Shard {
     pub(super) fn new(address: Address, endpoint: Result<Endpoint>) -> Arc<Self> {
-        Arc::new(Self { address, endpoint, sentinel: OnceLock::new(), node: OnceLock::new() })
+        Arc::new(Self {
+            address,
+            endpoint,
+            sentinel: OnceLock::new(),
+            id: Mutex::default(),
+            node: OnceLock::new(),
+        })
     }
 
     /// Returns the node, if it has been opened.

@@ -20,7 +20,7 @@ use super::map::{Map, Shard};
 use crate::backend::api::{
     Backend as _, BackendError, BackendErrorKind, Page, Position, Result, ScanStep, ShardScan, ShardStage,
 };
-use crate::backend::redis::codec::cluster::{migration_commands, slot_ranges};
+use crate::backend::redis::codec::cluster::{SlotRange, migration_commands, slot_ranges};
 use crate::backend::redis::conn::Address;
 use crate::backend::redis::node::backend::RedisNode;
 
@@ -29,7 +29,8 @@ pub(super) fn starts(map: &Map) -> Vec<(String, Position)> {
     let start = |primary: &Arc<Shard>| {
         let Map::Slots(owners) = map else { return Position::default() };
         let slots = owned_slots(owners, primary);
-        let shard = ShardScan { slots, stage: ShardStage::Starting, migration_commands: None };
+        let node_id = primary.id.lock().clone();
+        let shard = ShardScan { slots, node_id, stage: ShardStage::Starting, migration_commands: None };
         Position { shard: Some(shard), ..Position::default() }
     };
     map.primaries().iter().map(|primary| (primary.address.to_string(), start(primary))).collect()
@@ -68,9 +69,14 @@ pub(super) async fn step(
 async fn verify(node: &RedisNode, address: &Address, shard: &ShardScan, timeout: Duration) -> Result<()> {
     // The primary is asked itself, because it drops the keys of a hash slot as soon as its own map changes.
     let ranges = slot_ranges(node.query_for_scan("CLUSTER", "SLOTS", timeout).await?)?;
+    // A node can name itself by another address than its peers use, and a proxy may report no IDs.
+    let is_own = |range: &SlotRange| {
+        let has_own_id = shard.node_id.is_some() && range.primary_id == shard.node_id;
+        has_own_id || announced(address, &range.nodes[0]) == *address
+    };
     let has_lost_slots = ranges
         .iter()
-        .filter(|range| announced(address, &range.nodes[0]) != *address)
+        .filter(|range| !is_own(range))
         .any(|foreign| shard.slots.iter().any(|own| overlap(own, &foreign.slots)));
     let counts = shard.migration_commands.zip(count_migration_commands(node, timeout).await?);
     let has_migrated = counts.is_some_and(|(before, after)| before != after);

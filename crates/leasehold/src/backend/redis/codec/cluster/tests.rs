@@ -19,7 +19,7 @@ fn unknown_hosts_fall_back_to_the_ip_or_the_replying_host() {
     let unnamed = list(["?".into(), 7001.into(), "id".into(), list(["ip".into(), "10.0.0.2".into()])]);
     let reply = list([list([0.into(), 5.into(), list([Value::Null, 7000.into()]), unnamed, "bad".into()])]);
     let nodes = vec![(String::new(), 7000), ("10.0.0.2".to_owned(), 7001)];
-    assert_eq!(slot_ranges(reply).unwrap(), [SlotRange { slots: 0..=5, nodes }]);
+    assert_eq!(slot_ranges(reply).unwrap(), [SlotRange { slots: 0..=5, nodes, primary_id: None }]);
 }
 
 #[test]

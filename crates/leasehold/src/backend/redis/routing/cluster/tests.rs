@@ -16,7 +16,8 @@ async fn only_other_nodes_can_report_that_a_working_primary_was_replaced() {
     routes.map.replace(Map::Slots(vec![Some(shard.clone()); SLOTS]));
     let rival = Address::new("rival", 1);
     let witness = Address::new("witness", 1);
-    let report = [SlotRange { slots: 0..=SLOTS - 1, nodes: vec![(rival.host.clone(), rival.port)] }];
+    let report =
+        [SlotRange { slots: 0..=SLOTS - 1, nodes: vec![(rival.host.clone(), rival.port)], primary_id: None }];
 
     assert!(!claims_live_slots(&routes, &rival, &report), "nothing is known about an unopened primary");
     routes.node(&shard).unwrap().connected().await.unwrap();
