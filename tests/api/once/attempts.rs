@@ -186,3 +186,30 @@ fn invalid_limits_are_rejected() {
         assert!(error.kind() == ErrorKind::Invalid && error.to_string().contains(cause), "{error}");
     }
 }
+
+#[tokio::test]
+async fn a_retry_allows_exactly_one_more_attempt_without_a_delay() {
+    let server = Server::start().await;
+    let lock = client(&server).await.lock("report").unwrap();
+    let retry = async |slot| lock.retry_job(slot).await.unwrap().map(|failure| failure.attempt().number());
+    let slot = named("monday").attempts(2).unwrap().retry_after(HOUR).unwrap();
+    assert_eq!(retry(None).await, None);
+    for _ in 0..3 {
+        fail(&lock, &slot.clone().force(), "no mail").await;
+    }
+
+    assert_eq!([retry(None).await, retry(None).await], [Some(3); 2]);
+    assert!(status(&lock).await.is_failed());
+    let work = async |_| Err::<(), _>(retry(None).await);
+    let during = lock.no_wait().once(&slot, work).await.unwrap();
+    assert!(matches!(during, leasehold::Once::Failed(None)), "{during:?}");
+    assert_eq!(lock.once(&slot, must_not_run).await.unwrap_err().kind(), ErrorKind::Exhausted);
+
+    // The job is no longer failed, so the slot has to be named.
+    close(&lock, &named("tuesday")).await;
+    assert_eq!([retry(None).await, retry(Some(&slot)).await], [None, Some(4)]);
+    assert_eq!(close(&lock, &slot).await.attempt(), 5);
+
+    fail(&lock, &slot.clone().force(), "no mail").await;
+    assert_eq!(retry(None).await, None, "the slot has succeeded");
+}

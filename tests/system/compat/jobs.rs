@@ -149,6 +149,36 @@ async fn a_run_that_the_other_version_has_stopped_is_not_repeated_by_an_old_loop
 }
 
 #[tokio::test]
+async fn the_old_client_reads_a_granted_retry_and_makes_one_attempt() {
+    Job::per_release(async |mut job| {
+        let (mut old_slot, slot) = night(1, 1);
+        // A crash, and then a forced attempt beyond the limit that is stopped.
+        job.old_start(&old_slot).await.attempt();
+        let (guard, open, attempt) = start(&job.lock, &slot.clone().force()).await;
+        job.old.stop_job(&job.resource, &guard.owner_id(), "why").await;
+        open.record_failure(&attempt, "stopped", None).await.unwrap();
+        assert_eq!(guard.release().await.unwrap(), Outcome::Released);
+        assert!(matches!(job.old_start(&old_slot).await, StartReply::Refused));
+
+        assert!(job.lock.retry_job(None).await.unwrap().is_some());
+        let seen = job.old.records(&job.resource, &old_slot).await.job;
+        assert_eq!((seen.failure.unwrap().number, seen.is_failing, seen.lost), (2, true, 1));
+        assert_eq!(seen.error.as_deref(), Some("stopped"));
+        job.old_start(&old_slot).await.attempt();
+        assert!(matches!(job.old_start(&old_slot).await, StartReply::Refused));
+        assert_eq!(refusal(&job.lock, &slot).await, ErrorKind::Exhausted);
+
+        // That attempt has reported no result.
+        assert!(job.lock.retry_job(None).await.unwrap().is_some());
+        old_slot.by_loop = true;
+        job.old_close(&old_slot).await;
+        let status = job.status().await;
+        assert_eq!((status.is_failed(), status.lost_runs()), (false, 1));
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn each_version_obeys_and_ends_a_pause_of_the_other() {
     Job::per_release(async |mut job| {
         let named = |name| (JobSlot::new(&FixedSlot::named(name)), Slot::named(name).unwrap());

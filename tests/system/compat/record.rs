@@ -25,6 +25,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("job/record_failure", "record_failure"),
     ("job/record_success", "record_success"),
     ("job/register_job", "register_job"),
+    ("job/retry_slot", "retry_slot"),
     ("job/start_attempt", "start_attempt"),
     ("job/stop_attempt", "stop_attempt"),
     ("lock/acquire", "take"),
@@ -167,7 +168,7 @@ async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapsh
         Err::<(), _>(())
     };
     let _ = job.once(&slot, stop_and_fail).await.unwrap();
-    // A stopped run is not repeated in its slot.
+    job.retry_job(None).await.unwrap();
     slots::close(&job, &Slot::named("next").unwrap()).await;
     job.register_job(&Slot::every(Duration::from_secs(60)).unwrap()).await.unwrap();
     job.pause_job("", None).await.unwrap();

@@ -37,6 +37,8 @@ impl Lock {
         wait fn job_status() -> Option<JobStatus>;
         /// Records the schedule or period of `slot` without running the job.
         wait fn register_job(slot: &Slot) -> JobStatus;
+        /// Gives a failed or stopped slot one more attempt.
+        wait fn retry_job(slot: Option<&Slot>) -> Option<FailedAttempt>;
         /// Pauses the job on all machines.
         wait fn pause_job(reason: &str, duration: Option<Duration>) -> ();
         /// Ends the job's pause.

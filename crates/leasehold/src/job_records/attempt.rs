@@ -44,6 +44,8 @@ pub(crate) enum Retry {
     Exhausted,
     /// The work was asked to stop.
     Stopped,
+    /// The attempt has failed, and `Lock::retry_job` has allowed one more.
+    Granted,
 }
 
 impl SlotAttempt {

@@ -17,6 +17,7 @@ use super::open_slot::{OpenSlot, SlotState};
 use super::read::SCHEDULE_LOG;
 use crate::backend::api::SlotOp;
 use crate::calendar::Schedule;
+use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::timestamp;
 use crate::job_records::{FailedAttempt, JobStatus, Pause, Slot, occurrence};
 use crate::primitives::Lock;
@@ -84,6 +85,8 @@ impl Planner {
         self.pause.clone_from(&job.pause);
         let now = job.read_at();
         let (occurrence, next) = self.occurrences_around(now)?;
+        let is_retried = awaits_granted_retry(&job, occurrence);
+        let due = if is_retried { occurrence } else { due };
         // If the server's clock was set back, the stored due time can be after the next occurrence, which the loop
         // would then sleep through.
         let due = *self.due.insert(due.min(next));
@@ -126,6 +129,10 @@ impl Planner {
                 next
             }
         });
+        // The slot has refused the retry. The job's record still has the grant, so planning again at once would spin.
+        if is_retried {
+            return Ok(Step::Sleep(between(now, next).min(self.poll_interval)));
+        }
         // Only the due time has changed. The next step reads the server's clock again, and sleeps until then.
         Ok(Step::Sleep(Duration::ZERO))
     }
@@ -206,6 +213,14 @@ impl Planner {
             warn!(target: SCHEDULE_LOG, lock = name, "{} missed {missed}; a run may start at most {limit} late", name.escape_debug());
         }
     }
+}
+
+/// Returns `true` if `Lock::retry_job` has given `occurrence` another attempt, which can start now.
+fn awaits_granted_retry(job: &JobStatus, occurrence: SystemTime) -> bool {
+    let granted = job.attempts.failed().filter(|failed| failed.retry == Retry::Granted);
+    granted.is_some_and(|failed| failed.scheduled_at() == Some(occurrence))
+        && job.running().is_none()
+        && job.pause().is_none()
 }
 
 /// Returns the time from `earlier` to `later`, or zero if they are in the opposite order.

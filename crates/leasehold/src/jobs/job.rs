@@ -165,7 +165,7 @@ impl Lock {
         let before = status(*self.slot_request(SlotOp::Forget).await?);
         if let Some(pause) = before.as_ref().and_then(JobStatus::pause) {
             let name = self.name().escape_debug();
-            warn!(target: SCHEDULE_LOG, lock = self.name(), "{name} can run again, because its record is deleted; it was {pause}");
+            warn!(target: SCHEDULE_LOG, lock = self.name(), "deleting the record of {name} ends its pause; it was {pause}");
         }
         Ok(before.is_some())
     }

@@ -7,6 +7,7 @@ pub(crate) mod once;
 #[cfg(feature = "schedule")]
 pub(crate) mod scheduler;
 
+mod attempt;
 #[cfg(feature = "schedule")]
 mod due;
 mod job;
@@ -14,12 +15,14 @@ mod open_slot;
 mod read;
 #[cfg(feature = "schedule")]
 mod reconcile;
+mod retry;
 
 pub use crate::job_records::{
     FailedAttempt, JobStatus, Missed, Once, Pause, Ran, Slot, SlotAttempt, Success,
 };
+pub use attempt::Start;
 pub use once::SlotRun;
-pub use open_slot::{OpenSlot, SlotState, Start};
+pub use open_slot::{OpenSlot, SlotState};
 #[cfg(feature = "schedule")]
 #[cfg_attr(docsrs, doc(cfg(feature = "schedule")))]
 pub use {crate::calendar::Schedule, scheduler::Scheduler};

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::open_slot::{OpenSlot, SlotState, Start};
+use super::attempt::Start;
+use super::open_slot::{OpenSlot, SlotState};
 use crate::engine::IfAbandoned;
 use crate::guard::held::SlotWork;
 use crate::guard::{Guard, Held};

@@ -1,4 +1,4 @@
-//! The steps of running work in a slot: check it, start an attempt, and record the result.
+//! Checks whether a slot is open, and explains why it allows no attempt. `attempt` has the steps that follow.
 //!
 //! A `Slot` can mean "the current period or occurrence". `Slot::fix` resolves it at a given time to a `FixedSlot`,
 //! which is one particular slot. Its `next_run` has the schedule and the next due time, and is `None` for a named slot.
@@ -9,27 +9,22 @@
 //! for one occurrence. To *reconcile* is to choose the slot that they share, and to find the occurrences missed before
 //! it.
 //!
-//! A slot is *open* until a success is recorded in it, and then *closed*. A `Record` is not stored on the server: it is
-//! the client's own state of one hold.
+//! A slot is *open* until a success is recorded in it, and then *closed*.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
-use tracing::warn;
 
-use super::read::SCHEDULE_LOG;
-use crate::backend::api::{Share, SlotOp, SlotRecords, Worker};
-use crate::base::{Kind, ServerTime};
-use crate::engine::{self, Record};
-use crate::guard::Held;
-use crate::job_records::attempt::{Retry, bounded_error};
+use crate::backend::api::{SlotOp, SlotRecords};
+use crate::base::ServerTime;
+use crate::job_records::attempt::Retry;
 use crate::job_records::fixed_slot::FixedSlot;
 use crate::job_records::rules::start::{Refusal, StartRequest};
 use crate::job_records::{FailedAttempt, Missed, Pause, Slot, SlotAttempt, Success};
 use crate::primitives::Lock;
-use crate::types::{Error, ErrorKind, Phase};
+use crate::types::{Error, ErrorKind};
 
 impl Lock {
     /// Reads whether a slot is open. Sends one command, or two for a period or a schedule.
@@ -123,18 +118,6 @@ pub enum SlotState {
     Closed(Success),
 }
 
-/// The result of [`OpenSlot::start`]. See [`OpenSlot`] for an example.
-#[derive(Debug, Clone)]
-#[must_use = "the work may run only if an attempt has started"]
-pub enum Start {
-    /// This attempt was counted. Run the work, and record its result.
-    Attempt(SlotAttempt),
-    /// This success has closed the slot meanwhile.
-    AlreadyDone(Success),
-    /// This much is left of the [delay](Slot::retry_after) after a failure. Release the lock, and start again later.
-    RetryIn(Duration),
-}
-
 /// A slot that was open when [`Lock::check_slot`] read it. If it is a period or an occurrence, it remains that one.
 ///
 /// ```
@@ -156,29 +139,29 @@ pub enum Start {
 /// # Ok(()) }
 /// ```
 #[derive(Debug, Clone)]
-pub struct OpenSlot(Arc<Checked>);
+pub struct OpenSlot(pub(super) Arc<Checked>);
 
 /// What `Lock::check_slot` has read, and the state of the attempts that start from that check.
 #[derive(Debug)]
-struct Checked {
+pub(super) struct Checked {
     /// The handle that checked the slot. It sends the requests, and its label goes into the slot's records.
-    lock: Lock,
+    pub(super) lock: Lock,
     /// The slot that was checked. Attempts use `OpenSlot::slot`, because reconciling can choose another one.
     slot: FixedSlot,
     /// Identifies the attempts that start from this check, so that the server counts a repeated request only once.
-    id: u64,
+    pub(super) id: u64,
     /// The schedule with which the first start reconciles. It is `None` unless the slot is an occurrence.
     #[cfg(feature = "schedule")]
-    schedule: Option<crate::calendar::Schedule>,
+    pub(super) schedule: Option<crate::calendar::Schedule>,
     /// The slot of an occurrence and the runs missed before it, as the first start found them under the lock.
-    reconciled: OnceLock<(FixedSlot, Option<Missed>)>,
+    pub(super) reconciled: OnceLock<(FixedSlot, Option<Missed>)>,
     /// The reply to the check. It is never updated, and tells a caller whether and when to wait for the lock.
-    records: Box<SlotRecords>,
+    pub(super) records: Box<SlotRecords>,
     /// The failure to record for the latest attempt. It is kept until the server has the attempt's result, so that a
     /// scheduler can resend it after an outage. It has no error text while the work is running.
     ///
     /// The token is cancelled when the hold is asked to stop. `record_failure` has no hold, and learns that from it.
-    unrecorded: Mutex<Option<(FailedAttempt, CancellationToken)>>,
+    pub(super) unrecorded: Mutex<Option<(FailedAttempt, CancellationToken)>>,
 }
 
 impl OpenSlot {
@@ -199,205 +182,6 @@ impl OpenSlot {
         self.0.records.attempts.failure.as_ref()
     }
 
-    /// Checks the slot again under the lock, and counts an attempt if its rules allow one.
-    ///
-    /// `held` is a hold of the lock, or the write side of a [`RwLock`](crate::RwLock) with the same name.
-    ///
-    /// Only a primary answers, and the replicas that the client requires have the attempt when this returns. Temporary
-    /// failures are retried for as long as the hold lasts.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Exhausted`] if all attempts have failed, or if the latest one was asked to stop.
-    /// [`ErrorKind::Paused`] if the job is paused, and [`ErrorKind::TimedOut`] if the slot's
-    /// [retention](Slot::retention) has passed, so that a record may have expired unseen. Otherwise see
-    /// [`record_success`](Self::record_success).
-    ///
-    /// # Cancel safety
-    ///
-    /// After cancellation or an error, the attempt may have been counted. Calling this again with the same hold returns
-    /// the same attempt, until its result is recorded.
-    pub async fn start(&self, held: &Held) -> Result<Start, Error> {
-        let Checked { lock, id, reconciled, unrecorded, .. } = &*self.0;
-        let context = &lock.driver.context;
-        let record = self.hold(held)?;
-        // This happens only once. An earlier start whose reply was lost may have changed the job's record, and a
-        // repeated call must use the same slot and report the same missed occurrences.
-        #[cfg(feature = "schedule")]
-        if let (Some(schedule), None) = (&self.0.schedule, reconciled.get()) {
-            let found = lock.reconcile(schedule, self.slot().clone(), &self.0.records, record).await?;
-            reconciled.get_or_init(|| found);
-        }
-        let slot = self.slot();
-        let missed = reconciled.get().and_then(|(_, missed)| *missed);
-        let op =
-            SlotOp::Start { slot, worker: self.worker(record), id: *id, deadline: self.deadline(), missed };
-        // `started` is used only to report the elapsed time in an error.
-        let started = context.now();
-        let mut records = engine::slot_request_while_held(context, record, op).await?;
-        if let Some(success) = records.success.take().filter(|_| !slot.rules.force) {
-            return Ok(Start::AlreadyDone(success));
-        }
-        // The attempt is recognized by its ID and owner, because a request whose reply was lost may have started it.
-        let is_own = |attempt: &mut SlotAttempt| attempt.id == *id && attempt.holder.owner == held.owner_id();
-        if let Some(mut attempt) = records.attempts.running.take_if(is_own) {
-            // The reply may have arrived after the hold's deadline, and the work must not start without the lock.
-            engine::ensure_held(context, record)?;
-            // The job's record is used only for the reports below, and the default has nothing to report.
-            let job = records.job.unwrap_or_default();
-            // Several instances can find the same missed occurrences, which should be reported once. Only the slot's
-            // first attempt reports them. The server has not recorded them if some have started after all, and they are
-            // then not reported.
-            attempt.missed = missed.filter(|missed| attempt.number == 1 && job.missed == Some(*missed));
-            let name = lock.name().escape_debug();
-            if let Some(missed) = attempt.missed {
-                warn!(target: SCHEDULE_LOG, lock = lock.name(), "{name} missed {missed}");
-            }
-            // A failure without an error text means that its process never recorded a result, as after a crash, so it
-            // is logged here. `is_failed` excludes an old failure from which the job has recovered.
-            if let Some(crash) =
-                job.last_failure().filter(|failure| job.is_failed() && failure.error.is_none())
-            {
-                let slot = crash.attempt.slot();
-                warn!(target: SCHEDULE_LOG, lock = lock.name(), "the last run of {name}, for {slot:?}, failed: {crash}");
-            }
-            // The attempt is kept, so that it can be recorded as failed later if its result does not reach the server.
-            // `resend_failure` skips a failure without an error text, so it is not sent while the work is running.
-            let failure = FailedAttempt { attempt: attempt.clone(), error: None, exit_code: None };
-            *unrecorded.lock() = Some((failure, record.stop().token()));
-            return Ok(Start::Attempt(attempt));
-        }
-        // No attempt has started. The reply gives no reason, so the client applies the server's rules to the records.
-        match self.refusal(&records) {
-            Some(Refusal::TooSoon(delay)) => Ok(Start::RetryIn(delay)),
-            Some(Refusal::Paused(pause)) => Err(self.paused(pause, records.read_at)),
-            Some(Refusal::Stopped | Refusal::NoAttemptsLeft) => Err(self.exhausted(&records)),
-            Some(Refusal::DeadlinePassed) => {
-                let message = format!(
-                    "the wait for the lock outlasted the slot's retention of {:?}, so the record of a success may have expired",
-                    slot.retention
-                );
-                Err(context.annotate(
-                    Error::new(ErrorKind::TimedOut, message),
-                    &record.keys,
-                    Phase::Wait,
-                    started,
-                ))
-            }
-            // A retry would get the same reply.
-            None => {
-                let message = "the server has started no attempt, although the slot's records allow one";
-                Err(Error::new(ErrorKind::Protocol, message).with_lock(lock.name()))
-            }
-        }
-    }
-
-    /// Like [`start`](Self::start), but returns only the success that has closed the slot meanwhile, if any.
-    ///
-    /// # Errors
-    ///
-    /// See [`start`](Self::start). It also fails with [`ErrorKind::TooSoon`] during the delay after a failure.
-    ///
-    /// # Cancel safety
-    ///
-    /// See [`start`](Self::start).
-    #[deprecated(since = "0.3.0", note = "use `start`, whose result cannot be ignored by mistake")]
-    #[doc(hidden)]
-    pub async fn recheck(&self, held: &Held) -> Result<Option<Success>, Error> {
-        match self.start(held).await? {
-            Start::Attempt(_) => Ok(None),
-            Start::AlreadyDone(success) => Ok(Some(success)),
-            Start::RetryIn(delay) => Err(self.too_soon(delay)),
-        }
-    }
-
-    /// Closes the slot, and returns its record. If it is already closed, the earlier record stays and is returned,
-    /// unless this hold has started a [forced](Slot::force) attempt.
-    ///
-    /// Do not call this for work that has ended early because it was [asked to stop](Held::stop_requested).
-    ///
-    /// The record has the label of the handle that checked the slot. Temporary failures, including a missing
-    /// acknowledgement of the replicas, are retried for as long as the hold lasts.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Lost`] if the hold is lost, and [`ErrorKind::Invalid`] if it was released or belongs to another
-    /// lock or client. It also fails if the server refuses permanently, or a key holds a foreign value. The slot may be
-    /// closed if the error [may have changed the server](Error::may_have_changed_server).
-    ///
-    /// # Cancel safety
-    ///
-    /// After cancellation the slot may be open or closed. Calling this again is safe.
-    pub async fn record_success(&self, held: &Held) -> Result<Success, Error> {
-        let lock = &self.0.lock;
-        let slot = self.slot();
-        // Finishing counts as progress. Otherwise `stall_after` could end the hold during the retries below, because of
-        // the time that the work's last step took.
-        held.progress();
-        let record = self.hold(held)?;
-        let op = SlotOp::Succeed { slot, worker: self.worker(record) };
-        // Set before the request. If the request fails or is cancelled, a scheduler records this failure later. If the
-        // success did reach the server, the slot stays closed despite that.
-        if let Some((failure, _)) = &mut *self.0.unrecorded.lock() {
-            failure.error = Some("the work succeeded, but its success could not be recorded".to_owned());
-        }
-        let records = engine::slot_request_while_held(&lock.driver.context, record, op).await?;
-        self.0.unrecorded.lock().take();
-        records
-            .success
-            .ok_or_else(|| Error::new(ErrorKind::Protocol, "the slot is still open").with_lock(lock.name()))
-    }
-
-    /// Records that `attempt` has failed, with the first 512 bytes of `error` and the exit code of a program. This also
-    /// works after the lock was lost.
-    ///
-    /// Without this call, the attempt counts as failed when its hold ends, but has no description.
-    ///
-    /// # Errors
-    ///
-    /// [`ErrorKind::Invalid`] if `attempt` did not start from this slot. It also fails if the server refuses, or cannot
-    /// be reached in three attempts.
-    ///
-    /// # Cancel safety
-    ///
-    /// After cancellation the description may or may not be recorded. Calling this again is safe.
-    pub async fn record_failure(
-        &self,
-        attempt: &SlotAttempt,
-        error: &str,
-        exit_code: Option<i32>,
-    ) -> Result<(), Error> {
-        let Checked { lock, id, .. } = &*self.0;
-        let slot = self.slot();
-        if (attempt.id, &attempt.slot) != (*id, &slot.id) {
-            return Err(lock.invalid("the attempt did not start from this slot".to_owned()));
-        }
-        let mut failure =
-            FailedAttempt { attempt: attempt.clone(), error: Some(bounded_error(error)), exit_code };
-        // The failure is stored before the request, so that a scheduler can resend it if the request fails.
-        if let Some((unrecorded, stop)) = &mut *self.0.unrecorded.lock() {
-            // The hold was asked to stop. `Retry::Stopped` makes the slot refuse all but forced attempts.
-            if stop.is_cancelled() {
-                failure.attempt.retry = Retry::Stopped;
-            }
-            unrecorded.clone_from(&failure);
-        }
-        lock.slot_request(SlotOp::Fail { slot, failure: &failure }).await?;
-        self.0.unrecorded.lock().take();
-        Ok(())
-    }
-
-    /// Records the latest attempt as failed, if its result did not reach the server.
-    #[cfg(feature = "schedule")]
-    pub(super) async fn resend_failure(&self) -> Result<(), Error> {
-        let Some((FailedAttempt { attempt, error: Some(error), exit_code }, _)) =
-            self.0.unrecorded.lock().clone()
-        else {
-            return Ok(());
-        };
-        self.record_failure(&attempt, &error, exit_code).await
-    }
-
     /// Returns the attempt that was running in this slot when it was checked.
     pub(super) fn running(&self) -> Option<&SlotAttempt> {
         self.0.records.attempts.running.as_ref()
@@ -412,12 +196,12 @@ impl OpenSlot {
     ///
     /// This is not a hold's deadline. From this time, another caller's success may have expired unseen, so the server
     /// starts only a forced attempt.
-    fn deadline(&self) -> ServerTime {
+    pub(super) fn deadline(&self) -> ServerTime {
         self.slot().success_lifetime().end(self.0.records.read_at)
     }
 
     /// Returns why `records` allow no attempt in this slot, or `None` if one may start.
-    fn refusal<'a>(&'a self, records: &'a SlotRecords) -> Option<Refusal<'a>> {
+    pub(super) fn refusal<'a>(&'a self, records: &'a SlotRecords) -> Option<Refusal<'a>> {
         let request = StartRequest {
             slot: self.slot(),
             deadline: self.deadline(),
@@ -429,7 +213,7 @@ impl OpenSlot {
     }
 
     /// Returns the error for a slot that `pause` skips.
-    fn paused(&self, pause: &Pause, now: ServerTime) -> Error {
+    pub(super) fn paused(&self, pause: &Pause, now: ServerTime) -> Error {
         // A job does not catch up after a pause. One that has ended therefore still skips the occurrences within it,
         // and earlier ones that were late and had not started.
         let message = if pause.lasts_past(now) {
@@ -438,13 +222,6 @@ impl OpenSlot {
             format!("the job does not catch up on this occurrence, because it was {pause}")
         };
         Error::new(ErrorKind::Paused, message).with_lock(self.0.lock.name())
-    }
-
-    /// Records a failure. If that fails, the attempt still counts as failed, but has no description.
-    pub(crate) async fn record_failure_or_warn(&self, attempt: &SlotAttempt, description: &str) {
-        if let Err(error) = self.record_failure(attempt, description, None).await {
-            warn!(lock = self.0.lock.name(), "cannot record why the work failed: {error}");
-        }
     }
 
     /// Returns the error for a slot whose next attempt may start only after `delay`.
@@ -458,7 +235,7 @@ impl OpenSlot {
     }
 
     /// Returns the error for a slot whose attempts have all failed, or whose last attempt was asked to stop.
-    fn exhausted(&self, records: &SlotRecords) -> Error {
+    pub(super) fn exhausted(&self, records: &SlotRecords) -> Error {
         // No attempt is still running: `start` calls this under the lock, and `check_and_pin` only if it has found
         // none.
         let mut attempts = records.attempts.clone();
@@ -467,9 +244,7 @@ impl OpenSlot {
         let slot = self.slot().id.to_string();
         let message = match attempts.failure {
             Some(failure) if failure.attempt.retry == Retry::Stopped => {
-                format!(
-                    "the run in slot {slot:?} was asked to stop, so only a forced run repeats it; {failure}"
-                )
+                format!("the run in slot {slot:?} was asked to stop, so it is not repeated; {failure}")
             }
             Some(failure) => format!("slot {slot:?} has no attempts left; {failure}"),
             None => format!("slot {slot:?} has no attempts left"),
@@ -478,32 +253,7 @@ impl OpenSlot {
     }
 
     /// Returns the slot that the first start has chosen under the lock, or until then the slot that was checked.
-    fn slot(&self) -> &FixedSlot {
+    pub(super) fn slot(&self) -> &FixedSlot {
         self.0.reconciled.get().map_or(&self.0.slot, |(slot, _)| slot)
-    }
-
-    /// Returns the holder that the slot's records name: the hold's owner, with the label of the handle that checked the
-    /// slot.
-    fn worker(&self, record: &Record) -> Worker<'_> {
-        Worker { owner: record.owner, holder_info: &self.0.lock.spec.holder_info }
-    }
-
-    /// Returns the record of `held`. Fails unless it is an exclusive hold of this slot's lock, from the same client.
-    fn hold<'a>(&self, held: &'a Held) -> Result<&'a Record, Error> {
-        let lock = &self.0.lock;
-        let keys = &held.record.keys;
-        let share = held.record.share();
-        // A read-write lock is exclusive only with the writer's share, which is its whole capacity.
-        let is_exclusive =
-            keys.kind() == Kind::Lock || (keys.kind() == Kind::RwLock && share == Share::WRITER.count);
-        // All handles of one client share a `driver`. Only the names are compared, because the kinds may differ.
-        if Arc::ptr_eq(&held.driver, &lock.driver) && keys.name() == lock.spec.keys.name() && is_exclusive {
-            Ok(&held.record)
-        } else {
-            Err(lock.invalid(format!(
-                "the hold of {:?} is shared, or belongs to another lock or client",
-                held.lock()
-            )))
-        }
     }
 }

@@ -15,9 +15,10 @@ use futures_util::future::{MaybeDone, maybe_done};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use super::attempt::Start;
 use super::due::{Planner, Step};
 use super::once::SlotRun;
-use super::open_slot::{OpenSlot, Start};
+use super::open_slot::OpenSlot;
 use super::read::SCHEDULE_LOG;
 use crate::base::{Kind, panic};
 use crate::engine::IfAbandoned;
@@ -71,7 +72,7 @@ impl Lock {
 ///   others are logged, and the next run gets them from [`SlotAttempt::missed`].
 /// - A job that has no record on the server, or had another schedule, first runs at the next occurrence.
 /// - If the slot has several [attempts](Slot::attempts), any instance repeats a failed or crashed run until the next
-///   occurrence, unless the run was [asked to stop](Lock::request_stop).
+///   occurrence, unless the run was [asked to stop](Lock::request_stop). [`Lock::retry_job`] allows one more attempt.
 /// - While the name is in use as a [`RwLock`], a run queues for its write side.
 /// - [`Lock::min_hold`] has no effect, and [`Lock::pause_job`] suspends the job.
 ///

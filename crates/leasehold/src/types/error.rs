@@ -40,8 +40,9 @@ pub enum ErrorKind {
     /// The server sent a reply that this version does not understand.
     Protocol,
     /// All [attempts](crate::Slot::attempts) of the slot have failed, or one was
-    /// [asked to stop](crate::Lock::request_stop), so the work did not run. The message describes the last failure. A
-    /// [forced](crate::Slot::force) run tries this slot again, and so does a higher limit unless the run was stopped.
+    /// [asked to stop](crate::Lock::request_stop), so the work did not run. The message describes the last failure.
+    /// [`Lock::retry_job`](crate::Lock::retry_job) allows another attempt, and so does a higher limit unless the run
+    /// was stopped.
     Exhausted,
     /// An attempt has failed and the slot's [delay](crate::Slot::retry_after) has not passed, so the work did not run.
     TooSoon,

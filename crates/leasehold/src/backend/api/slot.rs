@@ -40,6 +40,8 @@ pub(crate) enum SlotOp<'a> {
     Fail { slot: &'a FixedSlot, failure: &'a FailedAttempt },
     /// Marks the attempt as stopped, if it is still running.
     Stop(&'a SlotAttempt),
+    /// Allows one more attempt after this failed one, if it is still the latest in its slot and the slot is open.
+    Retry(&'a SlotAttempt),
     /// Records that the caller uses the slot's schedule.
     Register {
         slot: &'a FixedSlot,
@@ -66,7 +68,7 @@ impl<'a> SlotOp<'a> {
             | Self::Succeed { slot, .. }
             | Self::Fail { slot, .. }
             | Self::Register { slot, .. } => Some(&slot.id),
-            Self::Stop(attempt) => Some(&attempt.slot),
+            Self::Stop(attempt) | Self::Retry(attempt) => Some(&attempt.slot),
             Self::Pause { .. } | Self::Resume | Self::Forget => None,
         }
     }

@@ -50,6 +50,7 @@ pub(super) fn apply(entry: &mut Entry, shared: &mut Shared, request: &SlotReques
             return records;
         }
         SlotOp::Stop(attempt) => job.stop(attempt),
+        SlotOp::Retry(attempt) => job.retry(attempt),
         SlotOp::Resume => {
             let records = job.read(entry, None);
             job.resume();
@@ -156,8 +157,9 @@ impl Job<'_> {
         let previous = attempts.latest();
         let count = previous.map(SlotAttempt::number).or(self.success(&slot.id).map(Success::attempt));
         let number = count.unwrap_or(0).saturating_add(1);
-        let may_retry = number < rules.attempts
-            && (!rules.force || previous.is_some_and(|last| matches!(last.retry, Retry::After(_))));
+        let was_retry_due =
+            previous.is_some_and(|last| matches!(last.retry, Retry::After(_) | Retry::Granted));
+        let may_retry = number < rules.attempts && (!rules.force || was_retry_due);
         let retry = if may_retry { Retry::After(rules.retry_after) } else { Retry::Exhausted };
         let by_loop = rules.loop_time.is_some();
         let attempt = SlotAttempt { slot: slot.id.clone(), number, id, holder, missed: None, retry, by_loop };
@@ -241,6 +243,31 @@ impl Job<'_> {
         if let Some(same) = of_job.running.as_mut().filter(|run| run.is_same(running)) {
             same.retry = Retry::Stopped;
         }
+    }
+
+    fn retry(&mut self, failed: &SlotAttempt) {
+        let now = self.now;
+        let latest = self.attempts(&failed.slot).and_then(Attempts::latest);
+        if self.success(&failed.slot).is_some() || !latest.is_some_and(|latest| latest.is_same(failed)) {
+            return;
+        }
+        let end_crashed = |attempts: &mut Attempts| {
+            if attempts.running.as_ref().is_some_and(|running| running.is_same(failed)) {
+                attempts.settle(|_| false);
+            }
+        };
+        let grant = |attempts: &mut Attempts| {
+            if let Some(failure) = attempts.failure.as_mut().filter(|known| known.attempt.is_same(failed)) {
+                failure.attempt.retry = Retry::Granted;
+            }
+        };
+        let of_slot = self.records.attempts.update(self.key(&failed.slot), now, now);
+        end_crashed(of_slot);
+        grant(of_slot);
+        let job = self.records.statuses.update(self.name.clone(), now, now);
+        end_crashed(&mut job.attempts);
+        job.count_failure(Some(&failed.slot), now);
+        grant(&mut job.attempts);
     }
 
     fn register(&mut self, entry: &Entry, slot: &FixedSlot, replaces: bool, pause: Option<&Pause>) {

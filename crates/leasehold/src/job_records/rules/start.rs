@@ -9,6 +9,8 @@
 //! 4. The caller has waited for so long that the record of a success could have expired unseen.
 //! 5. The caller's delay has not passed since the previous attempt failed. After a crash, the delay counts from the start
 //!    of that attempt.
+//!
+//! If a retry was granted after the previous attempt, cases 2, 3 and 5 do not apply.
 
 use std::time::Duration;
 
@@ -48,7 +50,7 @@ impl<'a> StartRequest<'a> {
         if let Some(pause) = self.job.and_then(|job| job.pause_of(self.slot, self.now)) {
             return Some(Refusal::Paused(pause));
         }
-        let previous = self.attempts.latest();
+        let previous = self.attempts.latest().filter(|previous| previous.retry != Retry::Granted);
         if previous.is_some_and(|previous| previous.retry == Retry::Stopped) {
             return Some(Refusal::Stopped);
         }

@@ -24,6 +24,7 @@ pub(in crate::backend::redis) fn script(op: SlotOp<'_>) -> &'static Script {
         SlotOp::Register { .. } => &SCRIPTS.register_job,
         SlotOp::Pause { .. } | SlotOp::Resume => &SCRIPTS.pause_job,
         SlotOp::Stop(_) => &SCRIPTS.stop_attempt,
+        SlotOp::Retry(_) => &SCRIPTS.retry_slot,
         SlotOp::Forget => &SCRIPTS.forget_job,
     }
 }
@@ -55,6 +56,10 @@ pub(crate) fn args(request: &SlotRequest<'_>) -> Args {
             with_job_lifetime(with_slot_lifetime(args, slot.attempts_lifetime()), slot)
         }
         SlotOp::Stop(attempt) => args.named("owner", &*attempt.holder.owner),
+        SlotOp::Retry(attempt) => args
+            .named("owner", &*attempt.holder.owner)
+            .named("id", attempt.id)
+            .named("number", u64::from(attempt.number)),
         SlotOp::Register { slot, replaces, pause } => {
             let args = with_schedule(args, slot)
                 .flag("replaces", replaces)
@@ -135,6 +140,7 @@ fn format_attempt(SlotAttempt { slot, number, id, holder, retry, by_loop, .. }: 
         Retry::After(delay) => format!(" r{}", delay.as_millis()),
         Retry::Exhausted => " e1".to_owned(),
         Retry::Stopped => " e2".to_owned(),
+        Retry::Granted => format!(" g{number}"),
     };
     let by_loop = if *by_loop { " p1" } else { "" };
     format!(
@@ -226,13 +232,15 @@ fn parse_success(text: &str, read_at: ServerTime) -> Option<Success> {
 fn parse_attempt(text: &str) -> Option<SlotAttempt> {
     let [time, number, owner, id, slot, rest] = words(text)?;
     let (metadata, who) = rest.split_once('|')?;
+    let granted_after = metadata_item(metadata, 'g');
     Some(SlotAttempt {
         slot: SlotId(slot.to_owned()),
-        number: number.parse().ok()?,
+        number: granted_after.or_else(|| number.parse().ok())?.try_into().ok()?,
         id: id.parse().ok()?,
         holder: Box::new(client_holder(owner, metadata, who, parse_time(time)?)),
         missed: None,
         retry: match (metadata_item(metadata, 'e'), metadata_item(metadata, 'r')) {
+            _ if granted_after.is_some() => Retry::Granted,
             (Some(2), _) => Retry::Stopped,
             (Some(_), _) => Retry::Exhausted,
             (None, delay) => delay.map(Duration::from_millis).map_or(Retry::Unknown, Retry::After),

@@ -62,6 +62,7 @@ pub(super) struct Scripts {
     pub(super) record_failure: LazyLock<Script>,
     pub(super) register_job: LazyLock<Script>,
     pub(super) stop_attempt: LazyLock<Script>,
+    pub(super) retry_slot: LazyLock<Script>,
     pub(super) pause_job: LazyLock<Script>,
     pub(super) forget_job: LazyLock<Script>,
 }
@@ -118,6 +119,7 @@ pub(super) static SCRIPTS: Scripts = Scripts {
     record_failure: script!("record_failure", "job/record_failure.lua"),
     register_job: script!("register_job", "job/register_job.lua"),
     stop_attempt: script!("stop_attempt", "job/stop_attempt.lua"),
+    retry_slot: script!("retry_slot", "job/retry_slot.lua"),
     pause_job: script!("pause_job", "job/pause_job.lua"),
     forget_job: script!("forget_job", "job/forget_job.lua"),
 };

@@ -227,3 +227,21 @@ fn a_run_by_hand_that_follows_a_long_run_does_not_replace_the_schedule() {
         assert_eq!(fleet.at(5).await.lost_runs(), 2);
     });
 }
+
+#[test]
+fn one_running_loop_makes_a_granted_attempt_once_the_job_is_resumed() {
+    Fleet::run(async |fleet| {
+        for _ in 0..3 {
+            fleet.instance(&cron("1 0 * * *", 2), |_| (SECOND, false));
+        }
+        fleet.at(2).await;
+        fleet.operator.pause_job("", None).await.unwrap();
+        assert!(fleet.operator.retry_job(None).await.unwrap().is_some());
+        fleet.at(4).await;
+        assert_eq!(fleet.attempts(), "00:01#1 00:01#2");
+        fleet.operator.resume_job().await.unwrap();
+        let job = fleet.at(8).await;
+        assert_eq!(fleet.attempts(), "00:01#1 00:01#2 00:01#3");
+        assert_eq!(job.lost_runs(), 1);
+    });
+}

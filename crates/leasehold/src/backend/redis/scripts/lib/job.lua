@@ -6,7 +6,8 @@
 --   failing        1, until a success clears it
 -- An attempt is <time, us> <number> <owner> <ID> <slot> t<token> s<since, us> l<lease, ms>|<who>. Its time is that of
 -- its start, or of the failure that it reported. Before the bar it can also have r<delay, ms> if a retry is allowed, e1
--- if it is the last attempt or e2 if it was asked to stop, and p1 if a loop started it.
+-- if it is the last attempt or e2 if it was asked to stop, and p1 if a loop started it. When a retry is granted, g<number>
+-- replaces r and e; see job/retry_slot.lua.
 --
 -- The record of a job also has these fields:
 --   success        the latest success
@@ -114,8 +115,8 @@ local function lifetime(from, keep, now)
   return math.max(0, ms_until(tonumber(from), now)) + keep
 end
 
--- Replaces the record at `key`, and keeps it for at least `ttl` ms.
-local function write_job_record(key, record, ttl)
+-- Replaces the record at `key`, and leaves its expiry as it is.
+local function write_job_fields(key, record)
   record['leasehold:job'] = '1'
   local present, absent = {}, {}
   for _, field in ipairs(job_fields()) do
@@ -128,6 +129,11 @@ local function write_job_record(key, record, ttl)
   end
   redis.call('HSET', key, unpack(present))
   call_in_chunks('HDEL', key, absent)
+end
+
+-- Replaces the record at `key`, and keeps it for at least `ttl` ms.
+local function write_job_record(key, record, ttl)
+  write_job_fields(key, record)
   extend_expiry(key, format_int(ttl))
 end
 
@@ -139,10 +145,11 @@ end
 -- Returns the parts of an attempt, or nil if there is none.
 local function parse_attempt(attempt)
   local time, number, owner, id, slot, metadata = string.match(attempt or '', '^(%d+) (%d+) (%S+) (%d+) (%S+) ([^|]*)')
+  local granted_after = time and string.match(metadata, ' g(%d+)')
   return time and {
-    time = tonumber(time), number = tonumber(number), owner = owner, id = id, slot = slot,
+    time = tonumber(time), number = tonumber(granted_after or number), owner = owner, id = id, slot = slot,
     is_last = string.find(metadata, ' e%d'), is_stopped = string.find(metadata, ' e2'),
-    by_loop = string.find(metadata, ' p1'),
+    is_granted = granted_after, by_loop = string.find(metadata, ' p1'),
   } or nil
 end
 

@@ -99,6 +99,10 @@ impl Runner {
                 let Some((_, attempt)) = self.attempt(age) else { return Ok(()) };
                 self.send(SlotOp::Stop(&attempt)).await?;
             }
+            Step::Retry { age } => {
+                let Some((_, attempt)) = self.attempt(age) else { return Ok(()) };
+                self.send(SlotOp::Retry(&attempt)).await?;
+            }
             Step::Register { caller, replaces } => {
                 let slot = self.slot(caller);
                 let pause = self.pause.clone().filter(|_| slot.rules.loop_time.is_some());

@@ -52,6 +52,9 @@ pub(super) enum Step {
     Stop {
         age: usize,
     },
+    Retry {
+        age: usize,
+    },
     Register {
         caller: Caller,
         replaces: bool,
@@ -101,6 +104,7 @@ fn steps() -> impl Strategy<Value = Step> {
         1 => callers().prop_map(Step::SucceedAtOnce),
         7 => (ages(), weighted(0.1)).prop_map(|(age, was_stopped)| Step::Fail { age, was_stopped }),
         3 => ages().prop_map(|age| Step::Stop { age }),
+        6 => ages().prop_map(|age| Step::Retry { age }),
         5 => (callers(), any::<bool>()).prop_map(|(caller, replaces)| Step::Register { caller, replaces }),
         4 => pauses.prop_map(|(seconds, reason)| Step::Pause { seconds, reason }),
         3 => Just(Step::Resume),
