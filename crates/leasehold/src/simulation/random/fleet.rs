@@ -146,5 +146,9 @@ impl Fleet {
         for task in self.members.iter_mut().flat_map(|member| &mut member.tasks) {
             task.await.unwrap();
         }
+        // Spawned work outlives its caller, and may still be acquiring a lock.
+        for member in &self.members {
+            member.client.lock("any").unwrap().driver.context.spawned.finished().await;
+        }
     }
 }
