@@ -54,6 +54,9 @@ leasehold() {
         for name in lock:backup lock:report; do "$LEASEHOLD" -q run $name --cron @yearly --polling true; done
         "$LEASEHOLD" "$@"
         ;;
+    retry)
+        "$LEASEHOLD" -q run "$2" --cron @yearly false 2>/dev/null || "$LEASEHOLD" "$@"
+        ;;
     cron | watch) timeout 2 "$LEASEHOLD" "$@" || [ $? = 124 ] ;;
     top) { sleep 1 && echo q; } | script --quiet --return --command "$LEASEHOLD $*" /dev/null >/dev/null ;;
     *) "$LEASEHOLD" "$@" ;;

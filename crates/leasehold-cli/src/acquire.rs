@@ -7,10 +7,10 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{debug, info, warn};
 
 use crate::args::{LockOptions, UNLIMITED};
-use crate::connect;
 use crate::exit::Failure;
 use crate::settings::Settings;
 use crate::signals::{Signals, next_fatal};
+use crate::{connect, flock};
 
 pub(crate) const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(250);
 
@@ -136,7 +136,10 @@ impl Request<'_> {
                 Err(error) => error,
             };
             match error.busy() {
-                Some(_) if std::mem::take(&mut is_first_try) => continue,
+                Some(_) if std::mem::take(&mut is_first_try) => {
+                    flock::warn_of_timeout(self.settings);
+                    continue;
+                }
                 Some(busy) => return Ok(Err(busy.to_string())),
                 None => {}
             }
@@ -152,6 +155,9 @@ impl Request<'_> {
             };
             if remaining().is_zero() {
                 return Ok(Err(holder.to_owned()));
+            }
+            if self.lock_options.wait.is_none() {
+                flock::warn_of_timeout(self.settings);
             }
             if !std::mem::replace(&mut reported, true) {
                 info!(lock = self.name, "waiting for {}: {holder}", self.name);

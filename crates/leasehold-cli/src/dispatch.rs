@@ -9,7 +9,9 @@ use crate::exit::ExitResult;
 use crate::runtime::runtime;
 use crate::settings::Settings;
 use crate::signals::BlockedSignals;
-use crate::{args, doctor, evict, exit, fence, generate, hold, inspect, log, pause, redact, run, signals};
+use crate::{
+    args, doctor, evict, exit, fence, generate, hold, inspect, log, pause, redact, retry, run, signals,
+};
 
 pub(crate) fn main() -> ExitCode {
     #[cfg(target_env = "gnu")]
@@ -51,7 +53,6 @@ fn dispatch(cli: &Cli, matches: &clap::ArgMatches) -> ExitResult {
         Command::Man { dir } => return generate::man(dir),
         _ => {}
     }
-    crate::flock::warn_of_timeout(&cli.command, matches);
     let settings = Settings::new(&cli.server, matches)?;
     dispatch_with(&settings, &cli.command).map_err(|failure| settings.explain(failure))
 }
@@ -81,6 +82,7 @@ fn dispatch_with(settings: &Settings, command: &Command) -> ExitResult {
 async fn dispatch_async(settings: &Settings, command: &Command) -> ExitResult {
     match command {
         Command::Jobs(jobs) => inspect::jobs(settings, jobs).await,
+        Command::Retry(retry) => retry::retry(settings, retry).await,
         Command::Pause(pause) => pause::pause(settings, pause).await,
         Command::Resume { name } => pause::resume(settings, name).await,
         Command::List(list) => inspect::list(settings, list).await,

@@ -44,7 +44,7 @@ pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
         StopOutcome::Requested => info!(lock = name, "{name} is held by {holder}; asked it to stop"),
         StopOutcome::Unsupported => {
             let reason = format!(
-                "{name} is held by {holder} with leasehold 0.2.0 or earlier, which cannot be asked; signal that process, or use force-release"
+                "{name} is held by {holder} with an old version of leasehold, which cannot be asked; signal that process, or use force-release"
             );
             return Err(refuse(exit::FOREIGN, reason));
         }
@@ -53,8 +53,8 @@ pub(crate) async fn stop(settings: &Settings, stop: &Stop) -> ExitResult {
     if let Some(slot) = slot {
         info!(
             lock = name,
-            "the run for {slot} is not retried, except by `leasehold run` with --force or of release 0.4.0 or earlier; \
-             {} also skips the later runs",
+            "the run for {slot} is not retried unless you use {}; {} also skips the later runs",
+            command_for("retry", name),
             command_for("pause", name)
         );
     }

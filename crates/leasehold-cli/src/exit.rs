@@ -86,9 +86,7 @@ impl From<leasehold::Error> for Failure {
             ErrorKind::Denied => DENIED,
             ErrorKind::WrongKind | ErrorKind::Foreign => FOREIGN,
             ErrorKind::Lost => LOST,
-            ErrorKind::Exhausted => {
-                return Self::new(EXHAUSTED, format!("{error}; --force runs the job again"));
-            }
+            ErrorKind::Exhausted => EXHAUSTED,
             _ => UNAVAILABLE,
         };
         Self::new(code, with_command_advice(&error.to_string()))

@@ -42,6 +42,8 @@ mod redact;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod resolver;
 #[cfg(target_os = "linux")]
+mod retry;
+#[cfg(target_os = "linux")]
 mod run;
 #[cfg(target_os = "linux")]
 mod runtime;

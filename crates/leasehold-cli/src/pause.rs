@@ -32,7 +32,7 @@ pub(crate) async fn pause(settings: &Settings, Pause { name, reason, duration }:
     } else {
         info!(lock = name, "no run is in progress");
     }
-    info!(lock = name, "hosts with leasehold 0.3.0 or earlier ignore the pause");
+    info!(lock = name, "a host whose leasehold is too old to have `pause` ignores the pause");
     Ok(exit::OK)
 }
 

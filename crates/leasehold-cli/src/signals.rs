@@ -116,6 +116,11 @@ impl Signals {
         Ok(Self { relay: Some(relay), ..self })
     }
 
+    /// Whether this process is a worker of `cron`.
+    pub(crate) fn has_relay(&self) -> bool {
+        self.relay.is_some()
+    }
+
     /// Whether this process has been sent a request to end that it has not read yet. The signal stays pending.
     pub(crate) fn has_pending_stop_request(&self) -> bool {
         let pending = status_mask("ShdPnd:") & !self.ignored;

@@ -152,10 +152,15 @@ fn unquote(text: &str) -> Option<&str> {
 /// Returns a command line for the lock `name` in backticks, which a user can paste into a shell.
 pub(crate) fn command_for(subcommand: &str, name: &str) -> String {
     let separator = if name.starts_with('-') { "-- " } else { "" };
-    if name.chars().all(|letter| letter.is_alphanumeric() || "-_.:/@".contains(letter)) {
-        format!("`leasehold {subcommand} {separator}{name}`")
+    format!("`leasehold {subcommand} {separator}{}`", shell_word(name))
+}
+
+/// Quotes `text` for a shell, if it needs that.
+pub(crate) fn shell_word(text: &str) -> String {
+    if text.chars().all(|letter| letter.is_alphanumeric() || "-_.:/@".contains(letter)) {
+        text.to_owned()
     } else {
-        format!("`leasehold {subcommand} {separator}'{}'`", name.replace('\'', r#"'"'"'"#))
+        format!("'{}'", text.replace('\'', r#"'"'"'"#))
     }
 }
 

@@ -6,6 +6,9 @@
 //! - The doc comment starts with the purpose. A paragraph that ends with a colon is a heading, and the details start at
 //!   the first heading.
 //! - `before_help` has the [`examples`].
+//! - `after_long_help` can have a [`section`] whose lines must not be rewrapped. It comes first among the details.
+//!
+//! `-h` gives each option one line, which is the first paragraph of its doc comment.
 //!
 //! Only the top-level command describes the global options.
 
@@ -23,12 +26,24 @@ pub(super) fn examples(examples: &[(&str, &str)]) -> String {
     let title = if examples.len() == 1 { "Example:" } else { "Examples:" };
     let examples: Vec<_> =
         examples.iter().map(|(description, line)| format!("  # {description}\n  {line}")).collect();
-    format!("{}\n{}", heading(title), examples.join("\n\n"))
+    section(title, &examples.join("\n\n"))
+}
+
+pub(super) fn section(title: &str, lines: &str) -> String {
+    format!("{}\n{lines}", heading(title))
 }
 
 /// Arranges the text of `root` and of all its subcommands for `-h` and `--help`.
 pub(super) fn for_terminal(root: Command) -> Command {
     move_details_below_options(hide_global_options_in_subcommands(root))
+}
+
+/// Leaves an option's environment variable out of `-h`, where it would not fit into the line.
+fn move_variable_to_long_help(arg: Arg) -> Arg {
+    let Some(variable) = arg.get_env().filter(|_| !arg.is_hide_env_set()) else { return arg };
+    let text = arg.get_long_help().or(arg.get_help()).map(ToString::to_string).unwrap_or_default();
+    let text = format!("{text}\n\n[env: {}]", variable.display());
+    arg.long_help(text).hide_env(true)
 }
 
 /// Arranges the text of `root` and of all its subcommands for the manual pages.
@@ -51,6 +66,7 @@ fn move_details_below_options(command: Command) -> Command {
     let Description { purpose, mut details } = Description::of(&command);
     details.extend(command.get_after_help().map(ToString::to_string));
     command
+        .mut_args(move_variable_to_long_help)
         .help_template(TEMPLATE)
         .long_about(purpose.join("\n\n"))
         .after_long_help(details.join("\n\n"))
@@ -63,7 +79,11 @@ fn move_text_into_description(command: Command) -> Command {
     paragraphs.extend(command.get_before_help().map(ToString::to_string));
     paragraphs.extend(details);
     paragraphs.extend(command.get_after_help().map(ToString::to_string));
-    command.long_about(paragraphs.join("\n\n")).after_help(None).mut_subcommands(move_text_into_description)
+    command
+        .long_about(paragraphs.join("\n\n"))
+        .after_help(None)
+        .after_long_help(None)
+        .mut_subcommands(move_text_into_description)
 }
 
 /// The paragraphs of a command's doc comment.
@@ -87,6 +107,7 @@ impl Description {
                 details.push(paragraph.to_owned());
             }
         }
+        details.splice(..0, command.get_after_long_help().map(ToString::to_string));
         Self { purpose, details }
     }
 }

@@ -9,12 +9,13 @@ use crate::text::parse_duration;
 /// The options that `run` and `acquire` share.
 #[derive(clap::Args)]
 pub(crate) struct LockOptions {
-    /// Wait up to TIME for the lock, as in -w 10m, and keep retrying if the server is unreachable. Without TIME, --wait
-    /// does the same without a limit [default: wait for the lock without a limit, but fail at once if the server is
-    /// unreachable, is a replica or has too few replicas]
+    /// Wait up to TIME for the lock, and for the server
     ///
-    /// The next argument is taken as the limit only if it looks like a time, so `run job -w make` waits without a
-    /// limit. Failed attempts to connect count towards the limit, but the attempt that succeeds does not.
+    /// Without TIME, as in `run job -w make`, the wait has no limit. The next argument is taken as TIME only if it
+    /// looks like one. Failed attempts to connect count towards the limit, but the attempt that succeeds does not.
+    ///
+    /// [default: wait for the lock without a limit, but fail at once if the server is unreachable, is a replica or has
+    /// too few replicas]
     #[arg(
         short, long, value_name = "TIME", num_args = 0..=1, require_equals = true, default_missing_value = "",
         value_parser = parse_wait,
@@ -22,7 +23,7 @@ pub(crate) struct LockOptions {
     )]
     pub(crate) wait: Option<Duration>,
 
-    /// Fail at once if another client holds the lock or the server is unavailable
+    /// Do not wait for the lock or the server
     #[arg(
         short, long, visible_alias = "nonblock", aliases = ["nb", "nonblocking"], conflicts_with = "wait",
         help_heading = "Lock"
@@ -40,16 +41,18 @@ pub(crate) struct LockOptions {
 /// The options of every subcommand that acquires a lock.
 #[derive(clap::Args)]
 pub(crate) struct HoldOptions {
-    /// Length of the lease, such as 30s or 5m. The server frees the lock if it is not renewed for this long
-    /// [default: 30s]
+    /// Length of the lease, such as 5m [default: 30s]
+    ///
+    /// The server frees the lock if it is not renewed for this long.
     #[arg(
         long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true,
         help_heading = "Lock"
     )]
     pub(crate) ttl: Option<Duration>,
 
-    /// Description that other clients see while the lock is held. The middle of a text longer than 32 bytes is replaced
-    /// with two dots [default: none]
+    /// Description that other clients see while the lock is held
+    ///
+    /// The middle of a text longer than 32 bytes is replaced with two dots. [default: none]
     #[arg(
         long, value_name = "TEXT", value_parser = value::text(value::label), env = "LEASEHOLD_LABEL",
         hide_env_values = true, help_heading = "Lock"

@@ -8,8 +8,10 @@ use crate::text::parse_duration;
 
 #[derive(clap::Args)]
 pub(crate) struct Values {
-    /// Print the start of each value that is not a leasehold or Redisson lock. With `show`, also print the value of an
-    /// election's leader. These values are hidden by default, because they may be application data
+    /// Print the values that are hidden because they may be application data
+    ///
+    /// This prints the start of each value that is not a leasehold or Redisson lock. With `show`, it also prints the
+    /// value of an election's leader.
     #[arg(long = "values")]
     pub(crate) show: bool,
 }
@@ -67,8 +69,9 @@ pub(crate) struct Show {
     ("List the locks whose names start with import:, as JSON", "leasehold list 'import:*' --json"),
 ]))]
 pub(crate) struct List {
-    /// A lock's name, or a glob pattern with *, ? and [..]. Every matching key is listed, even if it is not a lock
-    /// [default: all keys that look like locks]
+    /// A lock's name, or a glob pattern with *, ? and [..]
+    ///
+    /// Every matching key is listed, even if it is not a lock. [default: all keys that look like locks]
     ///
     /// A name needs no scan of the server's keys. In a name, put a backslash before `*`, `?`, `[` and a backslash. The
     /// additional keys that leasehold and Redisson store for a lock, such as its queue, are not listed.
@@ -87,15 +90,17 @@ pub(crate) struct Wait {
     /// The lock's name
     pub(crate) name: String,
 
-    /// Wait up to TIME, and keep retrying if the server is unreachable [default: wait without a limit, but fail
-    /// at once if the server is unreachable]
+    /// Wait up to TIME, and keep retrying if the server is unreachable
+    ///
+    /// [default: wait without a limit, but fail at once if the server is unreachable]
     #[arg(short, long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) wait: Option<Duration>,
 }
 
-/// Print a line of JSON whenever a lock is acquired, is released, expires or changes its holders.
+/// Print a line of JSON whenever a lock changes.
 ///
-/// The command polls the server, so it misses a hold that begins and ends between two polls.
+/// It reports that a lock is acquired, is released, expires or changes its holders. The command polls the server, so it
+/// misses a hold that begins and ends between two polls.
 ///
 /// Details:
 ///
@@ -160,7 +165,7 @@ pub(crate) struct Top {
 /// The request affects only the current hold. If a lock has several holders, select one with --if-token or --if-holder.
 /// To select a numbered permit, give NAME#NUMBER as the name.
 ///
-/// If you stop a scheduled run, it is not retried in its slot, except by `run --force`. Later occurrences still run.
+/// If you stop a scheduled run, it is not retried in its slot, unless you use `retry`. Later occurrences still run.
 ///
 /// On Redis 6 and behind a proxy, the holder learns of the request only at its next renewal. In that case, set --wait
 /// to the time that the job needs to finish plus a third of the lease.
@@ -179,20 +184,27 @@ pub(crate) struct Stop {
     /// The lock's name
     pub(crate) name: String,
 
-    /// Ask only the holder with this owner ID, as printed by `show` [default: the only holder]
+    /// Ask only the holder with this owner ID, as printed by `show`
+    ///
+    /// [default: the only holder]
     #[arg(long, value_name = "ID", value_parser = value::word(), conflicts_with = "if_token")]
     pub(crate) if_holder: Option<String>,
 
-    /// Ask only the holder with this fencing token: $LOCK_FENCE_TOKEN, its number or a hand-off string [default: the
-    /// only holder]
+    /// Ask only the holder with this fencing token
+    ///
+    /// Give $LOCK_FENCE_TOKEN, its number or a hand-off string. [default: the only holder]
     #[arg(long, value_name = "TOKEN", value_parser = value::token)]
     pub(crate) if_token: Option<TokenArg>,
 
-    /// Text of up to 256 bytes that the holder logs and `show` prints [default: none]
+    /// Text that the holder logs and `show` prints
+    ///
+    /// It has up to 256 bytes. [default: none]
     #[arg(long, value_name = "TEXT", value_parser = value::stop_reason)]
     pub(crate) reason: Option<String>,
 
-    /// Wait up to TIME until the hold has ended [default: exit once the request is stored]
+    /// Wait up to TIME until the hold has ended
+    ///
+    /// [default: exit once the request is stored]
     #[arg(short, long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) wait: Option<Duration>,
 }
@@ -218,16 +230,19 @@ pub(crate) struct ForceRelease {
     /// The lock's name
     pub(crate) name: String,
 
-    /// Release only if the current holder has this owner ID, as printed by `show`
+    /// Release only the holder with this owner ID, as printed by `show`
     #[arg(long, value_name = "ID", value_parser = value::word(), group = "which")]
     pub(crate) if_holder: Option<String>,
 
-    /// Release only if the current holder has this fencing token: $LOCK_FENCE_TOKEN, its number or a hand-off string
+    /// Release only the holder with this fencing token
+    ///
+    /// Give $LOCK_FENCE_TOKEN, its number or a hand-off string.
     #[arg(long, value_name = "TOKEN", value_parser = value::token, group = "which")]
     pub(crate) if_token: Option<TokenArg>,
 
-    /// Release the lock from its current holder, unless it has several. If the key contains a value that is not a
-    /// lock, delete that value
+    /// Release the current holder, or delete a value that is not a lock
+    ///
+    /// This fails if the lock has several holders.
     #[arg(long, group = "which")]
     pub(crate) seen: bool,
 
@@ -272,8 +287,9 @@ pub(crate) enum FenceCommand {
     Raise {
         /// The lock's name
         name: String,
-        /// Make the next token greater than N: a number, a token or a hand-off string. A counter that is already higher
-        /// is not changed
+        /// Make the next token greater than N
+        ///
+        /// N is a number, a token or a hand-off string. A counter that is already higher is not changed.
         #[arg(long, value_name = "N", value_parser = value::token)]
         at_least: TokenArg,
     },
@@ -305,7 +321,7 @@ pub(crate) enum FenceCommand {
     ("Also check that a job with a lease of 2 minutes survives a failover", "leasehold doctor --ttl 2m"),
 ]))]
 pub(crate) struct Doctor {
-    /// The lease to compare with the time that a failover takes [default: 30s]
+    /// The lease to compare with the time of a failover [default: 30s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TTL", hide_env_values = true)]
     pub(crate) ttl: Option<Duration>,
 

@@ -13,16 +13,23 @@ pub(crate) struct JobOptions {
     #[arg(required_unless_present = "shell", trailing_var_arg = true)]
     pub(crate) command: Vec<OsString>,
 
-    /// Run LINE with `sh -c`, instead of running COMMAND [default: none]
+    /// Run LINE with `sh -c` instead of COMMAND
+    ///
+    /// Put the whole line inside the quotes. A pipe, a redirection or && outside them is not under the lock, and runs
+    /// on every machine. [default: none]
     #[arg(short = 'c', long, visible_alias = "command", value_name = "LINE", conflicts_with = "command")]
     pub(crate) shell: Option<OsString>,
 
-    /// Terminate the job if it runs for longer than this [default: no limit]
+    /// Terminate the job if it runs for longer than this
+    ///
+    /// [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = "Lock")]
     pub(crate) max_hold: Option<Duration>,
 
-    /// What to do if the lock is lost: terminate (send --signal, then kill the job), notify (only send
-    /// --signal) or ignore. With notify and ignore, the job can run while another client holds the lock
+    /// If the lock is lost: terminate, notify or ignore
+    ///
+    /// terminate sends --signal and then kills the job, and notify only sends --signal. With notify and ignore, the job
+    /// can run while another client holds the lock.
     #[arg(
         long,
         value_name = "ACTION",
@@ -33,48 +40,66 @@ pub(crate) struct JobOptions {
     )]
     pub(crate) on_lost: OnLost,
 
-    /// Signal that asks the job to exit, for example when the lock is lost, --max-hold is reached or `leasehold stop`
-    /// asks for it
+    /// Signal that asks the job to exit
+    ///
+    /// It is sent if the lock is lost, --max-hold or --linger is reached, `leasehold stop` asks for it, or the
+    /// --shutdown-grace of `cron` has passed.
     #[arg(
         short, long, value_name = "NAME", value_parser = parse_signal, default_value = "TERM",
         help_heading = "Job"
     )]
     pub(crate) signal: nix::sys::signal::Signal,
 
-    /// How long the job has to exit after it is sent --signal, before it is killed with SIGKILL. Must not exceed a
-    /// quarter of --ttl [default: 5s, or a sixth of --ttl if that is less]
+    /// Time from --signal to SIGKILL when the job is terminated
     ///
-    /// The job must be dead before the lease expires, so a longer time means an earlier signal. Above the limit, one
-    /// failed renewal would be enough to terminate the job.
+    /// It does not apply to `leasehold stop`, --shutdown-grace or a forwarded signal, which let the job take as long as
+    /// it needs.
+    ///
+    /// The job must be dead before the lease expires, so a longer time means an earlier signal. The limit is a quarter
+    /// of --ttl, because above it one failed renewal would terminate the job. [default: 5s, or a sixth of --ttl if that
+    /// is less]
     #[arg(
         short, long, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_KILL_AFTER",
         hide_env_values = true, help_heading = "Job"
     )]
     pub(crate) kill_after: Option<Duration>,
 
-    /// How long processes that outlive the job's main process may keep running under the lock. They are then
-    /// terminated, with a warning. The limit does not apply if `leasehold stop` has ended the job.
+    /// How long processes may outlive the job
     ///
-    /// If such processes are terminated, the exit code is still that of the main process, and --summary-fd reports
-    /// `"leftovers_terminated": true`. Ctrl-C ends the wait for them with exit code 130. Use 0s for a job that leaves a
-    /// helper such as ssh-agent behind.
+    /// Processes that outlive the job's main process keep the lock for this long. They are then terminated, with a
+    /// warning. The limit does not apply if `leasehold stop` has ended the job. Use 0s for a job that leaves a helper
+    /// such as ssh-agent behind, and -o for one that starts a daemon.
+    ///
+    /// The job's result is still that of its main process. Under `run`, Ctrl-C ends the wait with exit code 130.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", help_heading = "Job")]
     pub(crate) linger: Duration,
 
-    /// Forward signals to the job's whole process group instead of its main process. Has no effect on `run` in a
-    /// terminal, where the job has no group of its own.
+    /// Leave processes that outlive the job alone, as flock -o does
+    ///
+    /// The lock is released as soon as the job's main process exits. Use this for a script that starts a daemon. If
+    /// leasehold terminates the job, or a signal that it forwards kills the main process, it still ends all of the
+    /// job's processes.
+    #[arg(short = 'o', long, conflicts_with = "linger", help_heading = "Job")]
+    pub(crate) close: bool,
+
+    /// Forward signals to the job's whole process group
+    ///
+    /// This has no effect on `run` in a terminal, where the job has no group of its own.
     ///
     /// By default, only the main process receives a forwarded signal. If that signal N kills the main process, or the
     /// process exits with 128 + N, each of the job's remaining processes then receives the signal once.
     #[arg(long, help_heading = "Job")]
     pub(crate) signal_group: bool,
 
-    /// Give the job a file descriptor that reaches end of file if the lock is lost. Its number is in
-    /// $LOCK_LOST_FD
+    /// Give the job a pipe that closes if the lock is lost
+    ///
+    /// The number of its file descriptor is in $LOCK_LOST_FD.
     #[arg(long, help_heading = "Job")]
     pub(crate) pass_fd: bool,
 
-    /// Working directory of the job [default: the current directory]
+    /// Working directory of the job
+    ///
+    /// [default: the current directory]
     #[arg(long, value_name = "DIR", help_heading = "Job")]
     pub(crate) chdir: Option<PathBuf>,
 }

@@ -15,7 +15,7 @@ pub(crate) use hold::{Acquire, HoldOptions, LockOptions, Release, Renew, UNLIMIT
 pub(crate) use inspect::{Doctor, Fence, FenceCommand, ForceRelease, List, Show, Stop, Top, Wait, Watch};
 pub(crate) use job::{JobOptions, OnLost};
 pub(crate) use run::{Check, Run};
-pub(crate) use schedule::{Cron, Jobs, Pause, Retries, SlotOptions};
+pub(crate) use schedule::{Cron, Jobs, Pause, Retries, Retry, SlotOptions};
 pub(crate) use server::Server;
 pub(crate) use value::{TokenArg, expand_path, label};
 
@@ -92,10 +92,10 @@ fn with_common_rules(command: clap::Command) -> clap::Command {
 /// therefore shown only if one of its directories exists, or if it has an extension such as .pem or .toml.
 #[derive(Parser)]
 #[command(before_help = examples(&[
-    ("Run a job on one machine at a time", "leasehold run nightly-report -- ./report.sh"),
+    ("Run a job on one machine at a time", "leasehold run nightly-report -c './report.sh > report.csv'"),
     (
         "Run a job at 02:00 every day, on one of the machines that run this command",
-        "leasehold cron backup '0 2 * * *' -- ./backup.sh",
+        "leasehold cron backup '0 2 * * *' -c './dump | gzip > backup.gz'",
     ),
     ("See who holds a lock and who waits for it", "leasehold show nightly-report"),
 ]))]
@@ -130,23 +130,10 @@ pub(crate) struct Cli {
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    // Variants without a doc comment take their help text from their argument struct.
+    // The subcommands of daily use come first. A variant without a doc comment takes its help from its struct.
     Run(Run),
     Cron(Cron),
-    Check(Check),
     Jobs(Jobs),
-    Pause(Pause),
-    /// End the pause of a scheduled job.
-    ///
-    /// The job runs again at its next occurrence. Exits with 1 if the job has no record.
-    #[command(before_help = examples(&[
-        ("Let the paused job backup run again", "leasehold resume backup"),
-    ]))]
-    Resume {
-        /// The job's name
-        name: String,
-    },
-    List(List),
     /// Show the holders and waiters of one lock, and its scheduled job.
     ///
     /// Exits with 0 if the lock is held, and with 1 if it is free.
@@ -159,6 +146,22 @@ pub(crate) enum Command {
         ("See who holds the lock import and who waits for it", "leasehold show import"),
     ]))]
     Show(Show),
+    List(List),
+    Retry(Retry),
+    Stop(Stop),
+    Pause(Pause),
+    /// End the pause of a scheduled job.
+    ///
+    /// The job runs again at its next occurrence. Exits with 1 if the job has no record.
+    #[command(before_help = examples(&[
+        ("Let the paused job backup run again", "leasehold resume backup"),
+    ]))]
+    Resume {
+        /// The job's name
+        name: String,
+    },
+    Top(Top),
+    Watch(Watch),
     /// Wait until the current holder and waiters of a lock are done.
     ///
     /// Details:
@@ -169,20 +172,18 @@ pub(crate) enum Command {
         ("Wait up to 10 minutes for the import to finish", "leasehold wait import --wait 10m"),
     ]))]
     Wait(Wait),
-    Watch(Watch),
-    Top(Top),
+    Doctor(Doctor),
+    ForceRelease(ForceRelease),
+    Check(Check),
     Acquire(Acquire),
     Renew(Renew),
     Release(Release),
-    Stop(Stop),
-    ForceRelease(ForceRelease),
     /// Show or raise a lock's fencing token counter
     #[command(before_help = examples(&[
         ("Print the latest token of the lock import", "leasehold fence show import"),
         ("Make its next token greater than 5000", "leasehold fence raise import --at-least 5000"),
     ]))]
     Fence(Fence),
-    Doctor(Doctor),
     /// Print a shell completion script
     #[command(before_help = examples(&[
         ("Print the script for bash", "leasehold completions bash"),

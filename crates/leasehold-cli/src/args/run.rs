@@ -2,12 +2,29 @@
 
 use std::time::Duration;
 
-use super::help::examples;
+use super::help::{examples, section};
 use super::hold::LockOptions;
 use super::job::JobOptions;
 use super::schedule::SlotOptions;
 use crate::exit;
 use crate::text::parse_duration;
+
+/// The table of exit codes in the long help of `run`.
+const EXIT_CODES: &str = "  the job's  The job ran and held the lock throughout
+  0          The job was skipped, because its slot has succeeded or it is paused
+  64         The command line is invalid
+  69         The server is unavailable
+  73         The key holds a value that is not this kind of lock
+  74         The lock was lost while the job ran
+  75         The lock is busy, --retry-after has not passed, or a job with --slot is paused
+  76         The slot has no attempts left, or its run was stopped; see `leasehold retry`
+  77         Authentication failed or a permission is missing
+  78         The URL or the configuration file is invalid
+  124        The job reached --max-hold
+  125        leasehold itself failed
+  126        The job's program cannot be executed
+  127        The job's program was not found
+  128 + N    Signal N ended the job or the wait for the lock";
 
 /// Run a job while holding a lock.
 ///
@@ -25,6 +42,9 @@ use crate::text::parse_duration;
 ///
 /// An attempt fails if the job exits with any code but 0. It also fails if the job loses the lock, reaches --max-hold,
 /// or is asked to stop by a signal or by `leasehold stop`, even if the job then exits with 0.
+///
+/// If the job's program or the interpreter in its first line is missing or not executable, `run` uses no attempt. With
+/// -c, this covers the first word of LINE, unless that word needs expansion or LINE has a `;`, `||`, `&` or line break.
 ///
 /// If `run` has waited for the lock for so long that the record of a success in its slot may have expired, it exits with
 /// 69.
@@ -51,16 +71,17 @@ use crate::text::parse_duration;
 /// it to stop.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
-    ("Wait for the lock, then run the job", "leasehold run nightly-report -- ./report.sh"),
+    ("Wait for the lock, then run the job", "leasehold run nightly-report -c './report.sh > report.csv'"),
     (
         "Exit with 75 if the lock is still busy after 10 minutes",
         "leasehold run nightly-report --wait 10m -- ./report.sh",
     ),
     (
         "In the crontab of every machine: run the job of 02:00 on only one of them",
-        "leasehold run backup --cron '0 2 * * *' -- ./backup.sh",
+        "leasehold run backup --cron '0 2 * * *' -c './dump | gzip > backup.gz'",
     ),
 ]))]
+#[command(after_long_help = section("Exit codes:", EXIT_CODES))]
 pub(crate) struct Run {
     /// The lock's name.
     ///
@@ -71,7 +92,9 @@ pub(crate) struct Run {
     #[command(flatten)]
     pub(crate) lock_options: LockOptions,
 
-    /// Take a read lock. Jobs with --shared run together, but never at the same time as a job without it.
+    /// Take a read lock, which other readers can share
+    ///
+    /// Jobs with --shared run together, but never at the same time as a job without it.
     ///
     /// If the name is free, --shared or --write makes it a read-write lock. If the name is in use as an exclusive lock,
     /// such a job cannot join the queue. It retries every 200ms instead, and starves if the lock is never free.
@@ -81,16 +104,18 @@ pub(crate) struct Run {
     #[arg(long, conflicts_with_all = ["write", "permits", "min_hold", "exclusive"], help_heading = "Lock")]
     pub(crate) shared: bool,
 
-    /// Take the write side of a read-write lock, even if there is no reader. Readers can then join the queue behind
-    /// this job.
+    /// Take the write side of a read-write lock
+    ///
+    /// Readers can then join the queue behind this job.
     ///
     /// If every writer has this option, all jobs run in order of arrival. Also use it to share the name with the
     /// library's RwLock.
     #[arg(long, conflicts_with_all = ["permits", "min_hold"], help_heading = "Lock")]
     pub(crate) write: bool,
 
-    /// Take one of N permits, so that at most N jobs run at once. All jobs with this name must use --permits [default:
-    /// an exclusive lock]
+    /// Take one of N permits, so that at most N jobs run at once
+    ///
+    /// All jobs with this name must use --permits. [default: an exclusive lock]
     ///
     /// Each job applies its own N, so use the same number everywhere. A name can be in use for only one of a lock,
     /// --permits and --one-of at a time. A request for another of them exits with 73.
@@ -100,20 +125,19 @@ pub(crate) struct Run {
     )]
     pub(crate) permits: Option<u32>,
 
-    /// Take one of the numbers from 0 to N - 1, such as a GPU or an account, and give it to the job in $LOCK_NUMBER. No
-    /// two jobs have the same number at once. N is at most 4096 [default: an exclusive lock]
+    /// Take a number from 0 to N - 1, and pass it in $LOCK_NUMBER
     ///
-    /// Each number has its own fencing tokens.
+    /// The number can stand for a GPU or an account. No two jobs have the same number at once, and each number has its
+    /// own fencing tokens. N is at most 4096. [default: an exclusive lock]
     #[arg(
         long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4096),
         conflicts_with_all = ["min_hold", "exclusive", "shared", "write", "permits"], help_heading = "Lock"
     )]
     pub(crate) one_of: Option<u32>,
 
-    /// Keep the lock unavailable for at least this long, even if the job ends sooner. This keeps a scheduled
-    /// job from running again on a machine whose clock is behind.
+    /// Keep the lock taken for at least this long
     ///
-    /// Works only with an exclusive lock.
+    /// This applies even if the job ends sooner. It works only with an exclusive lock, and without a slot.
     #[arg(
         long, value_name = "TIME", value_parser = parse_duration, default_value = "0s", help_heading = "Lock"
     )]
@@ -125,7 +149,9 @@ pub(crate) struct Run {
     #[command(flatten)]
     pub(crate) job: JobOptions,
 
-    /// On exit, write a one-line JSON summary to this file descriptor [default: none]
+    /// Write a JSON summary to this file descriptor
+    ///
+    /// The summary is one line, and is written on exit. [default: none]
     ///
     /// For a job in a slot, `slot` and `attempt` have the values of LOCK_SLOT and LOCK_ATTEMPT, or are null if no
     /// attempt started. `success_recorded` is true if the job succeeded and the server confirmed its record. `failure`
@@ -139,19 +165,25 @@ pub(crate) struct Run {
     #[arg(long, value_name = "N", help_heading = "Exit status")]
     pub(crate) summary_fd: Option<i32>,
 
-    /// Exit code if another client holds the lock; 0 also suppresses the error message
+    /// Exit code if the lock is busy
+    ///
+    /// 0 also suppresses the error message.
     #[arg(short = 'E', long, value_name = "CODE", default_value_t = exit::BUSY, help_heading = "Exit status")]
     pub(crate) conflict_exit_code: u8,
 
-    /// Exit code if the lock was lost while the job ran
+    /// Exit code if the lock was lost
     #[arg(long, value_name = "CODE", default_value_t = exit::LOST, help_heading = "Exit status")]
     pub(crate) lost_exit_code: u8,
 
-    /// Exit code if the server was unavailable before the job started
+    /// Exit code if the server is unavailable
+    ///
+    /// It applies only before the job has started.
     #[arg(long, value_name = "CODE", default_value_t = exit::UNAVAILABLE, help_heading = "Exit status")]
     pub(crate) unavailable_exit_code: u8,
 
-    /// Exit with the job's code even if the lock was lost, --max-hold was reached or the job was asked to stop
+    /// Exit with the job's code whenever the job has run
+    ///
+    /// This applies even if the lock was lost, --max-hold was reached or the job was asked to stop.
     #[arg(long, help_heading = "Exit status")]
     pub(crate) preserve_status: bool,
 }

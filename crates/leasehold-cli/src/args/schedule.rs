@@ -1,4 +1,4 @@
-//! Arguments for scheduled jobs: the slot of `run`, and the subcommands `cron`, `jobs` and `pause`.
+//! Arguments for scheduled jobs: the slot of `run`, and the subcommands `cron`, `jobs`, `retry` and `pause`.
 
 use std::time::Duration;
 
@@ -21,27 +21,32 @@ const HEADING: &str = "Scheduled jobs";
     mut_arg("retry_after", |arg| arg.requires("occasion"))
 )]
 pub(crate) struct SlotOptions {
-    /// Run the job once for the current occurrence of this schedule, such as '0 2 * * *' [default: always run]
+    /// Run the job once per occurrence of a schedule, such as '0 2 * * *'
     ///
-    /// The current occurrence is the latest one by the server's clock. If the next occurrence is at most 30s away, the
-    /// command counts as started early, and runs the job for that one instead.
+    /// The job runs for the latest occurrence by the server's clock. If the next occurrence is at most 30s away, the
+    /// command counts as started early, and runs the job for that one instead. [default: always run]
     #[arg(long, value_name = "EXPRESSION", group = "occasion", help_heading = HEADING)]
     pub(crate) cron: Option<String>,
 
-    /// Time zone of --cron, such as Europe/Berlin [default: this host's zone]
+    /// Time zone of --cron, such as Europe/Berlin
+    ///
+    /// [default: this host's zone]
     #[arg(
         long, value_name = "ZONE", value_parser = value::word(), requires = "cron",
         conflicts_with_all = ["named", "once_per"], help_heading = HEADING
     )]
     pub(crate) tz: Option<String>,
 
-    /// Do not warn if the current occurrence is over two hours old and has already succeeded. Use this if your timer is
-    /// meant to start the command more often than the schedule of --cron is due
+    /// Do not warn of a start long after the occurrence
+    ///
+    /// The warning appears if the current occurrence is over two hours old and has already succeeded. Use this option
+    /// if your timer is meant to start the command more often than --cron is due.
     #[arg(long, requires = "cron", conflicts_with_all = ["named", "once_per"], help_heading = HEADING)]
     pub(crate) polling: bool,
 
-    /// Run the job once for this name of up to 256 bytes, such as the version of a release. The server remembers the
-    /// slot for 7 days [default: always run]
+    /// Run the job once for this name, such as the version of a release
+    ///
+    /// The name has up to 256 bytes, and the server remembers the slot for 7 days. [default: always run]
     ///
     /// If NAME is a time with a zone, it selects that occurrence of the cron schedule in the job's record. Write the
     /// time as 2031-05-17T00:00:00Z, as '2031-05-17 02:00 +02:00', in another form of ISO 8601 or RFC 2822, or as @ and
@@ -49,30 +54,37 @@ pub(crate) struct SlotOptions {
     #[arg(long = "slot", value_name = "NAME", value_parser = parse_slot, group = "occasion", help_heading = HEADING)]
     pub(crate) named: Option<String>,
 
-    /// Run the job once in the current period of this length, from 1s to 366d. Periods are counted from 1970 in UTC
-    /// on the server's clock, so use --cron for a job that starts at a time of day [default: always run]
+    /// Run the job once per period of this length, from 1s to 366d
+    ///
+    /// Periods are counted from 1970 in UTC on the server's clock, so use --cron for a job that starts at a time of
+    /// day. [default: always run]
     #[arg(long, value_name = "TIME", value_parser = parse_period, group = "occasion", help_heading = HEADING)]
     pub(crate) once_per: Option<Period>,
 
     #[command(flatten)]
     pub(crate) retries: Retries,
 
-    /// Run the job even if it is paused, or if its slot has succeeded, has no attempts left or is waiting for
-    /// --retry-after. With --cron, the job always runs for the latest occurrence, even if the next one is about to be
-    /// due
+    /// Run the job regardless of its slot's state and of a pause
+    ///
+    /// Every command with this option runs the job, so use `leasehold retry` if several machines share the line. With
+    /// --cron, the job runs for the latest occurrence, even if the next one is about to be due.
     #[arg(long, requires = "occasion", help_heading = HEADING)]
     pub(crate) force: bool,
 }
 
 #[derive(clap::Args)]
 pub(crate) struct Retries {
-    /// How many times the job may start in one slot, on all machines together. An attempt that crashes also counts
-    /// [default: 1 for a cron schedule, otherwise no limit]
+    /// How many times the job may start in one slot
+    ///
+    /// The attempts of all machines count together, and so does one that crashes. [default: 1 for a cron schedule,
+    /// otherwise no limit]
     #[arg(long, value_name = "N", value_parser = parse_attempts, help_heading = HEADING)]
     pub(crate) attempts: Option<u32>,
 
-    /// Minimum delay between a failed attempt and the next one. `run` waits for this delay as it waits for the lock,
-    /// and exits with 75 if --wait or --no-wait does not allow that [default: 0s]
+    /// Minimum delay between a failed attempt and the next one
+    ///
+    /// `run` waits for this delay as it waits for the lock, and exits with 75 if --wait or --no-wait does not allow
+    /// that. `cron` retries only until the next occurrence. [default: 0s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) retry_after: Option<Duration>,
 }
@@ -96,50 +108,58 @@ pub(crate) struct Period {
 /// an outage of the server. After downtime, only the latest occurrence runs, and the others are reported as missed. If
 /// the server has no record of the job yet, the job first runs at the next occurrence.
 ///
-/// Wrong credentials or a missing program make `cron` exit only when it starts. If an error occurs later, `cron` logs
-/// it and tries again.
+/// Wrong credentials or a missing COMMAND make `cron` exit only when it starts. If an error occurs later, `cron` logs it
+/// and tries again. While the job's program is missing, this machine leaves the attempts to the others.
 ///
 /// Signals:
 ///
 /// After TERM, INT, HUP or QUIT, `cron` lets a running job finish, and then exits with 0. The signal may be sent to
-/// this process or its process group, or come from the terminal. If the signal is repeated within a second, `cron`
-/// ignores the repetition. It forwards a later repetition, and any other signal, to the job. The job has no controlling
-/// terminal, so it cannot open /dev/tty.
+/// this process, to its process group or to all processes named leasehold, or come from the terminal. A second Ctrl-C
+/// interrupts the job. Any other repetition is ignored for a second, and after that is forwarded to the job, as all
+/// other signals are. The job has no controlling terminal, so it cannot open /dev/tty.
 ///
 /// A signal that is sent to every process, as by systemd without KillMode=mixed, reaches the job at once. The run then
-/// counts as failed, and `cron` logs a warning. The run also counts as failed after `pkill leasehold`, although the job
-/// may finish.
+/// counts as failed, and `cron` logs a warning. To tell this from a signal by name, `cron` keeps an idle `cat` beside
+/// the job. On a system without `cat`, the run counts as failed in both cases.
 #[derive(clap::Args)]
 #[command(before_help = examples(&[
     (
         "Run the job at 02:00 in Berlin every day",
-        "leasehold cron backup '0 2 * * *' --tz Europe/Berlin -- ./backup.sh",
+        "leasehold cron backup '0 2 * * *' --tz Europe/Berlin -c './dump | gzip > backup.gz'",
     ),
     (
         "Try each hourly run up to three times, five minutes apart",
-        "leasehold cron sync @hourly --attempts 3 --retry-after 5m -- ./sync.sh",
+        "leasehold cron sync @hourly --attempts 3 --retry-after 5m -c ./sync.sh",
     ),
 ]))]
 pub(crate) struct Cron {
     /// The lock's name
     pub(crate) name: String,
 
-    /// The schedule in quotes: five fields as in crontab, six with the seconds first, or a name such as @daily
+    /// The schedule in quotes, such as '0 2 * * *'
+    ///
+    /// It has five fields as in crontab, or six with the seconds first, or is a name such as @daily.
     pub(crate) expression: String,
 
-    /// Time zone of the schedule, such as Europe/Berlin [default: this host's zone]
+    /// Time zone of the schedule, such as Europe/Berlin
+    ///
+    /// [default: this host's zone]
     #[arg(long, value_name = "ZONE", value_parser = value::word(), help_heading = HEADING)]
     pub(crate) tz: Option<String>,
 
     #[command(flatten)]
     pub(crate) retries: Retries,
 
-    /// How late the first attempt of an occurrence may start, after downtime or while an earlier run holds the lock
+    /// How late an occurrence may start
+    ///
+    /// This limits its first attempt, after downtime or while an earlier run holds the lock.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1h", help_heading = HEADING)]
     pub(crate) max_lateness: Duration,
 
-    /// How long a running job may continue after a signal has told `cron` to exit. The job is then sent --signal. In a
-    /// container, choose less than the time after which the container is killed [default: let the job finish]
+    /// How long a running job may continue when `cron` is told to exit
+    ///
+    /// The job is then sent --signal, and `cron` waits for it to exit. In a container, choose less than the time after
+    /// which the container is killed. [default: let the job finish]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, help_heading = HEADING)]
     pub(crate) shutdown_grace: Option<Duration>,
 
@@ -175,7 +195,9 @@ pub(crate) struct Cron {
     ("Print the state of one job as JSON", "leasehold jobs backup --json"),
 ]))]
 pub(crate) struct Jobs {
-    /// The jobs to show. With names, the command does not need to scan the keys [default: all jobs]
+    /// The jobs to show [default: all jobs]
+    ///
+    /// With names, the command does not need to scan the keys.
     #[arg(value_name = "NAME", value_parser = value::name)]
     pub(crate) names: Vec<String>,
 
@@ -191,14 +213,43 @@ pub(crate) struct Jobs {
     #[arg(long, conflicts_with = "json")]
     pub(crate) prometheus: bool,
 
-    /// Report a job as overdue only if it is also at least this late. Use this if your timer adds a random delay
+    /// Report a job as overdue only if it is this late
+    ///
+    /// Use this if your timer adds a random delay. It cannot make a job overdue sooner.
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "0s")]
     pub(crate) overdue_after: Duration,
 
-    /// Delete the records of the named jobs, which you no longer run. Their finished slots still do not run again. A
-    /// paused job must be resumed first
+    /// Delete the records of the named jobs, which you no longer run
+    ///
+    /// Their finished slots still do not run again. This ends a job's pause, so a machine that still starts the job
+    /// runs it.
     #[arg(long, requires = "names", conflicts_with_all = ["json", "prometheus"])]
     pub(crate) forget: bool,
+}
+
+/// Give a failed or stopped run of a scheduled job another attempt.
+///
+/// This does not run the job. Start it with its unchanged command line, on any number of machines, and one of them makes
+/// the attempt. `leasehold cron` makes it within a minute.
+///
+/// Details:
+///
+/// The attempt belongs to the slot that has failed. Once the next occurrence or period has begun, the unchanged line
+/// runs that one instead. The job stays failed until a run succeeds, and a pause still applies.
+///
+/// Repeating this command before the attempt starts adds no other. Exits with 1 if the slot has no recorded failure, has
+/// succeeded, or is running.
+#[derive(clap::Args)]
+#[command(before_help = examples(&[
+    ("Let the job backup repeat the run that has failed", "leasehold retry backup"),
+]))]
+pub(crate) struct Retry {
+    /// The job's name
+    pub(crate) name: String,
+
+    /// The slot, as given to `run --slot` [default: that of the latest failure]
+    #[arg(long, value_name = "NAME", value_parser = parse_slot)]
+    pub(crate) slot: Option<String>,
 }
 
 /// Pause a scheduled job on all machines.
@@ -222,7 +273,9 @@ pub(crate) struct Pause {
     /// The job's name
     pub(crate) name: String,
 
-    /// Text of up to 256 bytes that skipped runs log and `show` prints [default: none]
+    /// Text that skipped runs log and `show` prints
+    ///
+    /// It has up to 256 bytes. [default: none]
     #[arg(long, value_name = "TEXT", value_parser = value::stop_reason)]
     pub(crate) reason: Option<String>,
 

@@ -11,8 +11,10 @@ use crate::text::parse_duration;
 #[derive(clap::Args)]
 #[command(next_help_heading = "Server")]
 pub(crate) struct Server {
-    /// URL of a server, a cluster node or the Sentinels. A URL with a password is refused on the command line; put it
-    /// in the environment or the configuration file [default: redis://127.0.0.1]
+    /// URL of a server, a cluster node or the Sentinels
+    ///
+    /// A URL with a password is refused on the command line; put it in the environment or the configuration file.
+    /// [default: redis://127.0.0.1]
     ///
     /// The forms are `redis://[user:password@]host[:port][/database]` or just `host[:port]`,
     /// `redis-cluster://host,host`, `redis-sentinel://host,host[/database]?sentinelServiceName=NAME`, and `/path` or
@@ -26,15 +28,18 @@ pub(crate) struct Server {
     #[arg(long, short, global = true, value_name = "URL", env = "LEASEHOLD_URL", hide_env_values = true)]
     pub(crate) url: Option<OsString>,
 
-    /// User name. If no password is given, the server must know the user as `nopass` [default: the user in the URL]
+    /// User name
+    ///
+    /// If no password is given, the server must know the user as `nopass`. [default: the user in the URL]
     #[arg(
         long, global = true, value_name = "NAME", value_parser = value::word(),
         env = "LEASEHOLD_USER", hide_env_values = true
     )]
     pub(crate) user: Option<String>,
 
-    /// File that contains the password. It is read again for every new connection [default: use
-    /// $LEASEHOLD_PASSWORD, or the password in the URL]
+    /// File that contains the password
+    ///
+    /// It is read again for every new connection. [default: use $LEASEHOLD_PASSWORD, or the password in the URL]
     ///
     /// The password is the file's first line. It is used as it is, but white space or quotes around it cause a warning.
     /// Another process can replace the file while a job runs. If the file is missing or empty when a connection opens,
@@ -45,17 +50,19 @@ pub(crate) struct Server {
     )]
     pub(crate) password_file: Option<PathBuf>,
 
-    /// File that contains the password of the Sentinels [default: sentinelPassword in the URL]
+    /// File that contains the password of the Sentinels
     ///
-    /// Unlike --password-file, it is not read again while a job runs.
+    /// Unlike --password-file, it is not read again while a job runs. [default: sentinelPassword in the URL]
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_SENTINEL_PASSWORD_FILE", hide_env_values = true
     )]
     pub(crate) sentinel_password_file: Option<PathBuf>,
 
-    /// Number of replicas that must acknowledge each acquisition and renewal. A lock is certain to survive a failover
-    /// only if N is the number of all replicas of its primary [default: replicas in the URL, or 0]
+    /// Number of replicas that must acknowledge a lock
+    ///
+    /// This applies to each acquisition and renewal. A lock is certain to survive a failover only if N is the number of
+    /// all replicas of its primary. [default: replicas in the URL, or 0]
     ///
     /// While fewer than N replicas are available, no job starts, and running jobs are terminated when their lease ends.
     /// A replica is missing after every failover. The URL's replicas parameter overrides the configuration file.
@@ -65,7 +72,9 @@ pub(crate) struct Server {
     )]
     pub(crate) replicas: Option<u32>,
 
-    /// Share fencing tokens with Redisson's fenced locks, and wake the waiters of its fair locks. All leasehold
+    /// Share tokens and wake-ups with Redisson
+    ///
+    /// This shares fencing tokens with Redisson's fenced locks, and wakes the waiters of its fair locks. All leasehold
     /// clients of a lock must use the same setting.
     ///
     /// `fence show` and `fence raise` then use Redisson's counter, which never expires. LEASEHOLD_REDISSON=false
@@ -75,8 +84,9 @@ pub(crate) struct Server {
     )]
     pub(crate) redisson: bool,
 
-    /// PEM file of CA certificates, or of the server's self-signed certificate, to trust for rediss://
-    /// [default: the system's trust store]
+    /// PEM file of the CA certificates for rediss://
+    ///
+    /// It can also have the server's self-signed certificate. [default: the system's trust store]
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_CA", hide_env_values = true
@@ -90,7 +100,9 @@ pub(crate) struct Server {
     )]
     pub(crate) cert: Option<PathBuf>,
 
-    /// PEM file of the client certificate's unencrypted private key [default: none]
+    /// PEM file of the client certificate's private key
+    ///
+    /// The key must not be encrypted. [default: none]
     #[arg(
         long, global = true, value_name = "FILE", value_parser = value::path(),
         env = "LEASEHOLD_KEY", hide_env_values = true
@@ -107,18 +119,22 @@ pub(crate) struct Server {
     )]
     pub(crate) prefix: Option<String>,
 
-    /// Timeout for connecting and for each request to the server, from 10ms to 1m [default: 10s to connect, and 1s plus
-    /// two network round trips for a lock operation]
+    /// Timeout for connecting and for each request
+    ///
+    /// It can be from 10ms to 1m. [default: 10s to connect, and 1s plus two network round trips for a lock operation]
     ///
     /// Unlike flock's --timeout, this option does not limit the wait for a lock. Use --wait for that. If --timeout is
-    /// on the command line without --wait or --no-wait, `run`, `acquire` and `wait` log a warning, even with --quiet.
+    /// on the command line, a command that starts to wait for a busy lock without --wait logs a warning, even with
+    /// --quiet.
     #[arg(
         long, global = true, value_name = "TIME", value_parser = parse_duration, env = "LEASEHOLD_TIMEOUT",
         hide_env_values = true
     )]
     pub(crate) timeout: Option<Duration>,
 
-    /// Configuration file [default: ~/.config/leasehold.toml, then /etc/leasehold.toml]
+    /// Configuration file
+    ///
+    /// [default: ~/.config/leasehold.toml, then /etc/leasehold.toml]
     ///
     /// A default file is skipped if it is missing or the user may not enter its directory. Any other file that cannot
     /// be read is an error.

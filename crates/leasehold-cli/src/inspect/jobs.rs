@@ -14,7 +14,7 @@ use crate::connect;
 use crate::exit::{self, ExitResult, Failure};
 use crate::name::{resolve, unknown_job};
 use crate::settings::Settings;
-use crate::text::{command_for, json, print_line, print_table};
+use crate::text::{json, print_line, print_table};
 
 const CONCURRENT_READS: usize = 32;
 
@@ -113,15 +113,8 @@ impl Output {
 async fn forget(client: &Client, prefix: &str, names: &[String]) -> ExitResult {
     let mut code = exit::OK;
     for name in names {
-        let lock = client.lock(name)?;
-        if let Some(pause) = lock.job_status().await?.as_ref().and_then(JobStatus::pause) {
-            let resume = command_for("resume", name);
-            error!(
-                lock = name,
-                "{name} is {pause}; deleting its record would end the pause, so run {resume} first"
-            );
-            code = exit::NO;
-        } else if lock.forget_job().await? {
+        // The library warns if this ends a pause.
+        if client.lock(name)?.forget_job().await? {
             info!(lock = name, "deleted the record of {name}");
         } else {
             let text = unknown_job(client, prefix, name).await;

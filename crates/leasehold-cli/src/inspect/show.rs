@@ -17,7 +17,7 @@ use crate::exit::{self, ExitResult, Failure};
 use crate::settings::Settings;
 use crate::signals::{BlockedSignals, next_fatal};
 use crate::text::{format_duration, json, print_line};
-use crate::{acquire, connect, name};
+use crate::{acquire, connect, flock, name};
 
 /// The JSON output of `show`.
 #[derive(Serialize)]
@@ -209,7 +209,10 @@ pub(crate) async fn wait(settings: &Settings, wait: &Wait, blocked: BlockedSigna
             return crate::acquire::limit_wait(&lock, remaining).wait_until_free().await;
         }
         match lock.no_wait().wait_until_free().await {
-            Err(error) if error.busy().is_some() => lock.wait_until_free().await,
+            Err(error) if error.busy().is_some() => {
+                flock::warn_of_timeout(settings);
+                lock.wait_until_free().await
+            }
             result => result,
         }
     };
@@ -217,6 +220,7 @@ pub(crate) async fn wait(settings: &Settings, wait: &Wait, blocked: BlockedSigna
         match wait_until_free.await {
             Err(error) if error.kind() == ErrorKind::WrongKind => {
                 poll_until_done(
+                    settings,
                     &client,
                     &name,
                     number,
@@ -249,6 +253,7 @@ pub(crate) async fn wait(settings: &Settings, wait: &Wait, blocked: BlockedSigna
 /// Waits until a latch opens, or the current holders and waiters of another shared kind are done. With `number`, only
 /// the holder of that permit counts. Returns the exit code.
 async fn poll_until_done(
+    settings: &Settings,
     client: &Client,
     name: &str,
     number: Option<u32>,
@@ -271,6 +276,9 @@ async fn poll_until_done(
         let left = limit.map_or(Duration::MAX, |limit| limit.saturating_sub(started.elapsed()));
         if left.is_zero() {
             return Ok(exit::BUSY);
+        }
+        if limit.is_none() {
+            flock::warn_of_timeout(settings);
         }
         sleep(INTERVAL.min(left)).await;
         match client.inspect(name).await {

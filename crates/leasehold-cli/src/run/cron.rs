@@ -12,7 +12,10 @@
 //! or to the caller's process group reaches neither it nor the job. The first process asks a worker to stop by closing
 //! a socket, and passes on the signals for the job through a [`relay`].
 
+use std::future::poll_fn;
 use std::os::unix::net::UnixStream;
+use std::pin::pin;
+use std::task::Poll;
 use std::time::Duration;
 
 use leasehold::{Client, Scheduler, Slot, SlotRun};
@@ -45,8 +48,11 @@ const FIRST_RESTART_DELAY: Duration = Duration::from_millis(100);
 const MAX_RESTART_DELAY: Duration = Duration::from_secs(5);
 
 /// Requests to stop that arrive within this time count as one. `timeout` signals both its child and the process group,
-/// and a wrapper may forward a signal that the terminal has already delivered.
+/// and a wrapper may forward a signal that the terminal has already delivered. Two key presses are always two requests.
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(1);
+
+/// How often a worker looks for a program that is missing.
+const PROGRAM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs the schedule until a signal ends it. Must be called before any thread starts.
 pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
@@ -57,7 +63,10 @@ pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
     let plan = Plan::new(settings, &cron.name, mode, &cron.hold, &cron.job, blocked.previous_mask)?;
     // The worker's session has no controlling terminal.
     let plan = Plan { has_terminal: false, ..plan };
-    plan.check_program()?;
+    // A shell line may depend on files that appear later, so the worker waits for its command instead.
+    if cron.job.shell.is_none() {
+        plan.program.check()?;
+    }
     let parent = getpid();
     let mut is_first = true;
     let mut delay = Duration::ZERO;
@@ -128,6 +137,7 @@ impl Worker {
                 sys::send_signal(self.pid, libc::SIGCONT);
                 self.relay.forward(libc::SIGCONT);
             }
+            number if received.is_from_terminal() => self.relay.forward_from_terminal(number),
             number => self.relay.forward(number),
         }
     }
@@ -160,7 +170,7 @@ async fn wait_for_worker(
     let exits = Signals::child_exits()?;
     let unreadable = |error| Failure::system("cannot read signals", error);
     let mut terminate_at = BootTime::NEVER;
-    let mut last_stop_request = None;
+    let mut last_stop_request = None::<(BootTime, ReceivedSignal)>;
     loop {
         process_tree::reap_except(worker.pid);
         if let Some(status) = process_tree::exit_status(worker.pid) {
@@ -185,10 +195,14 @@ async fn wait_for_worker(
             continue;
         }
         let now = clock::now();
-        if last_stop_request.is_some_and(|last| now.since(last) < DUPLICATE_WINDOW) {
+        let is_duplicate = last_stop_request.is_some_and(|(time, last)| {
+            let are_key_presses = last.is_from_terminal() && received.is_from_terminal();
+            now.since(time) < DUPLICATE_WINDOW && !are_key_presses
+        });
+        if is_duplicate {
             continue;
         }
-        last_stop_request = Some(now);
+        last_stop_request = Some((now, received));
         if worker.keep_running.take().is_some() {
             info!("stopping; a running job may finish first");
             terminate_at = cron.shutdown_grace.map_or(BootTime::NEVER, |grace| now + grace);
@@ -222,7 +236,7 @@ async fn work(
             }
         }
     };
-    let Some(SlotRun { guard, slot, attempt, .. }) = scheduler.next(shutdown).await? else {
+    let Some(SlotRun { guard, slot, attempt, .. }) = next_run(&mut scheduler, plan, shutdown).await? else {
         acquire::close(&client).await;
         return Ok(exit::OK);
     };
@@ -243,6 +257,36 @@ async fn work(
         Err(failure) if summary.failure.is_none() => Err(Failure { code: exit::NO, ..failure }),
         // The supervisor has logged it as the failure of the attempt.
         _ => Ok(exit::NO),
+    }
+}
+
+/// Like [`Scheduler::next`], but leaves the attempts to other machines while the job's program cannot start.
+async fn next_run(
+    scheduler: &mut Scheduler,
+    plan: &Plan,
+    shutdown: impl Future<Output = ()>,
+) -> Result<Option<SlotRun>, Failure> {
+    let mut shutdown = pin!(shutdown);
+    loop {
+        let mut problem = None;
+        // The scheduler polls this whenever it wakes, which includes the moment before it starts an attempt.
+        let shutdown_or_problem = poll_fn(|task| {
+            if shutdown.as_mut().poll(task).is_ready() {
+                return Poll::Ready(());
+            }
+            problem = plan.program.check().err();
+            if problem.is_some() { Poll::Ready(()) } else { Poll::Pending }
+        });
+        let run = scheduler.next(shutdown_or_problem).await?;
+        let Some(problem) = problem else { return Ok(run) };
+        let name = &plan.name;
+        warn!(target: SCHEDULE, lock = name, "this machine skips {name} for now: {}", problem.text);
+        while plan.program.check().is_err() {
+            if timeout(PROGRAM_POLL_INTERVAL, &mut shutdown).await.is_ok() {
+                return Ok(None);
+            }
+        }
+        info!(lock = name, "the program of {name} can start again");
     }
 }
 

@@ -22,6 +22,8 @@ pub(super) enum Request {
     Released,
     /// Forward this signal to the job.
     Signal(i32),
+    /// Send this signal to the job's process group, as a terminal would.
+    SignalGroup(i32),
     /// Send the job its termination signal, and let all of its processes take as long as they need.
     Stop,
     /// Suspend the job and reply with [`Event::Paused`].
@@ -50,7 +52,7 @@ pub(super) enum Event {
     /// The watchdog has begun to terminate the job.
     Terminating(Cause),
     Paused,
-    /// All of the job's processes have exited. Contains the status of the main process.
+    /// All of the job's processes have exited, or `-o` leaves the others alone. Contains the main process's status.
     Exited(Status),
     /// This many processes could not be killed.
     Unkillable(usize),

@@ -1,16 +1,13 @@
 //! The job's configuration and environment, and the `check` subcommand.
 
-use std::ffi::OsString;
 use std::fs::File;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use leasehold::{Guard, SlotAttempt, Token};
-use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal};
-use nix::unistd::{AccessFlags, access};
 
 use super::lease_status;
+use super::program::Program;
 use crate::acquire::Mode;
 use crate::args::{Check, HoldOptions, JobOptions, OnLost};
 use crate::clock;
@@ -19,17 +16,18 @@ use crate::settings::Settings;
 use crate::text::{format_duration, wall_clock};
 
 /// The job's configuration. It is created before the fork, so both processes have a copy.
+#[allow(clippy::struct_excessive_bools, reason = "the fields are independent")]
 pub(super) struct Plan {
     /// The name of the lock.
     pub(super) name: String,
-    pub(super) program: OsString,
-    pub(super) arguments: Vec<OsString>,
-    pub(super) dir: Option<PathBuf>,
+    pub(super) program: Program,
     pub(super) mode: Mode,
     pub(super) lease: Duration,
     pub(super) max_hold: Option<Duration>,
     /// How long other processes may outlive the main process.
     pub(super) linger: Duration,
+    /// Whether they are left alone instead, and do not keep the lock.
+    pub(super) leaves_processes: bool,
     /// Whether forwarded signals go to the job's process group.
     pub(super) signal_group: bool,
     /// The time between `signal` and `SIGKILL`.
@@ -64,23 +62,14 @@ impl Plan {
                 format_duration(lease)
             )));
         }
-        if let Some(dir) = job.chdir.as_deref().filter(|dir| !dir.is_dir()) {
-            return Err(Failure::usage(format!("--chdir {}: no such directory", dir.display())));
-        }
-        let (program, arguments) = match (&job.shell, job.command.split_first()) {
-            (Some(line), _) => ("sh".into(), vec!["-c".into(), line.clone()]),
-            (None, Some((program, arguments))) => (program.clone(), arguments.to_vec()),
-            (None, None) => return Err(Failure::usage("no command was given")),
-        };
         Ok(Self {
             name: name.to_owned(),
-            program,
-            arguments,
-            dir: job.chdir.clone(),
+            program: Program::new(job)?,
             mode,
             lease,
             max_hold: job.max_hold,
             linger: job.linger,
+            leaves_processes: job.close,
             signal_group: job.signal_group,
             grace,
             signal: job.signal,
@@ -89,27 +78,6 @@ impl Plan {
             has_terminal: File::open("/dev/tty").is_ok(),
             mask,
         })
-    }
-
-    /// Fails if the program is missing or not executable. It searches as `execvp` does.
-    pub(super) fn check_program(&self) -> Result<(), Failure> {
-        let has_slash = self.program.as_encoded_bytes().contains(&b'/');
-        let search = if has_slash { Some(OsString::new()) } else { std::env::var_os("PATH") };
-        let mut cause = Errno::ENOENT;
-        for dir in std::env::split_paths(&search.unwrap_or_else(|| "/usr/local/bin:/bin:/usr/bin".into())) {
-            let path = self.dir.clone().unwrap_or_default().join(dir).join(&self.program);
-            match access(&path, AccessFlags::X_OK) {
-                Ok(()) if path.is_file() => return Ok(()),
-                Ok(()) | Err(Errno::EACCES) => cause = Errno::EACCES,
-                Err(_) => {}
-            }
-        }
-        Err(self.cannot_run(cause))
-    }
-
-    pub(super) fn cannot_run(&self, cause: Errno) -> Failure {
-        let code = if cause == Errno::ENOENT { exit::NOT_FOUND } else { exit::NOT_RUNNABLE };
-        Failure::new(code, format!("cannot run {}: {}", self.program.display(), std::io::Error::from(cause)))
     }
 
     /// Whether the job keeps running after the lock is lost.

@@ -20,7 +20,8 @@
 //! `deadlines` computes when the job must end, and `watchdog` enforces that with `process_tree`. `supervisor`
 //! holds the lock and talks to the watchdog through `ipc`. `summary` reports the result. `leftovers` tracks
 //! the processes that outlive the main process, and `orphans` cleans up after processes that have died.
-//! `slot` starts the attempts of a scheduled job, and `attempt` records their results.
+//! `slot` starts the attempts of a scheduled job, and `attempt` records their results. `program` checks beforehand
+//! that the job can start, and `witness` tells whether a signal has reached it.
 
 mod attempt;
 mod cron;
@@ -32,6 +33,7 @@ mod lease_status;
 mod leftovers;
 mod orphans;
 mod process_tree;
+mod program;
 mod single;
 mod slot;
 mod slot_name;
@@ -39,7 +41,9 @@ mod summary;
 mod supervisor;
 mod sys;
 mod watchdog;
+mod witness;
 
 pub(crate) use self::cron::cron;
 pub(crate) use self::job::check;
 pub(crate) use self::single::run;
+pub(crate) use self::slot_name::occurrence;

@@ -70,7 +70,7 @@ async fn supervise(
     let name = &run.name;
     let started = Instant::now();
     let entry = if let Some(slot) = slot {
-        slot::enter(settings, run, slot, plan.mode, &signals).await
+        slot::enter(settings, run, slot, plan, &signals).await
     } else {
         let acquired = acquire::acquire(settings, name, &run.lock_options, plan.mode, &signals).await;
         acquired.map(|outcome| Entry::Lock(outcome, None))

@@ -7,14 +7,15 @@ use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
 use super::attempt::Attempt;
+use super::job::Plan;
 use super::slot_name;
-use crate::acquire::{self, AcquireOutcome, CONNECT_RETRY_DELAY, Mode};
+use crate::acquire::{self, AcquireOutcome, CONNECT_RETRY_DELAY};
 use crate::args::{Retries, Run, SlotOptions, UNLIMITED};
 use crate::exit::{self, Failure};
 use crate::log::SCHEDULE;
 use crate::settings::Settings;
 use crate::signals::{Signals, next_fatal};
-use crate::text::{clean, format_duration};
+use crate::text::{clean, command_for, format_duration, shell_word};
 
 /// A start this long after its occurrence was meant for another one. A clock change accounts for only one hour.
 const LATE_START: Duration = Duration::from_secs(2 * 3600);
@@ -90,7 +91,7 @@ pub(super) async fn enter(
     settings: &Settings,
     run: &Run,
     slot: &Slot,
-    mode: Mode,
+    plan: &Plan,
     signals: &Signals,
 ) -> Result<Entry, Failure> {
     let Run { name, lock_options, .. } = run;
@@ -108,7 +109,7 @@ pub(super) async fn enter(
             }
             return Ok(Entry::AlreadyDone(success));
         }
-        Err(error) => return refused(error),
+        Err(error) => return refused(run, error),
     };
     let mut delay = open.retry_in();
     let skipped = loop {
@@ -128,10 +129,15 @@ pub(super) async fn enter(
         }
         let connected = (client.clone(), wait.remaining());
         let guard =
-            match acquire::acquire_with(connected, settings, name, lock_options, mode, signals).await? {
+            match acquire::acquire_with(connected, settings, name, lock_options, plan.mode, signals).await? {
                 AcquireOutcome::Guard(_, guard) => guard,
                 outcome => return Ok(Entry::Lock(outcome, None)),
             };
+        // The attempt is left to a machine that has the program. The previous holder may have just installed it, so this
+        // is checked under the lock.
+        if let Err(failure) = plan.program.check() {
+            break Err(failure);
+        }
         delay = tokio::select! {
             start = open.start(&guard) => match start {
                 Ok(Start::Attempt(attempt)) => {
@@ -139,7 +145,7 @@ pub(super) async fn enter(
                 }
                 Ok(Start::AlreadyDone(success)) => break Ok(Entry::AlreadyDone(success)),
                 Ok(Start::RetryIn(delay)) => delay,
-                Err(error) => break refused(error),
+                Err(error) => break refused(run, error),
             },
             signal = next_fatal(signals) => break signal.map(interrupted),
         };
@@ -149,9 +155,15 @@ pub(super) async fn enter(
     skipped
 }
 
-fn refused(error: leasehold::Error) -> Result<Entry, Failure> {
+fn refused(run: &Run, error: leasehold::Error) -> Result<Entry, Failure> {
     match error.kind() {
         ErrorKind::Paused => Ok(Entry::Paused(error)),
+        ErrorKind::Exhausted => {
+            // Without `--slot`, `retry` selects the job's latest failure, which may be in another named slot.
+            let option = run.slot.named.as_ref().map(|slot| format!(" --slot={}", shell_word(slot)));
+            let retry = command_for(&format!("retry{}", option.unwrap_or_default()), &run.name);
+            Err(Failure::new(exit::EXHAUSTED, format!("{error}; {retry} allows another attempt")))
+        }
         // The code for a lost lock would say that the job has run.
         ErrorKind::Lost => Err(Failure { code: exit::UNAVAILABLE, ..error.into() }),
         _ => Err(error.into()),

@@ -12,7 +12,7 @@ use crate::log::SCHEDULE;
 /// Returns the name of the occurrence at `text`. Warns if `text` looks like a time but selects no occurrence.
 ///
 /// A job without a schedule keeps its names, which it may share with older clients.
-pub(super) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> {
+pub(crate) fn occurrence(text: &str, job: Option<&JobStatus>) -> Option<String> {
     let time = parse(text).filter(|time| *time >= UNIX_EPOCH);
     let name = time.map(|time| humantime::format_rfc3339(time).to_string());
     let recorded = job.and_then(|job| job.schedule().zip(job.zone()));

@@ -20,6 +20,7 @@ use super::ipc::{Event, HoldId, Request, Status, encode};
 use super::job::{Plan, environment};
 use super::process_tree;
 use super::summary::{self, Ended, Summary};
+use super::witness::Witness;
 use crate::acquire;
 use crate::clock::{self, BootTime};
 use crate::exit::Failure;
@@ -57,6 +58,7 @@ pub(super) async fn run_job(
     let (reader, writer) =
         tokio::net::UnixStream::from_std(watchdog).map_err(Failure::cannot_start)?.into_split();
     let watchdog = Watchdog { events: BufReader::new(reader).lines(), requests: writer };
+    let witness = if signals.has_relay() { Witness::start().ok() } else { None };
     let supervisor = Supervisor {
         plan,
         signals,
@@ -71,6 +73,8 @@ pub(super) async fn run_job(
         lingering: false,
         interrupted: false,
         asked_to_stop: false,
+        saw_broadcast: false,
+        witness,
     };
     supervisor.run_job().await
 }
@@ -94,6 +98,7 @@ impl Watchdog {
     }
 }
 
+#[allow(clippy::struct_excessive_bools, reason = "the fields are independent")]
 struct Supervisor<'a> {
     plan: &'a Plan,
     signals: Signals,
@@ -113,6 +118,9 @@ struct Supervisor<'a> {
     interrupted: bool,
     /// Whether a signal has asked the running job to end.
     asked_to_stop: bool,
+    /// Under `cron`, whether such a signal was sent directly to this process. It is not forwarded.
+    saw_broadcast: bool,
+    witness: Option<Witness>,
 }
 
 enum JobOutcome {
@@ -159,8 +167,7 @@ impl Supervisor<'_> {
         if status == Status::Signal(libc::SIGINT) {
             note_interrupt();
         }
-        // A signal that is sent to every process can end the job before this process has read its own copy.
-        self.asked_to_stop |= !self.lingering && self.signals.has_pending_stop_request();
+        self.asked_to_stop |= self.was_signalled_directly().await;
         let cause = self.cause;
         if let Some(reason) =
             summary::failure_reason(status, cause, self.asked_to_stop, self.summary.stop_reason.as_deref())
@@ -227,7 +234,7 @@ impl Supervisor<'_> {
                         self.job = Some(Pid::from_raw(job));
                         debug!(lock = self.plan.name, job, "the job has started");
                     }
-                    Some(Event::NotStarted(errno)) => return Err(self.plan.cannot_run(Errno::from_raw(errno))),
+                    Some(Event::NotStarted(errno)) => return Err(self.plan.program.explain(Errno::from_raw(errno))),
                     Some(Event::Lingering) => self.report_lingering(),
                     Some(Event::Terminating(cause)) => self.record_cause(cause),
                     Some(Event::Paused) => self.pause().await,
@@ -292,7 +299,7 @@ impl Supervisor<'_> {
                 warn!(
                     lock = name,
                     "the job exited and left processes behind; terminating them, so their work may be \
-                     incomplete (--linger sets how long they may run)"
+                     incomplete (--linger sets how long they may run, and -o leaves them alone)"
                 );
             }
             Cause::Lost | Cause::Orphaned => {}
@@ -312,9 +319,13 @@ impl Supervisor<'_> {
     }
 
     async fn handle_signal(&mut self, received: ReceivedSignal) {
-        self.asked_to_stop |= received.is_stop_request() && !self.lingering;
+        let asks_to_stop = received.is_stop_request() && !self.lingering;
+        if received.origin == Origin::Broadcast {
+            self.saw_broadcast |= asks_to_stop;
+            return;
+        }
+        self.asked_to_stop |= asks_to_stop;
         match received.number {
-            _ if received.origin == Origin::Broadcast => self.report_broadcast(received),
             number if received.origin == Origin::ShutdownGrace => {
                 self.watchdog.send(&Request::Signal(number)).await;
             }
@@ -329,23 +340,37 @@ impl Supervisor<'_> {
                 self.watchdog.send(&Request::Terminate(Cause::LeftoverProcesses)).await;
             }
             _ if received.is_from_terminal() && self.job_receives_terminal_signals() => {}
+            // The job of `cron` has no terminal. A shell that gets `^C` alone continues after its current command.
+            number if received.is_from_terminal() && !self.plan.has_terminal => {
+                self.watchdog.send(&Request::SignalGroup(number)).await;
+            }
             number => self.watchdog.send(&Request::Signal(number)).await,
         }
     }
 
-    /// Warns of a shutdown that has bypassed `cron`. Whether the job has received the signal too cannot be observed, so
-    /// this process assumes that it has, and does not send it another.
-    fn report_broadcast(&self, received: ReceivedSignal) {
-        if received.is_stop_request() && !self.lingering {
+    /// Whether the job has probably received a request to end that this process has not forwarded. Warns if that request
+    /// has bypassed `cron`.
+    async fn was_signalled_directly(&mut self) -> bool {
+        // A signal that is sent to every process can end the job before this process has read its own copy.
+        let is_pending = !self.lingering && self.signals.has_pending_stop_request();
+        if !is_pending && !self.saw_broadcast {
+            return false;
+        }
+        if let Some(witness) = &mut self.witness
+            && witness.has_survived().await
+        {
+            return false;
+        }
+        if self.signals.has_relay() {
             warn!(
                 target: SCHEDULE,
                 lock = self.plan.name,
-                "signal {} was sent to the worker process of {} and probably to its job, so this run counts as \
-                 failed; to let a job finish, signal only the main process (KillMode=mixed in systemd)",
-                received.number,
+                "a signal was sent to the worker process of {} and probably to its job, so this run counts as failed; \
+                 to let a job finish, signal only the main process (KillMode=mixed in systemd)",
                 self.plan.name
             );
         }
+        true
     }
 
     /// Whether the terminal sends signals such as `^C` directly to the job. It does not if the job has yet to

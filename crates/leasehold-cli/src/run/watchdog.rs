@@ -9,7 +9,6 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
-use std::process::Command;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -141,14 +140,15 @@ impl Watchdog<'_> {
         let status = job.status;
         let others = process_tree::reap_except(pid);
         if let Some(status) = status {
+            self.leftovers.main_exited(status, now);
             // `reap_all` frees the job's PID for reuse, so it must not be signalled afterwards.
-            if others == 0 && process_tree::reap_all() {
+            if self.may_leave_leftovers() || (others == 0 && process_tree::reap_all()) {
                 self.send(&Event::Exited(status));
                 // Keep running: the supervisor can still be killed before it releases the lock.
                 self.job = None;
                 return Ok(self.supervisor.is_none());
             }
-            self.tend_leftovers(pid, status, now);
+            self.tend_leftovers(pid, now);
         }
         match self.deadlines.step(now) {
             Step::Wait => {}
@@ -161,9 +161,15 @@ impl Watchdog<'_> {
         Ok(false)
     }
 
+    /// Whether `-o` applies. If a signal from this process has ended the job, what remains is its unfinished work, which
+    /// must not continue without the lock.
+    fn may_leave_leftovers(&self) -> bool {
+        let is_terminated = !self.signalled.is_empty() || self.killing.is_some();
+        self.plan.leaves_processes && !is_terminated && self.leftovers.signal().is_none()
+    }
+
     /// Looks after the processes that have outlived the main process.
-    fn tend_leftovers(&mut self, main: Pid, status: Status, now: BootTime) {
-        self.leftovers.main_exited(status, now);
+    fn tend_leftovers(&mut self, main: Pid, now: BootTime) {
         // Once termination has begun, they receive the termination signal instead.
         if self.signalled.is_empty() {
             self.leftovers.pass_on_signal(main, self.forwarding_group());
@@ -221,6 +227,11 @@ impl Watchdog<'_> {
             Request::Terminate(cause) => self.terminate(cause),
             Request::Released => self.hold_id = None,
             Request::Signal(number) => self.forward(number),
+            Request::SignalGroup(number) => {
+                if let Some(group) = self.own_group() {
+                    sys::send_signal(Pid::from_raw(-group.as_raw()), number);
+                }
+            }
             Request::Stop => {
                 self.leftovers.remove_limit();
                 self.forward(self.plan.signal as i32);
@@ -240,12 +251,9 @@ impl Watchdog<'_> {
     }
 
     fn start(&mut self, environment: Vec<(String, String)>) -> io::Result<()> {
-        let mut job = Command::new(&self.plan.program);
-        job.args(&self.plan.arguments).envs(environment);
+        let mut job = self.plan.program.command();
+        job.envs(environment);
         job.process_group(self.group.map_or(0, Pid::as_raw));
-        if let Some(dir) = &self.plan.dir {
-            job.current_dir(dir);
-        }
         self.lease_status.pass_to(&mut job)?;
         sys::configure_child(&mut job, self.plan.mask);
         match job.spawn() {

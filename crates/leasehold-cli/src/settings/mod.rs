@@ -43,6 +43,8 @@ pub(crate) struct Settings {
     pub(crate) prefix: String,
     /// The timeout for connecting and for each command, if the user has set one.
     pub(crate) timeout: Option<Duration>,
+    /// Whether `timeout` is from the command line.
+    pub(crate) has_timeout_option: bool,
     pub(crate) file: File,
 }
 
@@ -147,6 +149,7 @@ impl Settings {
             address,
             prefix: server.prefix.clone().or_else(|| file.prefix.clone()).unwrap_or_default(),
             timeout,
+            has_timeout_option: matches.value_source("timeout") == Some(ValueSource::CommandLine),
             file,
         })
     }

@@ -20,7 +20,7 @@ pub(crate) enum Origin {
     /// It is the job's `--signal`, which `cron` sends when `--shutdown-grace` has passed.
     ShutdownGrace,
     /// It was sent directly to a worker of `cron`. A worker is alone in its process group, so the sender is probably
-    /// signalling every process of the service.
+    /// signalling every process of the service, or every process of this name.
     Broadcast,
 }
 

@@ -13,6 +13,7 @@ use super::received::{Origin, ReceivedSignal};
 /// The first byte of a message. The second is the signal's number.
 const FORWARDED: u8 = 0;
 const GRACE_ENDED: u8 = 1;
+const FROM_TERMINAL: u8 = 2;
 
 pub(crate) fn channel() -> io::Result<(Sender, Receiver)> {
     let (sender, receiver) = UnixDatagram::pair()?;
@@ -27,6 +28,11 @@ impl Sender {
     /// Passes on a signal that this process has received.
     pub(crate) fn forward(&self, number: i32) {
         self.send(FORWARDED, number);
+    }
+
+    /// Passes on a signal that the terminal has sent, and that is meant for all of the job's processes.
+    pub(crate) fn forward_from_terminal(&self, number: i32) {
+        self.send(FROM_TERMINAL, number);
     }
 
     /// Asks the worker to send `signal` to its job, because the shutdown grace has passed.
@@ -59,7 +65,11 @@ impl Listener {
         let mut message = [0; 2];
         self.0.recv(&mut message).await?;
         let [kind, number] = message;
-        let origin = if kind == GRACE_ENDED { Origin::ShutdownGrace } else { Origin::Process };
+        let origin = match kind {
+            GRACE_ENDED => Origin::ShutdownGrace,
+            FROM_TERMINAL => Origin::Terminal,
+            _ => Origin::Process,
+        };
         Ok(ReceivedSignal { number: number.into(), origin })
     }
 }

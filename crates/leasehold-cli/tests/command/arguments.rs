@@ -2,7 +2,7 @@
 
 use leasehold_testkit::Server;
 
-use crate::support::{Output, client, execute, leasehold};
+use crate::support::{Output, client, execute, leasehold, read_until};
 
 /// Runs the command with the arguments in `line`, which are separated by single spaces.
 async fn call(server: &Server, line: &str) -> Output {
@@ -38,24 +38,34 @@ async fn the_options_of_flock_limit_the_wait() {
 }
 
 #[tokio::test]
-async fn the_timeout_of_flock_causes_a_warning_if_the_wait_has_no_limit() {
+async fn the_timeout_of_flock_causes_a_warning_only_when_a_wait_without_a_limit_starts() {
     let server = Server::start().await;
-    for (line, is_warned) in [
-        ("run --timeout 20 job true", true),
-        ("--timeout=20 -q run job true", true),
-        ("acquire other --timeout 20", true),
-        ("wait job --timeout 20", true),
-        ("run --timeout 20 -w 20 job true", false),
-        ("run --timeout 20 -w job true", false),
-        ("run --timeout 20 -n job true", false),
-        ("run job echo --timeout 20", false),
-    ] {
+    for line in ["-q run --timeout 5s free true", "wait free --timeout 5s", "acquire free --timeout 5s"] {
         let output = call(&server, line).await;
-        let has_warning = output.err.contains("use --wait");
-        assert_eq!((output.code, has_warning), (Some(0), is_warned), "{line}: {output:?}");
+        assert_eq!((output.code, &*output.err), (Some(0), ""), "{line}");
     }
-    let output = execute(leasehold(&server, &["run", "job", "true"]).env("LEASEHOLD_TIMEOUT", "20")).await;
-    assert_eq!((output.code, &*output.err), (Some(0), ""));
+    let client = client(&server).await;
+    let _guard = client.lock("job").unwrap().acquire().await.unwrap();
+    let _reader = client.rw_lock("data").unwrap().read().await.unwrap();
+    for line in [
+        "--timeout=20 -q run job true",
+        "run job --shared --timeout 20 true",
+        "acquire job --timeout 20",
+        "wait job --timeout 20",
+        "wait data --timeout 20",
+    ] {
+        let mut waiter = leasehold(&server, &line.split(' ').collect::<Vec<_>>()).spawn().unwrap();
+        read_until(&mut waiter.stderr, "use --wait").await;
+    }
+    for line in ["run --timeout 20 -w 0.1 job true", "run --timeout 20 -n job true"] {
+        let output = call(&server, line).await;
+        assert!(output.code == Some(75) && !output.err.contains("use --wait"), "{line}: {output:?}");
+    }
+    for line in ["run job echo --timeout 20", "run --timeout 20 -w job true"] {
+        let mut command = leasehold(&server, &line.split(' ').collect::<Vec<_>>());
+        let mut waiter = command.env("LEASEHOLD_TIMEOUT", "20").spawn().unwrap();
+        assert!(!read_until(&mut waiter.stderr, "waiting for job").await.contains("use --wait"), "{line}");
+    }
 }
 
 #[tokio::test]
@@ -75,7 +85,7 @@ async fn the_other_options_of_flock_are_refused() {
     for line in ["run -s job true", "run -sn job true"] {
         assert_usage_error(&server, line, "use --shared").await;
     }
-    for option in ["-o", "--close", "-F", "--no-fork", "--unlock"] {
+    for option in ["-F", "--no-fork", "--unlock"] {
         assert_usage_error(&server, &format!("run {option} job true"), "unexpected argument").await;
     }
 }

@@ -135,7 +135,7 @@ async fn a_failed_job_is_not_repeated_on_the_other_hosts() {
     for host in hosts {
         let output = wait_for_exit(host).await;
         assert!(output.err.contains("the job exited with 3"), "{output:?}");
-        assert_eq!(output.err.contains("--force"), output.code == Some(76), "{output:?}");
+        assert_eq!(output.err.contains("`leasehold retry report`"), output.code == Some(76), "{output:?}");
         results.push((output.code.unwrap(), output.out));
     }
     results.sort();
@@ -246,9 +246,6 @@ async fn every_way_to_fail_uses_an_attempt_and_leaves_a_record() {
         assert!(last_failure().await["error"].as_str().unwrap().contains(cause));
         assert_eq!(calendar.run(&options, "true").await.code, Some(76));
     }
-    let missing =
-        execute(&mut leasehold(&calendar.server, &["run", "report", "--slot", "x", "/nonexistent"])).await;
-    assert_eq!((missing.code, &last_failure().await["exit_code"]), (Some(127), &127.into()));
 
     let options = ["--slot", "crash", "--attempts", "1"];
     let crashed = calendar.hang(&options).await;

@@ -130,11 +130,16 @@ async fn a_missing_program_is_fatal_only_at_the_start() {
     std::os::unix::fs::symlink("/bin/echo", dir.join("echo")).unwrap();
     let mut cron = command("./echo").spawn().unwrap();
     read_until(&mut cron.stderr, "the next occurrence of").await;
+    // The program must not vanish between the check and its start, so it goes while another client has the lock.
+    let lock = client(&server).await.lock("a").unwrap();
+    let guard = lock.acquire().await.unwrap();
     std::fs::rename(dir.join("echo"), dir.join("away")).unwrap();
-    read_until(&mut cron.stderr, "restarting it in 0.2 s").await;
+    drop(guard);
+    read_until(&mut cron.stderr, "skips a for now: cannot run ./echo").await;
     std::fs::rename(dir.join("away"), dir.join("echo")).unwrap();
     read_until(&mut cron.stderr, "has finished").await;
     stop(cron).await;
+    assert!(lock.job_status().await.unwrap().unwrap().last_failure().is_none());
 }
 
 #[tokio::test]

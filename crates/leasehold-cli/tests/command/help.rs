@@ -7,11 +7,12 @@ use tokio::process::Command;
 
 use crate::support::{execute, temp_dir, unconfigured};
 
-const COMMANDS: [&[&str]; 23] = [
+const COMMANDS: [&[&str]; 24] = [
     &[],
     &["run"],
     &["cron"],
     &["jobs"],
+    &["retry"],
     &["pause"],
     &["resume"],
     &["check"],
@@ -37,7 +38,7 @@ const COMMANDS: [&[&str]; 23] = [
 const WITHOUT_DEFAULT: [&str; 5] = ["<", "[COMMAND]", "--at-least", "--if-holder", "--if-token"];
 
 #[tokio::test]
-async fn help_fits_100_columns_and_gives_every_default() {
+async fn short_help_has_one_line_per_option_and_long_help_gives_every_default() {
     for command in COMMANDS {
         for flag in ["--help", "-h"] {
             let help = execute(unconfigured(command).arg(flag)).await;
@@ -55,11 +56,29 @@ async fn help_fits_100_columns_and_gives_every_default() {
                     _ => options.last_mut().into_iter().for_each(|option| option.extend([" ", text])),
                 }
             }
+            if flag == "-h" {
+                let wrapped = help.out.lines().filter(|line| line.starts_with("       "));
+                assert_eq!(wrapped.collect::<Vec<_>>(), [""; 0], "{command:?}: each entry has one line");
+                continue;
+            }
             for option in options.iter().filter(|option| !option.is_empty()) {
                 let takes_value = option.split("  ").next().is_some_and(|flags| flags.contains(['<', '[']));
                 let needs_none = WITHOUT_DEFAULT.iter().any(|name| option.starts_with(name));
                 assert!(!takes_value || needs_none || option.contains("[default: "), "{command:?}: {option}");
             }
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_help_and_the_manual_page_of_run_list_the_exit_codes() {
+    let help = execute(&mut unconfigured(&["run", "--help"])).await.out;
+    let dir = temp_dir("man-exit-codes");
+    execute(unconfigured(&["man"]).arg(&dir)).await;
+    for text in [help, std::fs::read_to_string(dir.join("leasehold-run.1")).unwrap()] {
+        let (_, table) = text.split_once("Exit codes:").unwrap();
+        for code in [0, 64, 69, 73, 74, 75, 76, 77, 78, 124, 125, 126, 127, 128] {
+            assert_eq!(table.matches(&format!("\n  {code} ")).count(), 1, "{code}: {table}");
         }
     }
 }

@@ -1,11 +1,12 @@
 //! Processes that outlive the job's main process, and the signals that a job's workers receive.
 
 use leasehold_testkit::Server;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 use serde_json::Value;
 
 use crate::support::{
-    client, execute, job_processes, leasehold, pid, read_until, send, temp_dir, wait_for_exit, wait_for_owner,
+    client, execute, job_processes, leasehold, pid, read_until, send, temp_dir, wait_for_exit,
+    wait_for_owner, wait_for_processes,
 };
 
 /// Prints a line for each `TERM`, and exits when the file `done` exists.
@@ -104,4 +105,32 @@ async fn worker_that_outlasts_the_linger_time_gets_no_second_term() {
     let output = wait_for_exit(run).await;
     assert_eq!((output.code, &*output.out), (Some(143), "term\n"), "{output:?}");
     assert!(output.err.contains("left processes behind"), "{output:?}");
+}
+
+#[tokio::test]
+async fn the_close_option_of_flock_leaves_a_daemon_running_and_releases_the_lock() {
+    let server = Server::start().await;
+    let job = "echo $LOCK_HOLDER; sleep 600 >/dev/null 2>&1 & exit 3";
+    let output = execute(&mut leasehold(&server, &["run", "-o", "a", "-c", job])).await;
+    assert_eq!((output.code, &*output.err), (Some(3), ""));
+    assert!(client(&server).await.lock("a").unwrap().inspect().await.unwrap().is_free());
+    let owner = output.out.trim();
+    wait_for_processes(owner, 1).await;
+    for daemon in job_processes(owner) {
+        send(Pid::from_raw(daemon).unwrap(), Signal::KILL);
+    }
+}
+
+#[tokio::test]
+async fn the_close_option_leaves_nothing_of_a_job_that_is_terminated() {
+    let server = Server::start().await;
+    let job = "echo $LOCK_HOLDER; (trap '' TERM; exec sleep 600) & wait";
+    let output = execute(&mut leasehold(&server, &["run", "-o", "a", "--max-hold=500ms", "-c", job])).await;
+    assert_eq!((output.code, job_processes(output.out.trim())), (Some(124), vec![]), "{output:?}");
+
+    let job = "sh -c 'echo $LOCK_HOLDER; exec sleep 600'; true";
+    let mut run = leasehold(&server, &["run", "-o", "a", "-c", job]).spawn().unwrap();
+    let owner = read_until(&mut run.stdout, "\n").await;
+    send(pid(&run), Signal::TERM);
+    assert_eq!((wait_for_exit(run).await.code, job_processes(owner.trim())), (Some(143), vec![]));
 }

@@ -7,6 +7,7 @@ mod arguments;
 mod calendar;
 mod cluster;
 mod cron;
+mod crontab;
 mod doctor;
 mod exit;
 mod failover;

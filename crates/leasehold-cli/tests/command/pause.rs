@@ -30,7 +30,6 @@ async fn another_command_does_not_end_a_pause_early() {
 
     let second = expect(&calendar, &["pause", "report", "--reason=deployment", "--for=3s"], 0).await;
     assert_says(&second.err, &["was already paused", "until 2027-03-02T12:00", "migration"]);
-    assert_says(&expect(&calendar, &["jobs", "--forget", "report"], 1).await.err, &["migration"]);
     calendar.set("2027-03-02T00:00:00Z").await;
     let skipped = calendar.run(&DAILY, "echo ran").await;
     assert_eq!(skipped.out, "");
@@ -71,4 +70,14 @@ async fn a_failed_job_passes_the_check_only_while_it_is_paused() {
     assert_says(&expect(&calendar, &["jobs"], 0).await.out, &["failed, paused"]);
     expect(&calendar, &["resume", "--", name], 0).await;
     expect(&calendar, &["jobs"], 1).await;
+}
+
+#[tokio::test]
+async fn forgetting_a_paused_job_removes_it_and_says_that_the_pause_ends() {
+    let Some(calendar) = Calendar::start().await else { return };
+    calendar.run_at("2027-03-01T00:00:00Z", &DAILY).await;
+    expect(&calendar, &["pause", "report", "--reason=retired"], 0).await;
+    let forgotten = expect(&calendar, &["-q", "jobs", "--forget", "report"], 0).await;
+    assert_says(&forgotten.err, &["ends its pause", "retired"]);
+    assert_eq!(calendar.job("report").await["state"], "unknown");
 }

@@ -108,7 +108,7 @@ async fn the_job_of_cron_reads_the_terminal_and_is_suspended_with_cron() {
     read_until(&mut terminal.stdout, "got-input").await;
     let cron = only_child(only_child(pid(&terminal)));
     let worker = only_child(cron);
-    let processes = [cron, worker, only_child(only_child(worker))];
+    let processes = [cron, worker, only_child(children(worker)[0])];
     press(&mut terminal, b"\x1a").await;
     eventually("all are suspended", TIMEOUT, async || processes.into_iter().all(is_stopped)).await;
     press(&mut terminal, b"\n").await;
@@ -125,17 +125,52 @@ async fn a_signal_to_every_process_reaches_the_job_once_and_is_reported() {
     let server = Server::start().await;
     let mut cron = start_cron(&server, "1h").await;
     let worker = only_child(pid(&cron));
-    let watchdog = only_child(worker);
+    let [watchdog, witness] = children(worker)[..] else { panic!("{:?}", children(worker)) };
     let job = only_child(watchdog);
     // The job is first, so that a forwarded copy cannot merge with its own.
     send(job, Signal::TERM);
     read_until(&mut cron.stdout, "got-TERM\n").await;
-    for process in [pid(&cron), worker, watchdog] {
+    for process in [pid(&cron), worker, watchdog, witness] {
         send(process, Signal::TERM);
     }
-    read_until(&mut cron.stderr, "KillMode=mixed").await;
+    read_until(&mut cron.stderr, "a running job may finish").await;
     send(pid(&cron), Signal::USR2);
+    read_until(&mut cron.stderr, "KillMode=mixed").await;
     assert_grace_is_kept(&server, cron).await;
+}
+
+/// `pkill leasehold` and `killall leasehold` do this.
+#[tokio::test]
+async fn a_job_that_finishes_after_a_signal_to_every_leasehold_process_has_succeeded() {
+    let server = Server::start().await;
+    let mut cron = start_cron(&server, "1h").await;
+    let worker = only_child(pid(&cron));
+    for process in [pid(&cron), worker, children(worker)[0]] {
+        send(process, Signal::TERM);
+    }
+    read_until(&mut cron.stderr, "a running job may finish").await;
+    // This is no request to stop. It only makes the test's job finish.
+    send(pid(&cron), Signal::USR2);
+    let output = wait_for_exit(cron).await;
+    assert_eq!((output.code, &*output.out), (Some(0), "got-USR2\n"), "{output:?}");
+    assert_eq!(last_error(&server).await, None);
+    assert!(client(&server).await.lock("a").unwrap().last_success().await.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn a_second_ctrl_c_interrupts_a_bash_script() {
+    let server = Server::start().await;
+    let line = r#"exec "$LEASEHOLD" cron a '* * * * * *' -- bash -c "$JOB""#;
+    let mut script = wrapper(&server, &["script", "-qec", line, "/dev/null"]);
+    script.env("JOB", "sh -c 'echo started; exec sleep 600'; echo continued").env("SHELL", "/bin/sh");
+    let mut terminal = script.stdin(Stdio::piped()).spawn().unwrap();
+    read_until(&mut terminal.stdout, "started").await;
+    press(&mut terminal, b"\x03").await;
+    read_until(&mut terminal.stdout, "a running job may finish").await;
+    press(&mut terminal, b"\x03").await;
+    let _keyboard = terminal.stdin.take();
+    let output = wait_for_exit(terminal).await;
+    assert!(output.out.contains("killed by signal 2") && !output.out.contains("continued"), "{output:?}");
 }
 
 #[tokio::test]

@@ -76,22 +76,27 @@ async fn stopped_job_has_failed_even_if_it_exits_with_0() {
 
 /// Kubernetes starts the same line again when a job has failed.
 #[tokio::test]
-async fn stopped_run_is_repeated_only_by_force() {
+async fn stopped_run_is_repeated_only_on_request() {
     for slot in ["--slot=monday", "--cron=@yearly", "--once-per=8000h"] {
         let server = Server::start().await;
         let (run, _) = start(&server, &[slot, "--attempts=3"], &job("true")).await;
         let paused = expect(&server, &["pause", "a"], 0).await;
         assert!(paused.err.contains("is in progress and continues; `leasehold stop a`"), "{paused:?}");
         let stopped = expect(&server, &["stop", "a", "--wait=1m"], 0).await;
-        for fact in ["is not retried", "--force", "has finished"] {
+        for fact in ["is not retried", "`leasehold retry a`", "has finished"] {
             assert!(stopped.err.contains(fact), "{stopped:?}");
         }
         wait_for_exit(run).await;
         expect(&server, &["resume", "a"], 0).await;
 
         let again = expect(&server, &["run", "a", slot, "--attempts=3", "echo", "again"], 76).await;
-        assert!(again.out.is_empty() && again.err.contains("only a forced run repeats it"), "{again:?}");
-        assert_eq!(expect(&server, &["run", "a", slot, "--force", "echo", "again"], 0).await.out, "again\n");
+        assert!(again.out.is_empty() && again.err.contains("so it is not repeated"), "{again:?}");
+        expect(&server, &["retry", "a"], 0).await;
+        assert_eq!(expect(&server, &["run", "a", slot, "echo", "again"], 0).await.out, "again\n");
+        assert_eq!(
+            expect(&server, &["run", "a", slot, "--force", "echo", "forced"], 0).await.out,
+            "forced\n"
+        );
     }
 }
 

@@ -1,0 +1,42 @@
+//! `retry`: gives a failed or stopped slot another attempt.
+
+use leasehold::{JobStatus, Slot};
+use tracing::{info, warn};
+
+use crate::args::Retry;
+use crate::exit::{self, ExitResult, Failure};
+use crate::name::unknown_job;
+use crate::settings::Settings;
+use crate::text::command_for;
+use crate::{connect, run};
+
+pub(crate) async fn retry(settings: &Settings, Retry { name, slot }: &Retry) -> ExitResult {
+    let client = connect::client(settings).await?;
+    let lock = client.lock(name)?;
+    let job = lock.job_status().await?;
+    let slot = slot.as_ref().map(|text| run::occurrence(text, job.as_ref()).unwrap_or_else(|| text.clone()));
+    let slot = slot.as_deref().map(Slot::named).transpose()?;
+    let Some(failure) = lock.retry_job(slot.as_ref()).await? else {
+        let reason = match job.as_ref().map(JobStatus::running) {
+            None => unknown_job(&client, &settings.prefix, name).await,
+            Some(Some(attempt)) => format!("the run of {name} for {} is in progress", attempt.slot()),
+            Some(None) => format!(
+                "{name} has no failed slot to retry; `leasehold run --force` repeats a run that has succeeded or is old"
+            ),
+        };
+        return Err(Failure::new(exit::NO, reason));
+    };
+    info!(
+        lock = name,
+        "{name} has one more attempt for {}; start the job as usual, or wait a minute if it runs under `leasehold cron`",
+        failure.attempt().slot()
+    );
+    if let Some(pause) = job.as_ref().and_then(JobStatus::pause) {
+        warn!(
+            lock = name,
+            "{name} is {pause}, so the attempt cannot start until {}",
+            command_for("resume", name)
+        );
+    }
+    Ok(exit::OK)
+}

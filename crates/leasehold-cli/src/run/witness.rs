@@ -1,0 +1,45 @@
+//! Tells a signal that was sent to every process of a service from one that was sent to those named `leasehold`.
+//!
+//! Either reaches a worker of `cron`. Only the first also reaches the job, which may then exit with 0 without having
+//! finished. Linux does not report which signals another process has handled, so the worker keeps an idle `cat` beside
+//! the job. It has another name and handles no signal, so it survives only if the signal was sent by name.
+
+use std::os::fd::OwnedFd;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use nix::sys::signal::SigSet;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
+use tokio::time::timeout;
+
+use super::sys;
+
+/// A suspended witness never replies.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The socket that is the input and output of `cat`. The process exits when this is dropped, and `orphans` reaps it.
+pub(super) struct Witness(UnixStream);
+
+impl Witness {
+    /// Fails on a system without `cat`.
+    pub(super) fn start() -> std::io::Result<Self> {
+        let (own_end, other_end) = std::os::unix::net::UnixStream::pair()?;
+        let other_end = OwnedFd::from(other_end);
+        let mut cat = Command::new("cat");
+        cat.stdin(other_end.try_clone()?).stdout(other_end).stderr(Stdio::null());
+        sys::configure_child(&mut cat, SigSet::empty());
+        cat.spawn()?;
+        own_end.set_nonblocking(true)?;
+        UnixStream::from_std(own_end).map(Self)
+    }
+
+    /// A process that has been sent a fatal signal cannot reply, even if it has not exited yet.
+    pub(super) async fn has_survived(&mut self) -> bool {
+        let echo = async {
+            self.0.write_u8(0).await?;
+            self.0.read_u8().await
+        };
+        matches!(timeout(REPLY_TIMEOUT, echo).await, Ok(Ok(_)))
+    }
+}
