@@ -47,3 +47,22 @@ fn last_try_is_not_blocked_by_the_grant_of_its_own_call() {
         release(ends_within(SECOND, waiter).await.unwrap()).await;
     });
 }
+
+/// The first try finds a foreign holder. The call then gets the lock on the leader, but no server can vote yet, so it
+/// continues with a new owner.
+#[test]
+fn call_on_a_quorum_is_not_blocked_by_its_own_earlier_attempt() {
+    for limit in (80..240).step_by(8) {
+        Rig::run_with(Layout::Quorum(3), identity, async |rig| {
+            rig.world.network().latency = 5..=5;
+            let builder = rig.deployment.quorum_builder().settle(LEASE * 4);
+            let client = builder.connect_in(rig.process.environment(false)).await.unwrap();
+            for server in 0..3 {
+                rig.world.network().admin(server, &["SET", "a", "other", "PX", "20"]);
+            }
+            let error = client.lock("a").unwrap().max_wait(ms(limit)).acquire().await.unwrap_err();
+            let holder = error.busy().and_then(|busy| busy.holder()?.client());
+            assert!(holder.is_none(), "{limit} ms: {error}");
+        });
+    }
+}
