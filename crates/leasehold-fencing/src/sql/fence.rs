@@ -79,7 +79,7 @@ const MAX_NAME_BYTES: usize = 1024;
 /// |---|---|
 /// | PostgreSQL | A shared row lock overtakes a waiting update, so each transaction also takes a shared advisory lock, and a claim the exclusive one. The key is `hashtextextended(resource, <the table's OID>)`, which needs PostgreSQL 11. |
 /// | MySQL, MariaDB | The server grants row locks in order. A transaction that is still queued when an attempt of the claim ends does overtake it. |
-/// | SQLite | Writers poll for the write lock. A claim therefore locks a temporary file, `<database>-claim-<hash>`, and transactions for that resource wait for it, at most 5 s. |
+/// | SQLite | Writers poll for the write lock. A claim therefore locks a temporary file, `<database>-claim-<hash>`, and transactions for that resource wait for it, at most 5 s. They then continue, and can overtake the claim. |
 ///
 /// In PostgreSQL, a transaction waits behind a claim for at most 5 s, and then fails with SQLSTATE 55P03 instead. This
 /// breaks a deadlock that the server cannot see: a stale holder begins a second transaction while it keeps the first

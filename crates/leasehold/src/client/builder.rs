@@ -112,18 +112,8 @@ impl<C> ClientBuilder<C> {
     /// # ACL
     ///
     /// For the prefix `app:`, an ACL needs the patterns `~app:* ~{app:* &app:push:*`. A
-    /// [`Denied`](crate::ErrorKind::Denied) error prints all the rules for your prefix and server version. To adapt
-    /// those in `docs/reference/acl.md` by hand:
-    ///
-    /// | Case | Change |
-    /// |---|---|
-    /// | No prefix | The patterns are `~* &push:*`. |
-    /// | Special characters in the prefix | Put `\` before `*`, `?`, `[`, `]` and `\`. Write a space as `[^!-~]`. |
-    /// | A `{` that starts no hash tag | Also allow keys that start with the text before it and `{`, as in `~app:{*`. |
-    /// | Redis 7.2 or later, Valkey | Add `+waitaof` if you use [`Ack::fsync`]. |
-    /// | Redis 6.2 | Omit the last line, and put `resetchannels` first. |
-    /// | Redis 6.0 | Omit the last line and `&app:push:*`. Every user can use every channel. |
-    /// | `acl-pubsub-default allchannels` | Put `resetchannels` first. |
+    /// [`Denied`](crate::ErrorKind::Denied) error prints all the rules for your prefix and server version.
+    /// `docs/reference/acl.md` lists them, and shows how to adapt them by hand.
     pub fn prefix(mut self, prefix: &str) -> Self {
         prefix.clone_into(&mut self.options.defaults.prefix);
         self

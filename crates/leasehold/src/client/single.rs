@@ -91,8 +91,8 @@ impl Client {
 
     /// Cancels all waits, ends all holds and disconnects, taking at most `within`. This closes every clone.
     ///
-    /// Except in spawned work, waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never released while its work
-    /// is executing, and the client renews it until then:
+    /// Except in spawned work, waits fail at once with [`ErrorKind::Closed`](crate::ErrorKind::Closed). A lock is never
+    /// released while its work is executing, and the client renews it until then:
     ///
     /// | The hold belongs to | What happens | The lock is released |
     /// |---|---|---|
