@@ -60,9 +60,13 @@ async fn ship(State(client): State<Client>, Path(id): Path<u64>) -> Result<Statu
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn ready(State(client): State<Client>) -> (StatusCode, String) {
+async fn ready(State(client): State<Client>) -> StatusCode {
     let health = client.health().await;
-    (if health.is_ready() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, health.to_string())
+    if health.is_ready() {
+        return StatusCode::OK;
+    }
+    eprintln!("{health}");
+    StatusCode::SERVICE_UNAVAILABLE
 }
 
 #[derive(Debug, thiserror::Error)]
