@@ -23,8 +23,9 @@ const HEADING: &str = "Scheduled jobs";
 pub(crate) struct SlotOptions {
     /// Run the job once per occurrence of a schedule, such as '0 2 * * *'
     ///
-    /// The job runs for the latest occurrence by the server's clock. If the next occurrence is at most 30s away, the
-    /// command counts as started early, and runs the job for that one instead. [default: always run]
+    /// The job runs for the latest occurrence by the server's clock. If the next occurrence is at most 30s and at most
+    /// a quarter of the interval away, the command counts as started early, and runs the job for that one instead.
+    /// [default: always run]
     #[arg(long, value_name = "EXPRESSION", group = "occasion", help_heading = HEADING)]
     pub(crate) cron: Option<String>,
 
@@ -204,8 +205,8 @@ pub(crate) struct Jobs {
     /// Print one line of JSON per job.
     ///
     /// The fields are `name`, `state`, `running`, `failed`, `overdue`, `paused`, `retry_due`, `lost_runs`, `created`,
-    /// `schedule`, `zone`, `conflict`, `pause`, `next_occurrence`, `current_attempt`, `last_success`, `last_failure`
-    /// and `missed`. `show --json` has the same object as `job`.
+    /// `schedule`, `zone`, `conflict`, `pause`, `last_pause`, `next_occurrence`, `current_attempt`, `last_success`,
+    /// `last_failure` and `missed`. `show --json` has the same object as `job`.
     #[arg(long)]
     pub(crate) json: bool,
 

@@ -46,6 +46,7 @@ pub(crate) enum Accepted {
 
 /// Keeps a pending owner in the table. If this is dropped before the owner holds the lock, it removes the owner and
 /// queues a release for whatever the owner may have left on the server.
+#[allow(clippy::struct_excessive_bools, reason = "the flags are independent of each other")]
 pub(crate) struct Acquisition<'a> {
     /// The client's backend, settings and table.
     pub(crate) context: &'a Context,
