@@ -63,10 +63,8 @@ pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
     let plan = Plan::new(settings, &cron.name, mode, &cron.hold, &cron.job, blocked.previous_mask)?;
     // The worker's session has no controlling terminal.
     let plan = Plan { has_terminal: false, ..plan };
-    // A shell line may depend on files that appear later, so the worker waits for its command instead.
-    if cron.job.shell.is_none() {
-        plan.program.check()?;
-    }
+    // An interpreter or the command of a shell line may be installed later, so the worker waits for those instead.
+    plan.program.check_exists()?;
     let parent = getpid();
     let mut is_first = true;
     let mut delay = Duration::ZERO;
@@ -78,9 +76,9 @@ pub(crate) fn cron(settings: &Settings, cron: &Cron) -> ExitResult {
                 let worker = async |signals: Signals, watchdog| {
                     let signals = signals.with_relay(relay)?;
                     let client = settings.builder().connect_lazy().map_err(connect::failure)?;
-                    let scheduler = scheduler(settings, cron, &client, slot, plan.lease)?;
+                    let scheduler = scheduler(settings, cron, &client, slot.clone(), plan.lease)?;
                     let scheduler = if is_first { scheduler } else { scheduler.keep_retrying() };
-                    work(client, scheduler, &plan, keep_running, signals, watchdog).await
+                    work(client, scheduler, &slot, &plan, keep_running, signals, watchdog).await
                 };
                 return launch(settings, &plan, &blocked, || (), worker);
             }
@@ -218,6 +216,7 @@ async fn wait_for_worker(
 async fn work(
     client: Client,
     mut scheduler: Scheduler,
+    slot: &Slot,
     plan: &Plan,
     keep_running: UnixStream,
     signals: Signals,
@@ -236,7 +235,9 @@ async fn work(
             }
         }
     };
-    let Some(SlotRun { guard, slot, attempt, .. }) = next_run(&mut scheduler, plan, shutdown).await? else {
+    let Some(SlotRun { guard, slot, attempt, .. }) =
+        next_run(&client, &mut scheduler, slot, plan, shutdown).await?
+    else {
         acquire::close(&client).await;
         return Ok(exit::OK);
     };
@@ -262,7 +263,9 @@ async fn work(
 
 /// Like [`Scheduler::next`], but leaves the attempts to other machines while the job's program cannot start.
 async fn next_run(
+    client: &Client,
     scheduler: &mut Scheduler,
+    slot: &Slot,
     plan: &Plan,
     shutdown: impl Future<Output = ()>,
 ) -> Result<Option<SlotRun>, Failure> {
@@ -281,7 +284,9 @@ async fn next_run(
         let Some(problem) = problem else { return Ok(run) };
         let name = &plan.name;
         warn!(target: SCHEDULE, lock = name, "this machine skips {name} for now: {}", problem.text);
+        let mut is_registered = false;
         while plan.program.check().is_err() {
+            is_registered = is_registered || slot::register_if_unknown(client, name, slot).await;
             if timeout(PROGRAM_POLL_INTERVAL, &mut shutdown).await.is_ok() {
                 return Ok(None);
             }

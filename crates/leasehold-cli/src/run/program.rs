@@ -51,10 +51,13 @@ impl Program {
     pub(super) fn check(&self) -> Result<(), Failure> {
         self.check_file(&self.name)?;
         let Some(word) = &self.first_command else { return Ok(()) };
-        match self.check_file(word.as_ref()) {
-            Err(_) if !word.contains('/') && self.is_known_to_shell(word) => Ok(()),
-            result => result,
-        }
+        let is_no_file = !word.contains('/') && self.find(word.as_ref()).is_err();
+        if is_no_file && self.is_known_to_shell(word) { Ok(()) } else { self.check_file(word.as_ref()) }
+    }
+
+    /// Fails if the program itself is not an executable file.
+    pub(super) fn check_exists(&self) -> Result<(), Failure> {
+        self.find_or_explain(&self.name).map(drop)
     }
 
     /// Returns the error for a program that has failed to start.
@@ -63,13 +66,16 @@ impl Program {
     }
 
     fn check_file(&self, name: &OsStr) -> Result<(), Failure> {
-        let path =
-            self.find(name).map_err(|cause| cannot_run(name, cause, Some(&self.advice(name, cause))))?;
+        let path = self.find_or_explain(name)?;
         let Some(interpreter) = interpreter(&path) else { return Ok(()) };
         self.find(interpreter.as_ref()).map(drop).map_err(|cause| {
             let advice = format!("install its interpreter {interpreter:?}, or correct its first line");
             cannot_run(name, cause, Some(&advice))
         })
+    }
+
+    fn find_or_explain(&self, name: &OsStr) -> Result<PathBuf, Failure> {
+        self.find(name).map_err(|cause| cannot_run(name, cause, Some(&self.advice(name, cause))))
     }
 
     /// Searches for an executable file as `execvp` does.

@@ -136,6 +136,7 @@ pub(super) async fn enter(
         // The attempt is left to a machine that has the program. The previous holder may have just installed it, so this
         // is checked under the lock.
         if let Err(failure) = plan.program.check() {
+            register_if_unknown(&client, name, slot).await;
             break Err(failure);
         }
         delay = tokio::select! {
@@ -153,6 +154,19 @@ pub(super) async fn enter(
     // This waits for the release of the dropped guard.
     acquire::close(&client).await;
     skipped
+}
+
+/// Records the schedule of a job that has never run, so that it becomes overdue if no machine can start it. Returns
+/// whether the job has a record, which a named slot does not get.
+pub(super) async fn register_if_unknown(client: &Client, name: &str, slot: &Slot) -> bool {
+    let register = async {
+        let lock = client.lock(name)?;
+        match lock.job_status().await? {
+            Some(job) => Ok(job),
+            None => lock.register_job(slot).await,
+        }
+    };
+    register.await.inspect_err(|error| debug!("cannot record the schedule: {error}")).is_ok()
 }
 
 fn refused(run: &Run, error: leasehold::Error) -> Result<Entry, Failure> {

@@ -61,6 +61,7 @@ pub(super) fn run(supervisor: UnixStream, plan: &Plan) -> io::Result<Option<Hold
         hold_id: None,
         signalled: HashSet::new(),
         leftovers: Leftovers::new(plan.linger),
+        forwarded_to: None,
         killing: None,
     };
     while !watchdog.tick()? {
@@ -112,6 +113,8 @@ struct Watchdog<'a> {
     /// The processes that have received the termination signal. Each receives it only once.
     signalled: HashSet<Pid>,
     leftovers: Leftovers,
+    /// The process group that received the latest forwarded signal, unless only the main process did.
+    forwarded_to: Option<Pid>,
     killing: Option<Killing>,
 }
 
@@ -172,7 +175,7 @@ impl Watchdog<'_> {
     fn tend_leftovers(&mut self, main: Pid, now: BootTime) {
         // Once termination has begun, they receive the termination signal instead.
         if self.signalled.is_empty() {
-            self.leftovers.pass_on_signal(main, self.forwarding_group());
+            self.leftovers.pass_on_signal(main, self.forwarded_to);
         }
         if self.leftovers.take_notice(now) && self.signalled.is_empty() {
             self.send(&Event::Lingering);
@@ -227,11 +230,9 @@ impl Watchdog<'_> {
             Request::Terminate(cause) => self.terminate(cause),
             Request::Released => self.hold_id = None,
             Request::Signal(number) => self.forward(number),
-            Request::SignalGroup(number) => {
-                if let Some(group) = self.own_group() {
-                    sys::send_signal(Pid::from_raw(-group.as_raw()), number);
-                }
-            }
+            // A job in the caller's group has received the terminal's signal itself.
+            Request::SignalGroup(_) if self.own_group().is_none() => {}
+            Request::SignalGroup(number) => self.forward_to(self.own_group(), number),
             Request::Stop => {
                 self.leftovers.remove_limit();
                 self.forward(self.plan.signal as i32);
@@ -274,17 +275,17 @@ impl Watchdog<'_> {
         if self.group.is_some() { None } else { self.job.map(|job| job.pid) }
     }
 
-    /// Returns the process group that receives forwarded signals, if they do not go to the main process alone.
-    fn forwarding_group(&self) -> Option<Pid> {
-        self.own_group().filter(|_| self.plan.signal_group)
-    }
-
     /// Forwards a signal. By default only the main process receives it, because a job that passes it on to its
     /// workers would otherwise signal them twice.
     fn forward(&mut self, number: i32) {
+        self.forward_to(self.own_group().filter(|_| self.plan.signal_group), number);
+    }
+
+    /// Forwards a signal to `group`, or else to the main process.
+    fn forward_to(&mut self, group: Option<Pid>, number: i32) {
         let Some(job) = self.job else { return };
         let main_has_exited = process_tree::exit_status(job.pid).is_some();
-        let group = self.forwarding_group();
+        self.forwarded_to = group;
         sys::send_signal(group.map_or(job.pid, |group| Pid::from_raw(-group.as_raw())), number);
         if main_has_exited {
             self.leftovers.forward(number, job.pid, group);

@@ -3,9 +3,13 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use leasehold_testkit::Server;
+use leasehold_testkit::{Server, eventually};
+use rustix::process::Signal;
 
-use crate::support::{Output, execute, leasehold, temp_dir, unconfigured, wait_for_exit, wrapper};
+use crate::support::{
+    Output, TIMEOUT, client, execute, leasehold, pid, read_until, send, temp_dir, unconfigured,
+    wait_for_exit, wrapper,
+};
 
 const YEARLY: &str = "--cron=@yearly";
 
@@ -95,10 +99,31 @@ async fn a_job_that_cannot_start_uses_no_attempt_and_says_what_to_type() {
         let output = expect(&server, &[&run, job].concat(), code).await;
         assert!(output.err.contains(advice), "{output:?}");
     }
+    let path = format!("{}:/usr/bin:/bin", dir.display());
+    let output = execute(leasehold(&server, &[&run[..], &["-c", "script"]].concat()).env("PATH", path)).await;
+    assert!(output.err.contains(r#"interpreter "nonesuch""#), "{output:?}");
     assert!(!dir.join("backup.gz").exists());
     assert_eq!(expect(&server, &[&run[..], &["-c", "echo $LOCK_ATTEMPT"]].concat(), 0).await.out, "1\n");
     // A host that has nothing to do needs no program.
     expect(&server, &[&run[..], &["/nonexistent"]].concat(), 0).await;
+}
+
+#[tokio::test]
+async fn a_job_that_no_machine_can_start_is_recorded_so_that_it_becomes_overdue() {
+    let server = Server::start().await;
+    let client = client(&server).await;
+    let is_recorded = async |name| client.lock(name).unwrap().job_status().await.unwrap().is_some();
+    expect(&server, &["run", "once", YEARLY, "/nonexistent"], 127).await;
+    assert!(is_recorded("once").await);
+
+    let script = temp_dir("crontab-unstarted").join("script");
+    write_file(&script, "#!/usr/bin/env nonesuch\n", 0o755);
+    let mut cron =
+        leasehold(&server, &["cron", "loop", "@yearly", script.to_str().unwrap()]).spawn().unwrap();
+    read_until(&mut cron.stderr, "skips loop for now").await;
+    eventually("the job is recorded", TIMEOUT, async || is_recorded("loop").await).await;
+    send(pid(&cron), Signal::TERM);
+    assert_eq!(wait_for_exit(cron).await.code, Some(0));
 }
 
 #[tokio::test]

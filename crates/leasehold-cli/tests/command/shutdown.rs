@@ -174,6 +174,22 @@ async fn a_second_ctrl_c_interrupts_a_bash_script() {
 }
 
 #[tokio::test]
+async fn a_second_ctrl_c_reaches_a_child_in_another_process_group() {
+    let server = Server::start().await;
+    let line = r#"exec "$LEASEHOLD" cron a '* * * * * *' --linger 10m -- sh -c "$JOB""#;
+    let mut script = wrapper(&server, &["script", "-qec", line, "/dev/null"]);
+    let child = r#"trap "echo got-INT; exit" INT; echo started; while :; do sleep 0.1; done"#;
+    script.env("JOB", format!("env --default-signal setsid sh -c '{child}' & wait")).env("SHELL", "/bin/sh");
+    let mut terminal = script.stdin(Stdio::piped()).spawn().unwrap();
+    read_until(&mut terminal.stdout, "started").await;
+    press(&mut terminal, b"\x03").await;
+    read_until(&mut terminal.stdout, "a running job may finish").await;
+    press(&mut terminal, b"\x03").await;
+    let _keyboard = terminal.stdin.take();
+    assert!(wait_for_exit(terminal).await.out.contains("got-INT"));
+}
+
+#[tokio::test]
 async fn a_later_second_signal_is_forwarded_once() {
     let server = Server::start().await;
     let mut cron = start_cron(&server, "1h").await;
