@@ -47,6 +47,8 @@ impl Twemproxy {
         std::fs::write(directory.join("config.yml"), config).unwrap();
         let process = Command::new(program)
             .args(["--conf-file=config.yml", "--stats-addr=127.0.0.1"])
+            // Only root can write to the default paths of Debian's build.
+            .args(["--output=log", "--pid-file=pid"])
             .arg(format!("--stats-port={}", stats.port()))
             .current_dir(&directory)
             .stderr(Stdio::null())
