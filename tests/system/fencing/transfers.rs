@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use leasehold::{AllGuard, Client};
+use leasehold::{AllGuard, Client, ErrorKind};
 use leasehold_fencing::{FenceError, SqlFence};
 use leasehold_testkit::{Server, eventually};
 use leasehold_tests::rng::Rng;
@@ -52,13 +52,21 @@ impl Transfer {
         let from = rng.below(ACCOUNTS);
         let accounts = [from, (from + 1 + rng.below(ACCOUNTS - 1)) % ACCOUNTS];
         let locks = client.all(accounts.map(|account| format!("accounts:{account}"))).unwrap();
+        let locks = locks.fixed(LEASE).unwrap();
+        let guard = loop {
+            match locks.acquire().await {
+                // On a busy machine, the short lease of one lock can expire during the wait for the other.
+                Err(error) if error.kind() == ErrorKind::Lost => {}
+                result => break result.unwrap(),
+            }
+        };
         let pauses = [Pause::BeforeRead, Pause::AfterRead, Pause::BetweenTransactions];
         Self {
             accounts,
             amount: 1 + i32::try_from(rng.below(1000)).unwrap(),
             method: *rng.one_of(&[Method::FenceCheck, Method::BeginAll, Method::Released]),
             pause: if rng.once_in(3) { *rng.one_of(&pauses) } else { Pause::Never },
-            guard: locks.fixed(LEASE).unwrap().acquire().await.unwrap(),
+            guard,
         }
     }
 
