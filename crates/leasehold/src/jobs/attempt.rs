@@ -26,7 +26,7 @@ pub enum Start {
     Attempt(SlotAttempt),
     /// This success has closed the slot meanwhile.
     AlreadyDone(Success),
-    /// This much is left of the [delay](Slot::retry_after) after a failure. Release the lock, and start again later.
+    /// This much is left of the [delay](crate::Slot::retry_after) after a failure. Release the lock, and start again later.
     RetryIn(Duration),
 }
 
@@ -42,7 +42,7 @@ impl OpenSlot {
     ///
     /// [`ErrorKind::Exhausted`] if all attempts have failed, or if the latest one was asked to stop.
     /// [`ErrorKind::Paused`] if the job is paused, and [`ErrorKind::TimedOut`] if the slot's
-    /// [retention](Slot::retention) has passed, so that a record may have expired unseen. Otherwise see
+    /// [retention](crate::Slot::retention) has passed, so that a record may have expired unseen. Otherwise see
     /// [`record_success`](Self::record_success).
     ///
     /// # Cancel safety
@@ -144,7 +144,7 @@ impl OpenSlot {
     }
 
     /// Closes the slot, and returns its record. If it is already closed, the earlier record stays and is returned,
-    /// unless this hold has started a [forced](Slot::force) attempt.
+    /// unless this hold has started a [forced](crate::Slot::force) attempt.
     ///
     /// Do not call this for work that has ended early because it was [asked to stop](Held::stop_requested).
     ///
