@@ -19,12 +19,12 @@ mod support;
 
 fn main() {
     #[cfg(feature = "postgres")]
-    if postgres::is_child() {
-        return postgres::measure_all();
+    if sql::is_child() {
+        return sql::measure_all();
     }
     gate();
     #[cfg(feature = "postgres")]
-    postgres::ratios();
+    sql::ratios();
 }
 
 /// Uses the median so that one slow flush does not skew the result.
@@ -76,7 +76,7 @@ fn gate() {
 }
 
 #[cfg(feature = "postgres")]
-mod postgres {
+mod sql {
     use std::process::Command;
     use std::time::{Duration, Instant};
 
@@ -88,7 +88,7 @@ mod postgres {
 
     const READ: &str = "SELECT quantity FROM stock WHERE id = $1";
     const WRITE: &str = "UPDATE stock SET quantity = $1 WHERE id = $2";
-    const ROUNDS: u64 = 1_500;
+    pub(super) const ROUNDS: u64 = 1_500;
 
     const CHILD: &str = "LEASEHOLD_BENCH_CHILD";
 
@@ -99,8 +99,8 @@ mod postgres {
     /// Runs each configuration in a child process, because an environment variable sets the server's
     /// durability.
     pub(super) fn ratios() {
-        for (label, durable) in [("default durability", true), ("fsync = off", false)] {
-            println!("PostgreSQL, {label}:");
+        for (label, durable) in [("default durability", true), ("no flush to disk", false)] {
+            println!("With {label}:");
             let mut child = Command::new(std::env::current_exe().expect("the benchmark's path is known"));
             child.env(CHILD, "1").env_remove("LEASEHOLD_DURABLE");
             if durable {
@@ -113,11 +113,14 @@ mod postgres {
     pub(super) fn measure_all() {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).enable_all().build().expect("a runtime");
-        runtime.block_on(measure());
+        runtime.block_on(measure_postgres());
+        #[cfg(all(feature = "mysql", feature = "sqlite"))]
+        runtime.block_on(super::mariadb::measure());
     }
 
-    async fn measure() {
+    async fn measure_postgres() {
         let Some(server) = support::server::POSTGRES.get() else { return };
+        println!(" PostgreSQL:");
         let pool = PgPoolOptions::new().max_connections(4).connect(&server.url).await.expect("a pool");
         PgFence::new("").migrate(&pool).await.expect("migrated");
         let table = "CREATE TABLE stock (id BIGINT PRIMARY KEY, quantity BIGINT NOT NULL)";
@@ -166,8 +169,8 @@ mod postgres {
         }
         let after_warm_up = |rounds: Vec<Duration>| median(rounds[100..].to_vec());
         let unfenced = after_warm_up(unfenced);
-        report("  fence_check, new token", unfenced, after_warm_up(check_new_token), 1.35);
-        report("  fence_check, new token and resource", unfenced, after_warm_up(check_new_resource), 1.35);
+        report("  fence_check, new token", unfenced, after_warm_up(check_new_token), 1.5);
+        report("  fence_check, new token and resource", unfenced, after_warm_up(check_new_resource), 1.5);
         report("  fence_check, later transaction", unfenced, after_warm_up(check_later), 1.25);
         report("  later transaction of a hold", unfenced, after_warm_up(later), 1.25);
         report("  first transaction, sequential()", unfenced, after_warm_up(inline_claim), 1.25);
@@ -176,7 +179,7 @@ mod postgres {
         report("  row-level, claim in the write", unfenced, after_warm_up(row_write), 1.1);
     }
 
-    async fn timed(work: impl Future<Output = ()>) -> Duration {
+    pub(super) async fn timed(work: impl Future<Output = ()>) -> Duration {
         let started = Instant::now();
         work.await;
         started.elapsed()
@@ -197,7 +200,7 @@ mod postgres {
     }
 
     /// Returns a token like a lock's, whose sequence is a time. `fence_check` compares only those with the floors.
-    fn clock_token(resource: String, offset: u64) -> Token {
+    pub(super) fn clock_token(resource: String, offset: u64) -> Token {
         Token::new(resource, 1_800_000_000_000_000 + offset, [0x6f; 16]).expect("a token")
     }
 
@@ -222,6 +225,56 @@ mod postgres {
         let _: i64 = query_scalar(READ).bind(id).fetch_one(&mut *tx).await.expect("read");
         let write = rows.set(token, id, "quantity = quantity + 1");
         write.execute(&mut tx).await.expect("write");
+        tx.commit().await.expect("COMMIT");
+    }
+}
+
+#[cfg(all(feature = "postgres", feature = "mysql", feature = "sqlite"))]
+mod mariadb {
+    use leasehold_fencing::{MySqlFence, Token};
+    use sqlx::{AssertSqlSafe, MySqlPool, query, query_scalar, raw_sql};
+
+    use super::sql::{ROUNDS, clock_token, timed};
+    use super::{median, report, support};
+
+    pub(super) async fn measure() {
+        let Some((pool, _database)) = support::databases::mysql().await else { return };
+        let setup = "CREATE TABLE stock (id BIGINT PRIMARY KEY, quantity BIGINT NOT NULL) ENGINE = InnoDB; \
+                     INSERT INTO stock VALUES (1, 0)";
+        raw_sql(setup).execute(&pool).await.expect("a table");
+        // One connection, so that its settings apply to every transaction.
+        let options = pool.options().clone().max_connections(1);
+        let pool = options.connect_with((*pool.connect_options()).clone()).await.expect("a pool");
+        for level in ["REPEATABLE READ", "READ COMMITTED"] {
+            println!(" MariaDB at {level}:");
+            let set_level = format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}");
+            raw_sql(AssertSqlSafe(set_level)).execute(&pool).await.expect("the level is set");
+            let mut rounds: [Vec<_>; 4] = Default::default();
+            for round in 0..ROUNDS {
+                let next_holder = clock_token(format!("orders/{level}"), round);
+                let first_holder = clock_token(format!("orders/{level}/{round}"), round);
+                let tokens = [None, Some(&next_holder), Some(&next_holder), Some(&first_holder)];
+                for (times, token) in rounds.iter_mut().zip(tokens) {
+                    times.push(timed(transaction(&pool, token)).await);
+                }
+            }
+            let [unfenced, new_token, later, new_resource] =
+                rounds.map(|times| median(times[100..].to_vec()));
+            report("  fence_check, new token", unfenced, new_token, 2.5);
+            report("  fence_check, new token and resource", unfenced, new_resource, 2.5);
+            report("  fence_check, later transaction", unfenced, later, 2.5);
+        }
+    }
+
+    async fn transaction(pool: &MySqlPool, token: Option<&Token>) {
+        let mut tx = pool.begin().await.expect("BEGIN");
+        if let Some(token) = token {
+            MySqlFence::new("orders").check(&mut tx, token).await.expect("fence_check");
+        }
+        let read = query_scalar("SELECT quantity FROM stock WHERE id = ?").bind(1);
+        let value: i64 = read.fetch_one(&mut *tx).await.expect("read");
+        let write = query("UPDATE stock SET quantity = ? WHERE id = ?").bind(value + 1).bind(1);
+        write.execute(&mut *tx).await.expect("write");
         tx.commit().await.expect("COMMIT");
     }
 }

@@ -6,3 +6,4 @@ CREATE TABLE IF NOT EXISTS fence_mark (
     seq BIGINT NOT NULL,
     holder BINARY(16) NOT NULL
 ) ENGINE = InnoDB
+;

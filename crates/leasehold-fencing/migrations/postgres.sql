@@ -5,3 +5,4 @@ CREATE TABLE IF NOT EXISTS fence_mark (
     seq BIGINT NOT NULL,
     holder BYTEA NOT NULL
 )
+;

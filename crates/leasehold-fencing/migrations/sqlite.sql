@@ -4,3 +4,4 @@ CREATE TABLE IF NOT EXISTS fence_mark (
     seq INTEGER NOT NULL,
     holder BLOB NOT NULL CHECK (length(holder) = 16)
 ) WITHOUT ROWID
+;

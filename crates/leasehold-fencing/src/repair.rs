@@ -76,7 +76,7 @@ pub enum RepairError<E, R> {
 /// an error.
 ///
 /// `claim` can run several times, so it should only claim and read. Discard anything read under the rejected token. Each
-/// attempt calls a clone of `claim`, and a closure that only borrows its variables can always be cloned.
+/// attempt calls a clone of `claim`, so the closure must not borrow anything mutably, such as a connection.
 ///
 /// With a lock guard, the hold and its lease are unchanged, and the guard returns the new token from then on. A stale
 /// holder cannot get a new token, because the script that issues it checks the lock's owner. An `Issuer` has no owner

@@ -6,9 +6,12 @@ use diesel::Connection as _;
 use leasehold_fencing::{FenceError, Token, migration};
 use tokio_postgres::{Client, NoTls};
 
-// `run` extracts these files from docs/fencing.md.
+// `run` extracts these files from the manual.
 mod with_diesel {
     include!(concat!(env!("EXAMPLES"), "/diesel.rs"));
+}
+mod with_repair {
+    include!(concat!(env!("EXAMPLES"), "/repair.rs"));
 }
 mod with_sea_orm {
     include!(concat!(env!("EXAMPLES"), "/SeaORM.rs"));
@@ -34,6 +37,7 @@ async fn main() -> Result {
     })
     .await?;
     check_diesel_under_a_lock(&admin, url).await?;
+    check_repair(&admin, url).await?;
     check(&admin, "SeaORM", |token| async move {
         with_sea_orm::ship(&sea_orm::Database::connect(url).await?, &token).await
     })
@@ -77,6 +81,28 @@ async fn check_diesel_under_a_lock(admin: &Client, url: &str) -> Result {
     assert_eq!(ship().await.unwrap_err(), "a later holder has the order");
     assert_eq!(take_state(admin).await?, "paid");
     admin.batch_execute(&format!("DELETE FROM fence_mark WHERE {resource}")).await?;
+    Ok(())
+}
+
+/// The mark is ahead of the lock's counter, first for tokio-postgres and then for diesel.
+async fn check_repair(admin: &Client, url: &'static str) -> Result {
+    let locks = leasehold::memory::Store::new().client();
+    let guard = locks.lock("lock:repair")?.acquire().await?;
+    with_repair::valid_token(&guard, admin).await?;
+    let move_mark = "UPDATE fence_mark SET seq = seq + 3600000000 WHERE resource = 'lock:repair'";
+
+    admin.batch_execute(move_mark).await?;
+    let token = with_repair::valid_token(&guard, admin).await?;
+    with_tokio_postgres::ship(&mut connect(url).await?, &token).await?;
+    assert_eq!(take_state(admin).await?, "shipped");
+
+    admin.batch_execute(move_mark).await?;
+    let ship = async |token: Token| {
+        let mut connection = diesel::PgConnection::establish(url).unwrap();
+        with_diesel::ship(&mut connection, &token).map_err(|error| FenceError::from_sql(error, &token))
+    };
+    leasehold_fencing::claim_or_repair(&guard, guard.token(), ship).await?;
+    assert_eq!(take_state(admin).await?, "shipped");
     Ok(())
 }
 

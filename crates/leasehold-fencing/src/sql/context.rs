@@ -50,7 +50,7 @@ impl FenceContext {
     }
 
     pub(super) fn needs_table_check(&self) -> bool {
-        !self.table.has_schema() && !self.table_checked.load(Ordering::Relaxed)
+        self.table.schema().is_none() && !self.table_checked.load(Ordering::Relaxed)
     }
 
     pub(super) async fn check_table<DB: Dialect>(&self, connection: &mut DB::Connection) {

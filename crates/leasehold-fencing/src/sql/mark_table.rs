@@ -36,15 +36,17 @@ pub(super) const FLOORS_END: &str = "#floor;";
 pub struct MarkTable {
     /// The quoted schema and a dot, or nothing for the default schema.
     prefix: Arc<str>,
+    schema: Option<Arc<str>>,
 }
 
 impl MarkTable {
     pub(super) fn in_schema(schema: &str, quote: &str) -> Self {
-        Self { prefix: migration::prefix(Some(schema), quote).into() }
+        Self { prefix: migration::prefix(Some(schema), quote).into(), schema: Some(schema.into()) }
     }
 
-    pub(super) fn has_schema(&self) -> bool {
-        !self.prefix.is_empty()
+    /// Returns the unquoted name of the schema, or `None` for the default schema.
+    pub(super) fn schema(&self) -> Option<&str> {
+        self.schema.as_deref()
     }
 
     /// Returns the text that qualifies a name with the table's schema.

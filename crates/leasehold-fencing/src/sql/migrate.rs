@@ -1,4 +1,4 @@
-//! Creates the `fence_mark` table and `fence_check`.
+//! Creates the `fence_mark` table and the SQL routines.
 
 use sqlx::{AssertSqlSafe, Error, Pool, SqlSafeStr};
 
@@ -6,15 +6,20 @@ use super::dialect::Dialect;
 use super::fence::SqlFence;
 use super::finish_on_drop::FinishOnDrop;
 use super::mark_table::MarkTable;
+use super::routines::Routines;
 
 impl<DB: Dialect> SqlFence<DB> {
-    /// Creates the `fence_mark` table and, except in SQLite, `fence_check`, if they do not exist.
+    /// Creates the `fence_mark` table and, except in SQLite, installs, upgrades or repairs `fence_check` and
+    /// `fence_prune`.
     ///
     /// Every service can call this at every start. Concurrent calls succeed, and once the table exists, the
     /// call needs no right to create anything and waits for no transaction.
     ///
     /// If the database refuses to install `fence_check`, this logs a warning and succeeds. If your service depends on
     /// the function, call [`migrate_strict`](Self::migrate_strict) instead.
+    ///
+    /// It also logs a warning if it cannot replace the `fence_check` of an earlier release, which keeps working. That
+    /// happens if the role lacks the right, and always in MySQL, which cannot replace a procedure while it is in use.
     ///
     /// # Errors
     ///
@@ -33,7 +38,7 @@ impl<DB: Dialect> SqlFence<DB> {
     #[doc(alias = "create_table")]
     pub async fn migrate(&self, pool: &Pool<DB>) -> Result<(), Error> {
         self.migrate_table(pool).await?;
-        match self.migrate_function(pool).await {
+        match self.migrate_routines(pool).await {
             Err(Error::Database(error)) => {
                 tracing::warn!(
                     %error,
@@ -70,7 +75,7 @@ impl<DB: Dialect> SqlFence<DB> {
     /// ```
     pub async fn migrate_strict(&self, pool: &Pool<DB>) -> Result<(), Error> {
         self.migrate_table(pool).await?;
-        self.migrate_function(pool).await
+        self.migrate_routines(pool).await
     }
 
     async fn migrate_table(&self, pool: &Pool<DB>) -> Result<(), Error> {
@@ -84,10 +89,10 @@ impl<DB: Dialect> SqlFence<DB> {
         migrate.await
     }
 
-    async fn migrate_function(&self, pool: &Pool<DB>) -> Result<(), Error> {
+    async fn migrate_routines(&self, pool: &Pool<DB>) -> Result<(), Error> {
         let mut connection = pool.acquire().await?;
         let table = self.context.table.clone();
-        FinishOnDrop::new(async move { install_function::<DB>(&mut connection, &table).await }).await
+        FinishOnDrop::new(async move { install_routines::<DB>(&mut connection, &table).await }).await
     }
 }
 
@@ -104,13 +109,26 @@ async fn create_table<DB: Dialect>(connection: &mut DB::Connection, table: &Mark
     }
 }
 
-async fn install_function<DB: Dialect>(
+/// Fails only if `fence_check` is missing afterwards, so that an upgrade of this crate cannot keep a service from
+/// starting.
+async fn install_routines<DB: Dialect>(
     connection: &mut DB::Connection,
     table: &MarkTable,
 ) -> Result<(), Error> {
-    match DB::install_function(connection, table).await {
-        // Another session may have installed it meanwhile, which the second attempt sees.
-        Err(Error::Database(_)) => DB::install_function(connection, table).await,
-        result => result,
+    if DB::routines(connection, table).await? == Routines::Current {
+        return Ok(());
     }
+    // This also fails if another session installs them meanwhile, so their state afterwards decides.
+    let installed = DB::install_routines(connection, table).await;
+    match DB::routines(connection, table).await? {
+        Routines::Missing => return installed,
+        Routines::Outdated => tracing::warn!(
+            error = installed.err().map(tracing::field::display),
+            "fence_check is outdated, and migrate cannot replace it; it still works, but lacks later fixes. Run the \
+             migration as its owner. In MySQL, first drop the procedure, and afterwards grant EXECUTE on it again"
+        ),
+        // In MySQL and MariaDB, a user who may not prune cannot see `fence_prune`.
+        Routines::Incomplete | Routines::Current => {}
+    }
+    Ok(())
 }

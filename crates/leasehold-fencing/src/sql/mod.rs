@@ -27,6 +27,7 @@ mod mark_table;
 mod migrate;
 mod prune;
 mod raise;
+mod routines;
 mod rows;
 mod statement;
 mod transaction;

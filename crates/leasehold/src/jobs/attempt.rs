@@ -26,7 +26,8 @@ pub enum Start {
     Attempt(SlotAttempt),
     /// This success has closed the slot meanwhile.
     AlreadyDone(Success),
-    /// This much is left of the [delay](crate::Slot::retry_after) after a failure. Release the lock, and start again later.
+    /// This much is left of the [delay](crate::Slot::retry_after) after a failure. Release the lock, and start again
+    /// later.
     RetryIn(Duration),
 }
 

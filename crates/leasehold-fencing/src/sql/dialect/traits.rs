@@ -10,6 +10,7 @@ use super::driver::Driver;
 use crate::error::FenceError;
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
+use crate::sql::routines::Routines;
 use crate::token::Token;
 use crate::tokens::Tokens;
 use crate::verdict::Mark;
@@ -32,7 +33,7 @@ use crate::verdict::Mark;
 pub trait Dialect: Database + Statements {
     /// The statement that creates the `fence_mark` table if it does not exist. Add it to your migrations,
     /// or call [`SqlFence::migrate`](crate::SqlFence::migrate). It does not install `fence_check`, for which
-    /// [`migration`](crate::migration) has a second statement.
+    /// [`migration`](crate::migration) has further statements.
     const MIGRATION: &'static str;
 }
 
@@ -54,8 +55,16 @@ pub trait Statements: Driver {
         table: &MarkTable,
     ) -> impl Future<Output = Result<bool, Error>> + Send;
 
-    /// Installs `fence_check` next to the table. Needs no right to create it if it is installed.
-    fn install_function(
+    /// Returns the state of the routines next to the table.
+    fn routines(
+        _: &mut Self::Connection,
+        _: &MarkTable,
+    ) -> impl Future<Output = Result<Routines, Error>> + Send {
+        async { Ok(Routines::Current) }
+    }
+
+    /// Installs the routines next to the table, and replaces installed ones if the database can do that safely.
+    fn install_routines(
         _: &mut Self::Connection,
         _: &MarkTable,
     ) -> impl Future<Output = Result<(), Error>> + Send {

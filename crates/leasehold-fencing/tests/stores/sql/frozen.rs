@@ -110,7 +110,6 @@ async fn newer_claim_ends_every_kind_of_frozen_transaction() {
     let pool = pool_with(&pool, &[]).await;
     let warnings = Warnings::capture();
     let cases = CLAIMANTS.map(async |claimant| {
-        // `fence_check` takes another path for a plain token, a first mark and a later mark.
         let clock = 1 << 50;
         let [released, sequential, plain, first, later] =
             [clock, 7, 7, clock + 7, clock + 7].map(|sequence| token(&unique_name("orders/"), sequence, 1));
@@ -193,6 +192,58 @@ async fn claim_names_a_frozen_session_that_it_may_not_end() {
         for claimant in CLAIMANTS {
             assert_blocked_by(claimant.claim(&pool, &token("orders/1", 8, 2)).await, &session);
         }
+    }
+    frozen.commit().await.unwrap();
+}
+
+#[tokio::test]
+async fn claim_ends_a_frozen_session_of_the_same_login_after_set_role() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    // The login itself may not use the table.
+    let setup = "CREATE ROLE {role}_app; GRANT SELECT, INSERT, UPDATE ON fence_mark TO {role}_app; \
+                 ALTER ROLE {role} NOINHERIT; GRANT {role}_app TO {role}";
+    let login = databases::connect_as_new_role(&admin, setup).await;
+    let role = format!("{}_app", login.connect_options().get_username());
+    let settings = [("role", &*role), ("leasehold.frozen_timeout", "100ms"), ("lock_timeout", "4s")];
+    let pool = pool_with(&login, &settings).await;
+    for claimant in CLAIMANTS {
+        let resource = unique_name("orders/");
+        let frozen = PgFence::new("orders").begin(&pool, &token(&resource, 7, 1)).await.unwrap();
+        let newer = token(&resource, 8, 2);
+        let current_role = query_scalar::<_, String>("SELECT current_user::text");
+        let role_after_claim = match claimant {
+            Claimant::Fence => {
+                let mut tx = PgFence::new("orders").begin(&pool, &newer).await.unwrap();
+                current_role.fetch_one(&mut *tx).await.unwrap()
+            }
+            Claimant::Function => {
+                let mut tx = pool.begin().await.unwrap();
+                tx.fence_check(&newer).await.unwrap();
+                current_role.fetch_one(&mut *tx).await.unwrap()
+            }
+        };
+        assert_eq!(role_after_claim, role);
+        frozen.commit().await.unwrap_err();
+    }
+}
+
+#[tokio::test]
+async fn setting_delays_or_prevents_the_end_of_a_frozen_session() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    let mut frozen = PgFence::new("orders").begin(&admin, &token("orders/1", 7, 1)).await.unwrap();
+    let session = session_name(&mut frozen).await;
+    sleep(LONG).await;
+    let claim_with = async |claimant: Claimant, setting| {
+        let pool =
+            pool_with(&admin, &[("leasehold.frozen_timeout", setting), ("lock_timeout", "300ms")]).await;
+        claimant.claim(&pool, &token("orders/1", 8, 2)).await
+    };
+    for claimant in CLAIMANTS {
+        for setting in ["off", "0", "1h"] {
+            assert_blocked_by(claim_with(claimant, setting).await, &session);
+        }
+        let error = claim_with(claimant, "soon").await.unwrap_err().to_string();
+        assert!(error.contains("interval") && error.contains("soon"), "{error}");
     }
     frozen.commit().await.unwrap();
 }

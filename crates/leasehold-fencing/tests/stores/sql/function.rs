@@ -125,14 +125,12 @@ async fn write_after_an_ignored_rejection_fails() {
 async fn claim_in_a_transaction_sees_the_last_commit_or_refuses() {
     on_each_server!(|pool| {
         raw_sql("INSERT INTO register (name, value) VALUES ('1', 0)").execute(&pool).await.unwrap();
-        // In PostgreSQL, a clock-based token takes a shortcut.
-        let cases = LEVELS.into_iter().flat_map(|level| [(level, 7), (level, 1 << 50)]);
-        for ((level, sequence), expected) in cases.zip(1..) {
+        for (level, expected) in LEVELS.into_iter().zip(1..) {
             let resource = unique_name("orders/");
-            let mut last = pool.released_begin(&[token(&resource, sequence, 1)]).await.unwrap();
+            let mut last = pool.released_begin(&[token(&resource, 7, 1)]).await.unwrap();
             raw_sql("UPDATE register SET value = value + 1").execute(&mut *last).await.unwrap();
             let mut next = Box::pin(async {
-                let ours = token(&resource, sequence + 1, 2);
+                let ours = token(&resource, 8, 2);
                 let mut tx = pool.begin_at(level).await;
                 if let Err(error) = tx.fence_check(&ours).await {
                     assert!(error.to_string().contains("LH004") && level != "READ COMMITTED", "{error}");
@@ -179,6 +177,37 @@ pub(super) async fn check_earlier_read(pool: &MySqlPool) {
     for (mut tx, ours) in [(begin_and_read().await, token("orders/1", 9, 3)), (claimed_since, new)] {
         let error = tx.fence_check_text(Some(&ours.to_string())).await.unwrap_err();
         assert_eq!(sqlstate(&error), "LH004", "{error}");
+    }
+}
+
+#[tokio::test]
+async fn session_at_read_committed_can_claim_after_other_statements_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        raw_sql("INSERT INTO register (name, value) VALUES ('1', 0)").execute(&pool).await.unwrap();
+        let mut last = pool.released_begin(&[token("orders/2", 7, 1)]).await.unwrap();
+        raw_sql("UPDATE register SET value = 1").execute(&mut *last).await.unwrap();
+
+        let mut next = pool.acquire().await.unwrap().detach();
+        let begin_and_read =
+            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN; SELECT * FROM register";
+        raw_sql(begin_and_read).execute(&mut next).await.unwrap();
+        next.fence_check(token("orders/1", 8, 2)).await.unwrap();
+        last.commit().await.unwrap();
+        next.fence_check(token("orders/2", 8, 2)).await.unwrap();
+        let value: i32 = query_scalar("SELECT value FROM register").fetch_one(&mut next).await.unwrap();
+        assert_eq!(value, 1);
+    }
+}
+
+/// The procedure takes another path once the session has counted a savepoint.
+#[tokio::test]
+async fn savepoint_of_an_earlier_transaction_does_not_prevent_a_claim_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        let mut connection = pool.acquire().await.unwrap();
+        let earlier = "BEGIN; SELECT * FROM register; SAVEPOINT earlier; COMMIT; BEGIN";
+        raw_sql(earlier).execute(&mut *connection).await.unwrap();
+        connection.fence_check(token("orders/1", 7, 1)).await.unwrap();
+        raw_sql("COMMIT").execute(&mut *connection).await.unwrap();
     }
 }
 

@@ -33,13 +33,16 @@ where
         ];
         let mut statements = statements(heading, &values).into_iter();
         let mut tx = pool.begin_with(statements.next().unwrap()).await.unwrap();
-        let mut accepted = false;
+        let mut is_below_floor = false;
+        let mut has_mark = false;
         for statement in statements {
-            accepted = !raw_sql(statement).fetch_all(&mut *tx).await.unwrap().is_empty();
+            if statement.0.starts_with("UPDATE") {
+                let floors = self::statements("After pruning", &values).remove(0);
+                is_below_floor = !raw_sql(floors).fetch_all(&mut *tx).await.unwrap().is_empty();
+            }
+            has_mark = !raw_sql(statement).fetch_all(&mut *tx).await.unwrap().is_empty();
         }
-        for statement in self::statements("After pruning", &values) {
-            accepted &= raw_sql(statement).fetch_all(&mut *tx).await.unwrap().is_empty();
-        }
+        let accepted = has_mark && !is_below_floor;
         accepted.then_some::<Transaction<'static, DB>>(tx)
     };
     let name = "orders/plain-sql";
@@ -72,7 +75,10 @@ where
 
     let pruned = 1_600_000_000_000_000;
     begin("orders/pruned", pruned, 1).await.unwrap().commit().await.unwrap();
-    assert_eq!(fence.prune(pool, Duration::ZERO).await.unwrap(), 1);
+    begin("orders/leader", pruned - 9, 1).await.unwrap().commit().await.unwrap();
+    assert_eq!(fence.never_prune(["orders/leader"]).prune(pool, Duration::ZERO).await.unwrap(), 1);
+    assert!(begin("orders/leader", pruned - 9, 1).await.is_some(), "the mark was kept");
+    assert!(begin("invoices/1", pruned - 9, 1).await.is_some(), "the scope was not pruned");
     assert!(begin("orders/pruned", pruned - 1, 2).await.is_none());
     assert!(begin("orders/pruned", pruned + 5, 2).await.is_some());
 }

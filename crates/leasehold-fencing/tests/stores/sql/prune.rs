@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use leasehold_fencing::{Dialect, FenceError, PgFence, SqlFence, Token};
-use sqlx::{AssertSqlSafe, Executor, Pool, raw_sql};
+use sqlx::{AssertSqlSafe, Executor, FromRow, Pool, Row as _, raw_sql};
 
 use crate::support::databases;
 use crate::support::fence_check::on_each_server;
@@ -140,6 +140,68 @@ async fn prune_locks_out_no_holder_in_another_scope_or_with_a_kept_mark() {
     });
     let Some((pool, _database)) = databases::sqlite().await else { return };
     check_scopes(&pool).await;
+}
+
+/// Prunes with the routine `fence_prune`, and returns the number of deleted marks.
+async fn prune_in_sql<DB: Dialect>(pool: &Pool<DB>, scope: Option<&str>, days: u32) -> u64
+where
+    for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
+    for<'r> (i64,): FromRow<'r, DB::Row>,
+{
+    let scope = scope.map_or("NULL".to_owned(), |scope| format!("'{scope}'"));
+    let call = match DB::NAME {
+        "PostgreSQL" => format!("SELECT fence_prune({scope}, '{days} days')"),
+        _ => format!("CALL fence_prune({scope}, {days} * 86400, @deleted); SELECT @deleted"),
+    };
+    let rows = raw_sql(AssertSqlSafe(call)).fetch_all(pool).await.unwrap();
+    <(i64,)>::from_row(&rows[0]).unwrap().0.try_into().unwrap()
+}
+
+#[tokio::test]
+async fn fence_prune_leaves_the_same_rows_as_the_fence() {
+    let names =
+        ["orders", "orders:", "orders:é", "orders/1", "orders2:1", "orders;", "or%:1", "outbox:1", "#a"];
+    let named = names.into_iter().zip(41..).map(|(name, days)| (name.to_owned(), days_ago(days)));
+    let several_batches = (0..1100).map(|number| (format!("orders:{number}"), days_ago(70) + number));
+    let kept = [("orders:recent".to_owned(), days_ago(1)), ("orders:plain".to_owned(), 8)];
+    let rows = named.chain(several_batches).chain(kept);
+    let rows: Vec<_> =
+        rows.map(|(name, sequence)| format!("('{name}', {sequence}, '0123456789abcdef')")).collect();
+    let fill = format!("DELETE FROM fence_mark; INSERT INTO fence_mark VALUES {}", rows.join(", "));
+    let scoped_first =
+        [(Some("orders"), 60), (Some("or%"), 30), (None, 47), (Some("orders"), 30), (None, 30)];
+    let whole_table_first = [(None, 60), (Some("orders"), 30)];
+    on_each_server!(|pool| {
+        for steps in [&scoped_first[..], &whole_table_first] {
+            let mut outcomes = [Vec::new(), Vec::new()];
+            for (outcome, is_in_sql) in outcomes.iter_mut().zip([false, true]) {
+                raw_sql(AssertSqlSafe(fill.as_str())).execute(&pool).await.unwrap();
+                for &(scope, days) in steps {
+                    let deleted = match scope {
+                        _ if is_in_sql => prune_in_sql(&pool, scope, days).await,
+                        Some(scope) => SqlFence::new(scope).prune(&pool, days * DAY).await.unwrap(),
+                        None => SqlFence::new("").prune_whole_table(&pool, days * DAY).await.unwrap(),
+                    };
+                    let read = raw_sql("SELECT resource, seq FROM fence_mark ORDER BY resource");
+                    let rows = read.fetch_all(&pool).await.unwrap();
+                    let rows =
+                        rows.iter().map(|row| (row.get_unchecked::<String, _>(0), row.get::<i64, _>(1)));
+                    outcome.push((deleted, rows.collect::<Vec<_>>()));
+                }
+            }
+            assert_eq!(outcomes[0], outcomes[1]);
+        }
+    });
+}
+
+#[tokio::test]
+async fn fence_prune_skips_a_locked_mark() {
+    on_each_server!(|pool| {
+        let fence = SqlFence::new("orders");
+        let _open = fence.begin(&pool, &token("orders:1", days_ago(40), 1)).await.unwrap();
+        fence.claim(&pool, &token("orders:2", days_ago(40), 1)).await.unwrap();
+        assert_eq!(prune_in_sql(&pool, Some("orders"), 30).await, 1);
+    });
 }
 
 #[tokio::test]

@@ -1,25 +1,30 @@
 //! The `fence_check` routines of release 0.5.0, copied from its `migrations` folder. Do not change them.
 
-use sqlx::{MySqlPool, PgPool, raw_sql};
+use sqlx::{AssertSqlSafe, MySqlPool, PgPool, query_scalar, raw_sql};
 
 const POSTGRES: &str = include_str!("released/0.5.0/postgres_fence_check.sql");
 const MYSQL: &str = include_str!("released/0.5.0/mysql_fence_check.sql");
 
 pub(crate) trait ReleasedRoutine {
-    /// Replaces the installed `fence_check` with that of 0.5.0.
+    /// Replaces the installed routines with the `fence_check` of 0.5.0.
     async fn install_released_routine(&self);
 }
 
 impl ReleasedRoutine for PgPool {
     async fn install_released_routine(&self) {
-        raw_sql("DROP FUNCTION fence_check(text)").execute(self).await.unwrap();
+        let all = "SELECT string_agg(proname, ', ') FROM pg_proc WHERE starts_with(proname, 'fence_')";
+        let names: String = query_scalar(all).fetch_one(self).await.unwrap();
+        raw_sql(AssertSqlSafe(format!("DROP FUNCTION {names}"))).execute(self).await.unwrap();
         raw_sql(POSTGRES).execute(self).await.unwrap();
     }
 }
 
 impl ReleasedRoutine for MySqlPool {
     async fn install_released_routine(&self) {
-        raw_sql("DROP PROCEDURE fence_check").execute(self).await.unwrap();
+        raw_sql("DROP PROCEDURE fence_check; DROP PROCEDURE IF EXISTS fence_prune")
+            .execute(self)
+            .await
+            .unwrap();
         raw_sql(MYSQL).execute(self).await.unwrap();
     }
 }

@@ -130,13 +130,17 @@ fn postgres(directory: &Path) -> Option<Server> {
     let mut postgres = account.supervised(&bin.join("postgres"), "QUIT", directory);
     postgres.arg("-D").arg(directory).arg("-k").arg(directory);
     postgres.args(["-c", "listen_addresses=", "-c", "max_connections=300"]);
-    // The benchmark needs realistic durability. Tests turn it off for speed.
-    if std::env::var_os("LEASEHOLD_DURABLE").is_none() {
+    if !is_durable() {
         postgres.args(["-c", "fsync=off", "-c", "autovacuum=off", "-c", "checkpoint_timeout=1h"]);
     }
     let url = format!("postgres://postgres@localhost/postgres?host={}", directory.display());
     // The socket exists before the server accepts connections, but sqlx's pool retries.
     Some(Server::spawn(&mut postgres, directory.join(".s.PGSQL.5432"), url))
+}
+
+/// The benchmark needs realistic durability. Tests turn it off for speed.
+fn is_durable() -> bool {
+    std::env::var_os("LEASEHOLD_DURABLE").is_some()
 }
 
 const FAST_MARIADB: [&str; 3] =
@@ -162,7 +166,10 @@ pub(super) fn spawn_mariadb(directory: &Path, configure: impl FnOnce(&mut Comman
     let account = Account::current();
     let socket = directory.join("sock");
     let mut mariadbd = account.supervised(&which("mariadbd")?, "KILL", directory);
-    mariadbd.args(["--no-defaults", "--skip-networking"]).args(FAST_MARIADB);
+    mariadbd.args(["--no-defaults", "--skip-networking"]);
+    if !is_durable() {
+        mariadbd.args(FAST_MARIADB);
+    }
     mariadbd.args(["--max-connections=300", "--default-storage-engine=MyISAM"]);
     mariadbd.arg(format!("--user={}", account.name)).args(private_directories(directory));
     mariadbd.arg(format!("--socket={}", socket.display()));

@@ -7,7 +7,9 @@ use std::time::Duration;
 use futures_util::TryStreamExt as _;
 use sqlx::mysql::MySqlDatabaseError;
 use sqlx::pool::PoolConnection;
-use sqlx::{AssertSqlSafe, Either, Error, MySql, MySqlConnection, SqlSafeStr, Transaction, query, raw_sql};
+use sqlx::{
+    AssertSqlSafe, Either, Error, MySql, MySqlConnection, Row as _, SqlSafeStr, Transaction, query, raw_sql,
+};
 
 use super::cluster::Cluster;
 use super::waits;
@@ -19,6 +21,7 @@ use crate::sql::dialect::traits::{
 };
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
+use crate::sql::routines::Routines;
 use crate::tokens::Tokens;
 use crate::verdict::Mark;
 
@@ -104,14 +107,32 @@ impl Statements for MySql {
         probe_succeeded(run_and_commit(connection, &format!("SELECT 1 FROM {table} LIMIT 0")).await)
     }
 
-    /// Looks first, because `IF NOT EXISTS` needs the right to create the procedure even if it exists.
-    async fn install_function(connection: &mut MySqlConnection, table: &MarkTable) -> Result<(), Error> {
-        let show = format!("SHOW CREATE PROCEDURE {}fence_check", table.prefix());
-        if probe_succeeded(raw_sql(AssertSqlSafe(show)).execute(&mut *connection).await)? {
-            return Ok(());
+    /// The server lists only the procedures on which the user has a privilege.
+    async fn routines(connection: &mut MySqlConnection, table: &MarkTable) -> Result<Routines, Error> {
+        let schema = table.schema().map_or_else(
+            || "DATABASE()".to_owned(),
+            |schema| format!("CONVERT({} USING utf8mb4)", literal(schema.as_bytes())),
+        );
+        let mut comment_of = async |name: &str| -> Result<Option<String>, Error> {
+            let select = format!(
+                "SELECT routine_comment FROM information_schema.routines \
+                 WHERE routine_schema = {schema} AND routine_name = '{name}' AND routine_type = 'PROCEDURE'"
+            );
+            let rows = raw_sql(AssertSqlSafe(select)).fetch_all(&mut *connection).await?;
+            // Unchecked, because the column's collation depends on the server.
+            rows.first().map(|row| row.try_get_unchecked(0)).transpose()
+        };
+        let Some(check) = comment_of("fence_check").await? else { return Ok(Routines::Missing) };
+        let is_complete = comment_of("fence_prune").await?.as_ref() == Some(&check);
+        // A procedure without our label must not be replaced.
+        Ok(Routines::from_label(&check, is_complete).unwrap_or(Routines::Current))
+    }
+
+    async fn install_routines(connection: &mut MySqlConnection, table: &MarkTable) -> Result<(), Error> {
+        for create in migration::mysql_procedures(table.prefix()) {
+            raw_sql(AssertSqlSafe(create)).execute(&mut *connection).await?;
         }
-        let create = migration::mysql_procedure(table.prefix());
-        raw_sql(AssertSqlSafe(create)).execute(connection).await.map(drop)
+        Ok(())
     }
 
     /// A claim is an `UPDATE`, or an `INSERT` if there is no row. `ON DUPLICATE KEY UPDATE` takes no `WHERE`

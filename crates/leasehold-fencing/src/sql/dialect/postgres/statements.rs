@@ -19,6 +19,7 @@ use crate::sql::dialect::driver::{Driver as _, signed_sequence};
 use crate::sql::dialect::traits::{Dialect, Request, Statements, Syntax, ended_early};
 use crate::sql::isolation::Isolation;
 use crate::sql::mark_table::MarkTable;
+use crate::sql::routines::Routines;
 use crate::sql_text::postgres_literal;
 use crate::tokens::Tokens;
 use crate::verdict::Mark;
@@ -103,8 +104,26 @@ impl Statements for Postgres {
         raw_sql(AssertSqlSafe(exists)).fetch_one(connection).await?.try_get(0)
     }
 
-    async fn install_function(connection: &mut PgConnection, table: &MarkTable) -> Result<(), Error> {
-        let install = migration::postgres_function(table.prefix());
+    async fn routines(connection: &mut PgConnection, table: &MarkTable) -> Result<Routines, Error> {
+        let rows = raw_sql(AssertSqlSafe(sql::installed_functions(table))).fetch_all(connection).await?;
+        let mut bodies = Vec::new();
+        let mut check = None;
+        for row in &rows {
+            let body: &str = row.try_get("body")?;
+            if row.try_get("is_check")? {
+                check = Some(body);
+            }
+            bodies.push(body);
+        }
+        let definitions = migration::POSTGRES_FUNCTIONS.split("AS $body$").skip(1);
+        let mut expected_bodies = definitions.filter_map(|rest| rest.split("$body$").next());
+        let is_complete = expected_bodies.all(|body| bodies.contains(&body));
+        // If the function is not ours, the installation fails with an error that says so.
+        Ok(check.and_then(|body| Routines::from_label(body, is_complete)).unwrap_or(Routines::Missing))
+    }
+
+    async fn install_routines(connection: &mut PgConnection, table: &MarkTable) -> Result<(), Error> {
+        let install = migration::postgres_functions(table.prefix());
         raw_sql(AssertSqlSafe(install)).execute(connection).await.map(drop)
     }
 

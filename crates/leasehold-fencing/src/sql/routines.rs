@@ -1,0 +1,32 @@
+//! The state of the installed SQL routines, `fence_check` and `fence_prune`.
+
+/// The version that the files in `migrations` state in their label, `leasehold_v<number>`.
+#[cfg(any(feature = "postgres", feature = "mysql"))]
+const VERSION: u32 = 2;
+
+/// What a database has installed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Routines {
+    /// The caller cannot use `fence_check`.
+    Missing,
+    /// `fence_check` is from an earlier release, and still works.
+    Outdated,
+    /// `fence_check` has the current version, but a routine is missing or was changed.
+    Incomplete,
+    /// There is nothing to install, also because a later release has installed its routines.
+    Current,
+}
+
+#[cfg(any(feature = "postgres", feature = "mysql"))]
+impl Routines {
+    /// Returns the state for the label in `text`, which belongs to `fence_check`, or `None` if there is no label.
+    pub(super) fn from_label(text: &str, is_complete: bool) -> Option<Self> {
+        let (_, after_label) = text.split_once("leasehold_v")?;
+        let version: u32 = after_label.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()?;
+        Some(match version {
+            ..VERSION => Self::Outdated,
+            VERSION if !is_complete => Self::Incomplete,
+            _ => Self::Current,
+        })
+    }
+}

@@ -1,0 +1,186 @@
+//! Tests the upgrade and the repair of the installed SQL routines.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use leasehold_fencing::{Dialect, FenceError, MySqlFence, PgFence, SqlFence};
+use leasehold_testkit::eventually;
+use sqlx::{AssertSqlSafe, Executor, MySqlPool, Pool, query_scalar, raw_sql};
+
+use crate::support::databases;
+use crate::support::fence_check::{FenceCheck as _, on_each_server};
+use crate::support::released_routines::ReleasedRoutine as _;
+use crate::support::tokens::{token, unique_name};
+use crate::support::warnings::Warnings;
+
+const POSTGRES_TABLE: &str = include_str!("../../../migrations/postgres.sql");
+const POSTGRES_FUNCTIONS: &str = include_str!("../../../migrations/postgres_fence_check.sql");
+const MYSQL_CHECK: &str = include_str!("../../../migrations/mysql_fence_check.sql");
+const MYSQL_PRUNE: &str = include_str!("../../../migrations/mysql_fence_prune.sql");
+
+/// The digest of the routines' files in each version from 2 on. A version that has been released must keep its digest.
+const DIGESTS: [(u32, &str); 1] = [(2, "07f7d38a9a2a463a34d626d22800b4cfbad5bd91")];
+
+#[test]
+fn changed_routine_has_a_new_version() {
+    let files = [POSTGRES_FUNCTIONS, MYSQL_CHECK, MYSQL_PRUNE];
+    let (version, digest) = DIGESTS[DIGESTS.len() - 1];
+    assert_eq!(
+        sha1_smol::Sha1::from(files.concat()).digest().to_string(),
+        digest,
+        "a routine has changed, so add a version here, in the files and in src/sql/routines.rs"
+    );
+    assert!(files.iter().all(|file| file.contains(&format!("leasehold_v{version}"))));
+    assert!(include_str!("../../../src/sql/routines.rs").contains(&format!("VERSION: u32 = {version};")));
+}
+
+#[tokio::test]
+async fn both_postgres_files_run_as_one_migration() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let script = format!(
+        "CREATE SCHEMA shop; SET LOCAL search_path = shop, public; {POSTGRES_TABLE}{POSTGRES_FUNCTIONS} \
+         SELECT * FROM register"
+    );
+    raw_sql(AssertSqlSafe(script)).execute(&pool).await.unwrap();
+    let fence = PgFence::new("orders").schema("shop");
+    fence.check(&mut pool.begin().await.unwrap(), &token("orders/1", 7, 1)).await.unwrap();
+}
+
+/// `service` may only call the routine of 0.5.0. Returns whether `admin` could upgrade it.
+async fn upgrade<DB: Dialect>(admin: &Pool<DB>, service: &Pool<DB>) -> bool {
+    let fence = SqlFence::<DB>::new("orders");
+    let warns_of_outdated = async |pool| {
+        let warnings = Warnings::capture();
+        fence.migrate_strict(pool).await.unwrap();
+        fence.check(&mut service.begin().await.unwrap(), &token("orders/1", 7, 1)).await.unwrap();
+        !warnings.containing("fence_check is outdated").is_empty()
+    };
+    assert!(warns_of_outdated(service).await);
+    let is_upgraded = !warns_of_outdated(admin).await;
+    assert_eq!(warns_of_outdated(service).await, !is_upgraded);
+    is_upgraded
+}
+
+#[tokio::test]
+async fn upgrade_keeps_the_grants_in_postgres() {
+    let Some((admin, _database)) = databases::postgres().await else { return };
+    raw_sql("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
+        .execute(&admin)
+        .await
+        .unwrap();
+    admin.install_released_routine().await;
+    let setup = "GRANT SELECT, INSERT, UPDATE ON fence_mark TO {role}; GRANT EXECUTE ON FUNCTION fence_check TO {role}";
+    assert!(upgrade(&admin, &databases::connect_as_new_role(&admin, setup).await).await);
+    let is_public = "SELECT has_function_privilege('public', 'fence_check(text)', 'EXECUTE')";
+    assert!(!query_scalar::<_, bool>(is_public).fetch_one(&admin).await.unwrap());
+}
+
+#[tokio::test]
+async fn upgrade_keeps_the_grants_in_mariadb_and_is_left_to_the_user_in_mysql() {
+    for (admin, _database) in databases::mariadb_and_mysql().await {
+        admin.install_released_routine().await;
+        let user = unique_name("user").replace('-', "_");
+        let setup = format!(
+            "CREATE USER {user}@localhost; GRANT SELECT, INSERT, UPDATE ON fence_mark TO {user}@localhost; \
+             GRANT EXECUTE ON PROCEDURE fence_check TO {user}@localhost"
+        );
+        raw_sql(AssertSqlSafe(setup)).execute(&admin).await.unwrap();
+        let service =
+            MySqlPool::connect_with((*admin.connect_options()).clone().username(&user)).await.unwrap();
+        let version: String = query_scalar("SELECT VERSION()").fetch_one(&admin).await.unwrap();
+        assert_eq!(upgrade(&admin, &service).await, version.contains("MariaDB"));
+        raw_sql("CALL fence_prune('orders', 0, @deleted)").execute(&admin).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn migrate_repairs_the_functions_and_leaves_intact_ones_alone_in_postgres() {
+    let Some((pool, _database)) = databases::postgres().await else { return };
+    let last_change =
+        || query_scalar::<_, String>("SELECT xmin::text FROM pg_proc WHERE proname = 'fence_check'");
+    for (damage, schema) in [
+        ("DROP FUNCTION fence_parse", "public"),
+        (
+            "CREATE OR REPLACE FUNCTION fence_split(tokens text) RETURNS text[] LANGUAGE sql AS 'SELECT NULL::text[]'",
+            "public",
+        ),
+        ("ALTER SCHEMA public RENAME TO \"Our shop\"", "Our shop"),
+    ] {
+        raw_sql(damage).execute(&pool).await.unwrap();
+        let fence = PgFence::new("orders").schema(schema);
+        let check = async || fence.check(&mut pool.begin().await.unwrap(), &token("orders/1", 7, 1)).await;
+        check().await.unwrap_err();
+        fence.migrate_strict(&pool).await.unwrap();
+        check().await.unwrap();
+
+        let repaired = last_change().fetch_one(&pool).await.unwrap();
+        fence.migrate_strict(&pool).await.unwrap();
+        assert_eq!(last_change().fetch_one(&pool).await.unwrap(), repaired, "{damage}");
+    }
+}
+
+#[tokio::test]
+async fn migrate_does_not_replace_a_later_or_foreign_procedure_in_mysql() {
+    for (pool, _database) in databases::mariadb_and_mysql().await {
+        for comment in ["leasehold_v10", "our own"] {
+            let create = format!(
+                "DROP PROCEDURE fence_check; CREATE PROCEDURE fence_check(tokens TEXT) COMMENT '{comment}' DO 1"
+            );
+            raw_sql(AssertSqlSafe(create)).execute(&pool).await.unwrap();
+            MySqlFence::new("orders").migrate_strict(&pool).await.unwrap();
+            pool.acquire().await.unwrap().fence_check_text(None).await.expect(comment);
+        }
+    }
+}
+
+/// Holders with ever newer tokens append to a log, each at the place after the last entry that it has read.
+async fn append_during_an_upgrade<DB: Dialect>(pool: &Pool<DB>)
+where
+    for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
+{
+    let fence = SqlFence::<DB>::new("orders");
+    let sequence = Cell::new(1_800_000_000_000_000);
+    let commits = Cell::new(0);
+    let is_done = Cell::new(false);
+    fence.claim(pool, &token("orders/1", sequence.get(), 1)).await.unwrap();
+    let holder = async || {
+        while !is_done.get() {
+            sequence.set(sequence.get() + 1);
+            let ours = token("orders/1", sequence.get(), 1);
+            let mut tx = pool.begin().await.unwrap();
+            match fence.check(&mut tx, &ours).await {
+                Err(FenceError::Stale { .. }) => continue,
+                // A call that has waited for a second gives way to a newer one.
+                Err(FenceError::Store(error)) if error.to_string().contains("gave up waiting") => continue,
+                result => result.unwrap(),
+            }
+            let place = raw_sql("SELECT 1 FROM appended").fetch_all(&mut *tx).await.unwrap().len();
+            // The primary key rejects this if the read has missed an entry.
+            let append = format!("INSERT INTO appended VALUES ('log', {place})");
+            raw_sql(AssertSqlSafe(append)).execute(&mut *tx).await.unwrap();
+            tx.commit().await.unwrap();
+            commits.set(commits.get() + 1);
+        }
+    };
+    let await_more_commits = async || {
+        let goal = commits.get() + 50;
+        eventually("the holders commit", Duration::from_secs(60), async || commits.get() >= goal).await;
+    };
+    let upgrade = async {
+        await_more_commits().await;
+        fence.migrate_strict(pool).await.unwrap();
+        await_more_commits().await;
+        is_done.set(true);
+    };
+    tokio::join!(join_all((0..4).map(|_| holder())), upgrade);
+    assert_eq!(raw_sql("SELECT 1 FROM appended").fetch_all(pool).await.unwrap().len(), commits.get());
+}
+
+#[tokio::test]
+async fn holders_exclude_each_other_during_an_upgrade() {
+    on_each_server!(|pool| {
+        pool.install_released_routine().await;
+        append_during_an_upgrade(&pool).await;
+    });
+}
