@@ -2,7 +2,8 @@
 --
 -- The procedure fails unless every token is the newest one of its resource, and keeps newer tokens out until the
 -- transaction ends. Call it first in the transaction. TRUNCATE and other statements that commit implicitly end that
--- protection without an error.
+-- protection without an error. A claim that is not first fails, unless the session is at READ COMMITTED. If such a
+-- session raises the level of one transaction, a claim that is not first can miss the previous holder's last commit.
 --
 -- A token has the form <resource>@<sequence>:<holder>. Each new holder of a lock gets a higher sequence. A resource's
 -- row in fence_mark, its mark, has the newest token so far. To claim a resource is to store a newer token there.
@@ -27,8 +28,8 @@
 -- Privileges
 --   The procedure runs with the caller's privileges: EXECUTE on it, and SELECT, INSERT and UPDATE on fence_mark.
 --
--- This file is one statement. In MariaDB, running it again replaces the procedure and keeps its grants. In MySQL, it
--- leaves an installed version alone. Keep the comments that start with a slash, because the server executes some.
+-- This file is one statement. In MariaDB, running it again replaces any version and keeps its grants. In MySQL, it
+-- leaves an installed version alone. Do not let a tool strip the executable comments in it.
 -- A dump includes the procedure only with the option --routines.
 CREATE /*M! OR REPLACE */ PROCEDURE /*!80029 IF NOT EXISTS */ fence_check(tokens MEDIUMTEXT CHARACTER SET utf8mb4)
 MODIFIES SQL DATA
@@ -134,9 +135,9 @@ BEGIN
         SET entry = SUBSTRING_INDEX(SUBSTRING_INDEX(entries, ' ', place + 1), ' ', -1);
         SET token_resource = UNHEX(SUBSTRING_INDEX(entry, ',', -1));
         SET token_seq = SUBSTRING_INDEX(SUBSTRING_INDEX(entry, '@', -1), ':', 1);
-        SELECT seq INTO mark_seq FROM fence_mark WHERE resource = token_resource;
-        -- Sequences from 10^15 are times. Only their marks are pruned, and a floor then takes the mark's place.
-        -- mysql_fence_prune.sql describes the floors.
+        SELECT seq, holder INTO mark_seq, mark_holder FROM fence_mark WHERE resource = token_resource;
+        -- A sequence of 10^15 or more is a Unix time in microseconds. Only such marks are pruned. Pruning leaves floors,
+        -- which are rows that refuse the older tokens of resources without a mark. mysql_fence_prune.sql describes them.
         IF token_seq >= 1000000000000000 AND mark_seq < 1000000000000000 THEN
             SELECT seq, holder INTO mark_seq, mark_holder FROM fence_mark
             WHERE seq > token_seq AND (
@@ -144,11 +145,12 @@ BEGIN
                 OR resource >= '#floor:' AND resource < '#floor;'
                     AND SUBSTRING(resource, 8) = LEFT(token_resource, LENGTH(resource) - 7))
             ORDER BY seq DESC LIMIT 1;
-            IF mark_seq > token_seq THEN
-                SET message = LEFT(CONCAT('LH001 stale token (', place, ' of ', token_count, '), mark ', mark_seq, ':',
-                    LOWER(HEX(mark_holder)), ', token ', SUBSTRING_INDEX(entry, ',', 1)), 128);
-                SIGNAL SQLSTATE 'LH001' SET MESSAGE_TEXT = message;
-            END IF;
+        END IF;
+        -- A token that is already known to be stale does not wait for a lock.
+        IF mark_seq > token_seq THEN
+            SET message = LEFT(CONCAT('LH001 stale token (', place, ' of ', token_count, '), mark ', mark_seq, ':',
+                LOWER(HEX(mark_holder)), ', token ', SUBSTRING_INDEX(entry, ',', 1)), 128);
+            SIGNAL SQLSTATE 'LH001' SET MESSAGE_TEXT = message;
         END IF;
         SET claims = CONCAT(claims, IF(mark_seq < token_seq, 'y', 'n'));
     END WHILE;
@@ -167,8 +169,8 @@ BEGIN
             WHERE variable_name IN ('Handler_savepoint', 'Handler_rollback');
         END IF;
         ROLLBACK TO SAVEPOINT leasehold_check;
-        -- The server always counts a savepoint that follows the use of a table, so 0 saves this slow query.
-        -- It counts the rollback only if that has discarded the snapshot.
+        -- The server counts the rollback only if it has discarded the snapshot. This query is slow, so it is skipped if
+        -- the session has never counted a savepoint, which it does for each one that follows the use of a table.
         IF NOT savepoints <=> 0 THEN
             SELECT variable_value INTO rollbacks_after
             FROM /*M! information_schema.session_status */ /*!80000 performance_schema.session_status */
@@ -179,7 +181,7 @@ BEGIN
     RELEASE SAVEPOINT leasehold_check;
 
     -- Step 4: unless every token claims, find out whether this is a cluster with several primaries. That is Galera or
-    -- Group Replication. A server that lacks a variable fails to parse its name.
+    -- Group Replication. An unknown variable is a parse error, so the queries use PREPARE.
     IF LOCATE('n', claims) > 0 THEN
         BEGIN
             DECLARE EXIT HANDLER FOR 1193 BEGIN END;
@@ -238,7 +240,7 @@ BEGIN
     -- This comes last, so that a stale token is reported as stale.
     IF has_old_snapshot THEN
         SIGNAL SQLSTATE 'LH004' SET MESSAGE_TEXT =
-            'LH004 fence_check cannot claim after another statement: call it first, or set the session to READ COMMITTED';
+            'LH004 fence_check cannot claim after another statement: call it first, or commit a call before this transaction';
     END IF;
     IF is_autocommit THEN
         COMMIT AND NO CHAIN NO RELEASE;

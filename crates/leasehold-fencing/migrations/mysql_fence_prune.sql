@@ -10,8 +10,8 @@
 -- Call it outside a transaction, because it commits after every 500 marks. Until then, it locks those rows and the
 -- floors. It runs with the caller's privileges: EXECUTE on it, and SELECT, INSERT, UPDATE and DELETE on fence_mark.
 --
--- This file is one statement. In MariaDB, running it again replaces the procedure and keeps its grants. In MySQL, it
--- leaves an installed version alone. Keep the comments that start with a slash, because the server executes some.
+-- This file is one statement. In MariaDB, running it again replaces any version and keeps its grants. In MySQL, it
+-- leaves an installed version alone. Do not let a tool strip the executable comments in it.
 CREATE /*M! OR REPLACE */ PROCEDURE /*!80029 IF NOT EXISTS */ fence_prune(
     scope VARCHAR(1024) CHARACTER SET utf8mb4, age_seconds BIGINT, OUT deleted BIGINT)
 MODIFIES SQL DATA

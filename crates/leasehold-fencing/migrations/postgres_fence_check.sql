@@ -6,7 +6,7 @@
 --
 -- A token has the form <resource>@<sequence>:<holder>. Each new holder of a lock gets a higher sequence. A resource's
 -- row in fence_mark, its mark, has the newest token so far. To claim a resource is to store a newer token there.
--- fence_try_lock, below, has the rule by which a token is accepted or refused.
+-- fence_try_lock, below, has the rule by which a token is accepted or refused. A claim needs READ COMMITTED.
 --
 -- Tables
 --   The functions read and write fence_mark. A call that waits also reads pg_locks, pg_stat_activity and pg_database.
@@ -21,12 +21,13 @@
 --
 -- Waiting
 --   A claim waits for the open transactions of the previous holder, and other calls for that resource wait for the
---   claim. A call gives up after lock_timeout, or after 30 s if that is not set.
+--   claim. A call gives up after lock_timeout, or after 30 s if that is not set. A claim also gives up after 1 s if a
+--   newer claim is waiting. Only lock_timeout limits the wait for a row that fence_prune or other SQL has locked.
 --
 -- Ending other sessions
---   A waiting call ends a session with pg_terminate_backend if that session has the mark locked with an older token,
---   and has been waiting for its client for 5 s. To change the time, set leasehold.frozen_timeout for the waiting
---   session to an interval such as '30s'. The value 'off' or '0' turns this off.
+--   A session is frozen if it has been waiting for its client for 5 s. A waiting call ends a frozen session with
+--   pg_terminate_backend if that session has the mark locked with an older token. To change the time, set
+--   leasehold.frozen_timeout for the waiting session to an interval such as '30s'. 'off' or '0' turns this off.
 --
 -- Privileges
 --   The functions run with the caller's privileges. fence_check needs SELECT, INSERT and UPDATE on fence_mark, and
@@ -34,7 +35,8 @@
 --   undoes SET ROLE. To end other sessions, it needs pg_read_all_stats and pg_signal_backend.
 --
 -- This file is one statement. Running it again replaces the functions and keeps their grants, unless a later version is
--- installed. Only their owner can replace them; other roles get a warning if they are outdated.
+-- installed. That undoes changes made with ALTER FUNCTION. Only their owner can replace them; other roles get a warning
+-- if they are outdated.
 DO $install$
 DECLARE
     -- The installer at the end of this file replaces @schema@, so the caller's search_path does not matter.
@@ -61,8 +63,8 @@ BEGIN
 END
 $body$;
 
--- The safety rule. Refuses the token with an error, or locks its mark and returns NULL. If another transaction is in
--- the way, returns the lock to wait for: 'exclusive' or 'shared'. The last two arguments are only for error messages.
+-- The safety rule. Refuses the token with an error, or locks its mark and returns NULL. If another transaction
+-- blocks it, returns the lock to wait for: 'exclusive' or 'shared'. The last two arguments are only for error messages.
 CREATE OR REPLACE FUNCTION @schema@.fence_try_lock(
     token_resource text, token_seq bigint, token_holder bytea, tokens text[], place int
 ) RETURNS text LANGUAGE plpgsql AS $body$
@@ -72,7 +74,7 @@ DECLARE
     mark record;
 BEGIN
     SELECT seq, holder INTO mark FROM @schema@.fence_mark WHERE resource = token_resource;
-    -- Sequences from 10^15 are times. Only their marks are pruned, and a floor then takes the mark's place.
+    -- A sequence of 10^15 or more is a Unix time in microseconds. Only such marks are pruned, and leave a floor.
     IF token_seq >= 1000000000000000 AND COALESCE(mark.seq, 0) < 1000000000000000 THEN
         SELECT seq, holder INTO mark FROM @schema@.fence_floor_above(token_resource, token_seq);
     END IF;
@@ -84,7 +86,7 @@ BEGIN
         RAISE 'LH002 duplicate token (% of %), mark %:%, token %',
             place, cardinality(tokens), mark.seq, encode(mark.holder, 'hex'), tokens[place] USING ERRCODE = 'LH002';
     ELSIF mark.seq = token_seq THEN
-        -- The hold has already claimed. The query finds no row if the mark has changed since it was read.
+        -- This token has already claimed. The query finds no row if the mark has changed since it was read.
         IF NOT pg_try_advisory_xact_lock_shared(lock_key) THEN
             RETURN 'shared';
         END IF;
@@ -232,7 +234,7 @@ BEGIN
     END LOOP;
     blockers := COALESCE(blockers, 'an unknown session');
 
-    -- The call of a cancelled request keeps running. It gives way to a waiting call with a newer token, so that such
+    -- The call of a cancelled request keeps running. It yields to a waiting call with a newer token, so that such
     -- calls do not use up the client's connections.
     IF time_left <= '0' OR is_claim AND is_superseded AND waited >= '1 s' THEN
         RAISE 'fence_check gave up waiting for the mark of %, which is locked by %', printable_name, blockers
@@ -259,7 +261,7 @@ BEGIN
         RAISE lock_not_available;
     EXCEPTION WHEN lock_not_available THEN
         IF NOT is_claim THEN
-            PERFORM pg_sleep(0.05); -- Lets that claim queue again.
+            PERFORM pg_sleep(0.25); -- Lets that claim queue again.
         END IF;
     END;
 END
@@ -297,7 +299,7 @@ $body$;
 CREATE OR REPLACE FUNCTION @schema@.fence_end_if_frozen(session_pid int, checked_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql AS $body$
 DECLARE
-    setting CONSTANT text := COALESCE(NULLIF(current_setting('leasehold.frozen_timeout', true), ''), '5s');
+    setting CONSTANT text := COALESCE(NULLIF(lower(current_setting('leasehold.frozen_timeout', true)), ''), '5s');
     user_role CONSTANT text := current_setting('role');
     was_ended boolean;
 BEGIN
@@ -305,7 +307,9 @@ BEGIN
         RETURN false;
     END IF;
     -- The server compares the caller's current role with the other session's login.
-    IF user_role <> 'none' AND (SELECT usename FROM pg_stat_activity WHERE pid = session_pid) = session_user THEN
+    IF user_role <> 'none' AND NOT pg_has_role(session_user, 'USAGE')
+        AND (SELECT usename FROM pg_stat_activity WHERE pid = session_pid) = session_user
+    THEN
         SET LOCAL ROLE NONE;
     END IF;
     SELECT pg_terminate_backend(pid) INTO was_ended FROM pg_stat_activity
@@ -325,7 +329,8 @@ $body$;
 
 -- Deletes the marks whose tokens are older than `age` and whose names start with `<scope>:` or `<scope>/`, or any names
 -- if `scope` is NULL. Skips the marks that are locked, and returns the number of deleted ones. The floors that it writes
--- keep refusing all tokens up to the newest deleted one, so `age` must be well above the longest hold.
+-- keep refusing all tokens up to the newest deleted one, so `age` must be well above the longest time for which a lock
+-- is held.
 CREATE OR REPLACE FUNCTION @schema@.fence_prune(scope text, age interval) RETURNS bigint LANGUAGE plpgsql AS $body$
 DECLARE
     prefixes CONSTANT text[] := CASE WHEN scope IS NULL THEN ARRAY[''] ELSE ARRAY[scope || ':', scope || '/'] END;

@@ -23,7 +23,7 @@ use crate::verdict::Mark;
 
 /// The longest pause of a transaction that has waited for a claim and finds the mark unchanged. The claim may be
 /// between two attempts, and the pause lets it queue again first.
-const MAX_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 /// A claim on a resource in a SQL database, used to open fenced transactions. It is cheap to clone.
 ///

@@ -108,6 +108,17 @@ async fn fence_check_decodes_every_name_as_the_fence_stores_it() {
 }
 
 #[tokio::test]
+async fn stale_token_is_refused_without_waiting_for_an_open_claim() {
+    on_each_server!(|pool| {
+        pool.released_claim(&token("orders/1", 7, 1)).await;
+        let mut open = pool.begin().await.unwrap();
+        open.fence_check(token("orders/1", 8, 2)).await.unwrap();
+        let outcome = pool.acquire().await.unwrap().fence_check(token("orders/1", 6, 3)).await;
+        assert!(matches!(outcome, Err(FenceError::Stale { .. })), "{outcome:?}");
+    });
+}
+
+#[tokio::test]
 async fn write_after_an_ignored_rejection_fails() {
     on_each_server!(|pool| {
         pool.released_claim(&token("orders/1", 8, 2)).await;

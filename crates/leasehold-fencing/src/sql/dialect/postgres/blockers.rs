@@ -18,7 +18,7 @@ use crate::sql::dialect::traits::Request;
 
 /// How long a session may wait for its client, as an interval. It is NULL if no session may be ended.
 const FROZEN_TIMEOUT: &str = "NULLIF(GREATEST(
-    CASE COALESCE(current_setting('leasehold.frozen_timeout', true), '')
+    CASE COALESCE(lower(current_setting('leasehold.frozen_timeout', true)), '')
         WHEN '' THEN '5s' WHEN 'off' THEN '0' ELSE current_setting('leasehold.frozen_timeout', true) END::interval,
     '0'), '0')";
 
