@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::base::{Keys, Kind, OwnerId};
+use crate::base::{Keys, OwnerId};
 use crate::types::limits::RW_CAPACITY;
 
 /// How long a tombstone lasts. It must outlast any request that is delayed in the network.
@@ -138,12 +138,9 @@ pub(crate) struct Release<'a> {
 }
 
 impl Release<'_> {
-    /// Returns `true` if an owner releases its own exclusive lock, with no tombstone and no minimum hold time.
+    /// Returns `true` if an owner releases its own hold, with no tombstone and no minimum hold time.
     pub(crate) fn is_plain(&self) -> bool {
-        self.keys.kind() == Kind::Lock
-            && matches!(self.target, Target::Own(_))
-            && self.tombstone.is_none()
-            && self.min_hold.is_zero()
+        matches!(self.target, Target::Own(_)) && self.tombstone.is_none() && self.min_hold.is_zero()
     }
 }
 

@@ -11,17 +11,17 @@ use super::args::{Arg, Args, millis};
 use super::{channel, cluster};
 use crate::backend::api::{
     Acquire, AcquireAll, Adopt, Change, ChangeOp, Claim, LastContact, Mode, Proclaim, RaiseToken, Release,
-    Renew, RequestStop, Target, Vote,
+    Renew, RequestStop, Share, Target, Vote,
 };
 use crate::base::{Keys, Kind, OwnerId};
 use crate::lease::RunId;
 
-/// One operation of a batch: a first attempt to acquire an exclusive lock, or a plain release.
+/// One operation of a batch: a first attempt to acquire a hold, or a plain release.
 pub(crate) struct BatchOp {
     pub(crate) keys: Keys,
     pub(crate) owner: OwnerId,
-    /// The lease and holder info of an acquisition, or `None` for a release.
-    pub(crate) acquire: Option<(Duration, String)>,
+    /// The share, lease and holder info of an acquisition, or `None` for a release.
+    pub(crate) acquire: Option<(Share, Duration, String)>,
 }
 
 /// Encodes the requests that include details of the client.
@@ -140,7 +140,7 @@ impl Encoder {
             }
         };
         let args = args.arg(&*self.fence_ttl);
-        if request.is_plain() && !self.redisson {
+        if request.keys.kind() == Kind::Lock && request.is_plain() && !self.redisson {
             return args;
         }
         // Zero means no tombstone.
@@ -161,8 +161,12 @@ impl Encoder {
         args.arg(request.min_hold).args(last)
     }
 
-    /// The acquisitions must come before the releases in `ops`, and all owners must belong to this client.
+    /// The acquisitions must come before the releases in `ops`, and all owners must belong to this client. Either all
+    /// operations are on exclusive locks, or none is.
     pub(crate) fn batch(&self, ops: &[&BatchOp]) -> Args {
+        if ops.first().is_some_and(|op| op.keys.kind() != Kind::Lock) {
+            return self.shared_batch(ops);
+        }
         let (acquires, releases) = ops.split_at(ops.partition_point(|op| op.acquire.is_some()));
         let absent = ops.first().filter(|_| self.is_cluster()).map(|op| op.keys.absent());
         let args = Args::new(4 * acquires.len() + 2 * releases.len() + usize::from(absent.is_some()));
@@ -172,17 +176,37 @@ impl Encoder {
             .args(releases.iter().map(|op| op.keys.waiters()))
             .args(acquires.iter().map(|op| op.keys.fence()))
             .args(releases.iter().map(|op| op.keys.name()))
-            .args(absent)
-            .arg(&*self.fence_ttl)
-            .arg(acquires.len() as u64)
-            .arg(self.client)
-            .arg(&*owner_numbers(ops.iter().map(|op| op.owner)));
+            .args(absent);
         // The lease and holder info are sent once if all acquisitions share them.
         let uniform = acquires.iter().all(|op| op.acquire == acquires[0].acquire);
         let options = acquires.iter().filter_map(|op| op.acquire.as_ref());
         options
             .take(if uniform { 1 } else { acquires.len() })
-            .fold(args, |args, (lease, holder_info)| args.arg(*lease).arg(&**holder_info))
+            .fold(self.batch_owners(args, ops), |args, (_, lease, holder_info)| {
+                args.arg(*lease).arg(&**holder_info)
+            })
+    }
+
+    fn shared_batch(&self, ops: &[&BatchOp]) -> Args {
+        let absent = ops.first().filter(|_| self.is_cluster()).map(|op| op.keys.absent());
+        let mut args = Args::new(5 * ops.len() + usize::from(absent.is_some()));
+        for op in ops {
+            args = self.lock_keys(args, &op.keys).arg(op.keys.size());
+        }
+        args = self.batch_owners(args.args(absent), ops);
+        for op in ops {
+            let Some((share, lease, holder_info)) = &op.acquire else { break };
+            args = args.arg(op.keys.kind().letter()).args([share.count, share.capacity]);
+            args = args.arg(*lease).arg(&**holder_info);
+        }
+        args
+    }
+
+    /// Adds the four arguments with which both batch scripts start.
+    fn batch_owners(&self, args: Args, ops: &[&BatchOp]) -> Args {
+        let acquisitions = ops.partition_point(|op| op.acquire.is_some());
+        let args = args.arg(&*self.fence_ttl).arg(acquisitions as u64).arg(self.client);
+        args.arg(&*owner_numbers(ops.iter().map(|op| op.owner)))
     }
 
     pub(crate) fn acquire_all(&self, request: &AcquireAll<'_>) -> Args {

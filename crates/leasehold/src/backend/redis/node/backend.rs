@@ -27,7 +27,7 @@ use crate::backend::redis::codec::reply::Batched;
 use crate::backend::redis::codec::{Args, BatchOp, reply, request, slot};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::{SCRIPTS, Script};
-use crate::base::{Keys, Kind, Moment, OwnerId};
+use crate::base::{Keys, Moment, OwnerId};
 use crate::types::Topology;
 use crate::types::{Inspection, Seen, SeenShares};
 use fred::bytes::Bytes;
@@ -209,14 +209,16 @@ impl Backend for RedisNode {
         let in_flight = state.batch_queue(link).start_op(batch::hash_slot(state, keys));
         // The batch script issues clock tokens only, and knows no tickets.
         if in_flight.under_load
-            && keys.kind() == Kind::Lock
             && request.share.is_hold()
             && matches!(mode, Mode::Try | Mode::Wait(None))
             && !state.config.fence_ttl.is_zero()
             && batch::accepts(state, link, keys)
         {
-            let op =
-                BatchOp { keys: keys.clone(), owner, acquire: Some((lease, request.holder_info.to_owned())) };
+            let op = BatchOp {
+                keys: keys.clone(),
+                owner,
+                acquire: Some((request.share, lease, request.holder_info.to_owned())),
+            };
             match batch::submit(state, link, op, timeout).await? {
                 Batched::Applied(at) => return Ok(reply::acquired_at(at, lease)),
                 // Later calls are no longer batched, and would overtake this one if it had no ticket. A ticket would
@@ -270,7 +272,7 @@ impl Backend for RedisNode {
         let value = state.call(link, &SCRIPTS.of(keys.kind()).release, timeout, args).await?;
         let reply = reply::release(value, keys)?;
         if batchable && matches!(reply.body, ReleaseReply::Released { .. }) {
-            // The script reads the clock only if the lock has or recently had waiters.
+            // The reply has the server's time only if a batch would have skipped the release.
             state.batch_queue(link).contended.set(keys, reply.at != ServerTime(0));
         }
         if state.config.ack.is_some() && !request.min_hold.is_zero() && reply.starts_min_hold() {

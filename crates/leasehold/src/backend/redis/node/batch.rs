@@ -5,6 +5,8 @@
 //! those that arrive together as a batch. The script skips any lock that turns out to be contended. Its caller then
 //! sends the operation individually, and the lock is excluded from further batches.
 //!
+//! Exclusive locks have one batch script, and semaphores and read-write locks another.
+//!
 //! In a cluster, a batch has the locks of one hash slot. If it is redirected, its callers send their operations
 //! individually, so that only the router follows redirections.
 //!
@@ -29,7 +31,7 @@ use crate::backend::redis::codec::reply::Batched;
 use crate::backend::redis::codec::{BatchOp, cluster, reply};
 use crate::backend::redis::conn::Link;
 use crate::backend::redis::scripts::SCRIPTS;
-use crate::base::Keys;
+use crate::base::{Keys, Kind};
 
 /// Returns the lock's hash slot in a cluster, and otherwise `None`. All locks of a batch have the same result.
 pub(super) fn hash_slot(state: &NodeState, keys: &Keys) -> Option<usize> {
@@ -41,7 +43,8 @@ pub(super) fn hash_slot(state: &NodeState, keys: &Keys) -> Option<usize> {
 /// Behind a proxy, it is unknown which locks share a server. During an outage each call waits on its own, so
 /// that it can report that nothing was sent.
 pub(super) fn accepts(state: &NodeState, link: Link, keys: &Keys) -> bool {
-    !state.batch_queue(link).contended.contains(keys)
+    matches!(keys.kind(), Kind::Lock | Kind::RwLock | Kind::Semaphore)
+        && !state.batch_queue(link).contended.contains(keys)
         && !state.config.redisson
         && (state.encoder.is_cluster() || state.is_standalone())
         && state.links.pick(link).is_some()
@@ -93,10 +96,10 @@ pub(super) async fn run(state: Arc<NodeState>, link: Link) {
                     () = tokio::task::yield_now() => {}
                 }
                 let mut ops = std::mem::take(&mut *queue.ops.lock());
-                ops.sort_by_key(|queued| queued.hash_slot);
+                ops.sort_by_key(QueuedOp::group);
                 let mut ops = ops.into_iter();
                 while let rest @ [first, ..] = ops.as_slice() {
-                    let size = queue.even_size(rest.partition_point(|queued| queued.hash_slot == first.hash_slot));
+                    let size = queue.even_size(rest.partition_point(|queued| queued.group() == first.group()));
                     calls.push(send(&state, link, ops.by_ref().take(size).collect()));
                 }
             }
@@ -113,13 +116,14 @@ async fn send(state: &NodeState, link: Link, mut ops: Vec<QueuedOp>) {
     // Acquisitions go first. Once a release has written, a server that is out of memory would accept them too.
     ops.sort_by_key(|queued| queued.op.acquire.is_none());
     let timeout = ops.iter().map(|queued| queued.timeout).max().unwrap_or_default();
+    let Some(script) = ops.first().map(|queued| &SCRIPTS.of(queued.op.keys.kind()).batch) else { return };
     let result = {
         let args = || {
             // This runs again after `NOSCRIPT`, and more callers may have cancelled by then.
             ops.retain(|queued| !queued.result.is_closed());
             state.encoder.batch(&ops.iter().map(|queued| &queued.op).collect::<Vec<_>>())
         };
-        let mut call = Box::pin(state.call(link, &SCRIPTS.batch, timeout, args));
+        let mut call = Box::pin(state.call(link, script, timeout, args));
         std::future::poll_fn(|context| {
             let _sending = state.batch_queue(link).sending.lock();
             call.as_mut().poll(context)

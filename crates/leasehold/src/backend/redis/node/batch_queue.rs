@@ -15,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::backend::api::Result;
 use crate::backend::redis::codec::BatchOp;
 use crate::backend::redis::codec::reply::Batched;
-use crate::base::Keys;
+use crate::base::{Keys, Kind};
 
 /// An operation is batched only if at least this many others are in flight, and in a cluster have its hash slot.
 pub(crate) const BATCH_THRESHOLD: usize = 8;
@@ -33,6 +33,13 @@ pub(super) struct QueuedOp {
     pub(super) hash_slot: Option<usize>,
     pub(super) timeout: Duration,
     pub(super) result: oneshot::Sender<BatchResult>,
+}
+
+impl QueuedOp {
+    /// Returns a value that is equal for the operations that can share a script call.
+    pub(super) fn group(&self) -> (Option<usize>, bool) {
+        (self.hash_slot, self.op.keys.kind() == Kind::Lock)
+    }
 }
 
 #[derive(Default)]

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use leasehold_fencing::lua::{ISSUE, RAISE};
 
-const LIBRARY: [&str; 23] = [
+const LIBRARY: [&str; 24] = [
     include_str!("lib/base.lua"),
     include_str!("lib/bounded.lua"),
     include_str!("lib/fingerprint.lua"),
@@ -37,6 +37,7 @@ const LIBRARY: [&str; 23] = [
     include_str!("lib/shared_grants.lua"),
     include_str!("lib/shared_hand_over.lua"),
     include_str!("lib/shared_record.lua"),
+    include_str!("lib/shared_uncontended.lua"),
     include_str!("lib/success.lua"),
     include_str!("lib/token.lua"),
     include_str!("lib/until_free.lua"),

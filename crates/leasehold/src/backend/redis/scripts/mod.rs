@@ -36,12 +36,12 @@ pub(super) struct HoldScripts {
     pub(super) renew: LazyLock<Script>,
     pub(super) release: LazyLock<Script>,
     pub(super) raise: LazyLock<Script>,
+    pub(super) batch: LazyLock<Script>,
 }
 
 pub(super) struct Scripts {
     lock: HoldScripts,
     shared: HoldScripts,
-    pub(super) batch: LazyLock<Script>,
     pub(super) acquire_all: LazyLock<Script>,
     pub(super) vote: LazyLock<Script>,
     pub(super) unvote: LazyLock<Script>,
@@ -90,6 +90,7 @@ pub(super) static SCRIPTS: Scripts = Scripts {
         renew: script!("renew", "lock/renew.lua"),
         release: script!("pass", "lock/release.lua"),
         raise: script!("raise", "lock/raise.lua"),
+        batch: script!("gather", "lock/batch.lua"),
     },
     shared: HoldScripts {
         acquire: script!("take", "shared/acquire.lua"),
@@ -97,8 +98,8 @@ pub(super) static SCRIPTS: Scripts = Scripts {
         renew: script!("renew", "shared/renew.lua"),
         release: script!("pass", "shared/release.lua"),
         raise: script!("raise", "shared/raise.lua"),
+        batch: script!("gather", "shared/batch.lua"),
     },
-    batch: script!("gather", "lock/batch.lua"),
     acquire_all: script!("take_all", "lock/acquire_all.lua"),
     vote: script!("vote", "quorum/vote.lua"),
     unvote: script!("unvote", "quorum/unvote.lua"),

@@ -37,7 +37,10 @@ pub(super) async fn fillers(server: &TestServer, client: &mut Client) -> Vec<(Ke
     held
 }
 
-fn release<'a>(client: &'a Client, (keys, owner): &'a (Keys, OwnerId)) -> Call<'a, Reply<ReleaseReply>> {
+pub(super) fn release<'a>(
+    client: &'a Client,
+    (keys, owner): &'a (Keys, OwnerId),
+) -> Call<'a, Reply<ReleaseReply>> {
     let request = Release { keys, target: Target::Own(*owner), tombstone: None, min_hold: Duration::ZERO };
     client.server.release(request, TIMEOUT)
 }

@@ -29,7 +29,7 @@ async fn read_state(admin: &mut Admin, keys: &Keys) -> State {
 }
 
 /// Replaces each 16-digit number with `TIME`.
-fn mask_timestamps(text: &str) -> String {
+pub(super) fn mask_timestamps(text: &str) -> String {
     let numbers = text.split(|c: char| !c.is_ascii_digit()).filter(|digits| digits.len() == 16);
     numbers.fold(text.to_owned(), |masked, digits| masked.replace(digits, "TIME"))
 }

@@ -40,7 +40,8 @@ local function cancel_wait(ctx, request)
   if type(has_prev) == 'table' then
     return nil, key_error(ctx.waiters, 'hash', has_prev)
   end
-  local previous = has_prev == 1 and short_field(ctx.waiters, 'prev')
+  -- Only a repeated release needs to know who has released last.
+  local previous = has_prev == 1 and request.target == 'own' and short_field(ctx.waiters, 'prev')
   local queued = redis.pcall('ZREM', ctx.queue, request.owner)
   if type(queued) == 'table' then
     return nil, key_error(ctx.queue, 'sorted set', queued)

@@ -117,6 +117,10 @@ end
 
 -- Sends one message to each subscribed client that was served. Returns a channel that was denied, or nil.
 local function publish_grants(ctx, outcome)
+  if not outcome.failed and #outcome.served == 0 then
+    return nil
+  end
+  --@include publish counter_failure_message format_message
   if outcome.failed then
     publish(outcome.channels[outcome.failed.client], counter_failure_message(ctx, outcome.failed.owner))
   end

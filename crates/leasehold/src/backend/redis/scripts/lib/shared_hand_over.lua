@@ -169,6 +169,7 @@ local function serve_queue(ctx, record, caller)
   local party = is_barrier and short_field(ctx.waiters, 'party')
   local arrived, late, gone = scan_shared_queue(ctx, record, outcome, cache, party)
   if #arrived > 0 then
+    --@include open_barrier
     open_barrier(ctx, record, outcome, party, arrived, late)
   end
   -- Late waiters get what no live waiter needs.

@@ -11,7 +11,8 @@
 -- The state is h for a hold and g for an unclaimed grant. A latch has no owners and no `first`. The extras are further
 -- items of the metadata, each after a +: n<number> for a numbered permit, and q<reason> for a request to stop.
 --
--- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update.
+-- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update. Its field
+-- `has_purged` says that the script has removed an expired hold.
 
 -- Parses an owner's field, or returns nil. `expires` is a number, and the other values are strings. `change` is '' or
 -- '/<change number>'.
@@ -38,7 +39,8 @@ end
 local function read_holds(name, now)
   local all, holds, expired = redis.call('HGETALL', name), {}, {}
   for i = 1, #all, 2 do
-    local hold = parse_hold(all[i + 1])
+    -- The other fields have no space, and the pattern of parse_hold would be slow to reject their digits.
+    local hold = string.find(all[i + 1], ' ', 1, true) and parse_hold(all[i + 1])
     if hold then
       hold.owner = all[i]
       local list = hold.expires > now and holds or expired
@@ -54,6 +56,7 @@ local function purge_expired(ctx, record)
   local holds, expired = read_holds(ctx.name, ctx.now)
   local old_first = record.first
   record.used, record.first = 0, nil
+  record.has_purged = record.has_purged or #expired > 0
   for _, hold in ipairs(holds) do
     record.used = record.used + hold.share
     record.first = math.min(record.first or hold.expires, hold.expires)
@@ -93,7 +96,14 @@ end
 local function holds_if_few(ctx, record, may_have_missed_grants)
   local limit = may_have_missed_grants and 256 or 16
   local fixed_fields = ctx.kind == 's' and 5 or ctx.kind == 'n' and 5 + limit or 4
-  return record.first and redis.call('HLEN', ctx.name) <= limit + fixed_fields and purge_expired(ctx, record) or {}
+  if not record.first or redis.call('HLEN', ctx.name) > limit + fixed_fields then
+    return {}
+  elseif ctx.kind == 'n' then
+    -- load_record has purged the other kinds.
+    --@include purge_expired
+    return purge_expired(ctx, record)
+  end
+  return (read_holds(ctx.name, ctx.now))
 end
 
 -- Returns whether the holds are, on average, smaller than `share`. It counts them without reading them.
@@ -185,15 +195,17 @@ local function load_record(ctx, trusted)
     record.first = tonumber(string.sub(fields[3] or '', 2))
     record.born = tonumber(string.sub(fields[4] or '', 2)) or 0
     if record.first and record.first <= ctx.now and ctx.kind ~= 'n' then
+      --@include purge_expired
       purge_expired(ctx, record)
     end
     return record, nil
   elseif redis.call('EXISTS', ctx.name) == 1 then
-    --@include delete_abandoned
+    --@include delete_abandoned wrong_kind_reply
     if not (kind and delete_abandoned(ctx.name, ctx.now)) then
       return record, wrong_kind_reply(ctx.name, trusted and read_shared_kind(ctx.name) or kind, ctx.now)
     end
   end
+  --@include conflicting_waiter_kind
   local waiter_kind = conflicting_waiter_kind(ctx, redis.pcall)
   return record, waiter_kind and {'kind', ctx.now, waiter_kind}
 end
@@ -230,6 +242,11 @@ local function effective_capacity(ctx, record, requested)
     record.size = size and tonumber(size)
   end
   return record.size or tonumber(requested)
+end
+
+-- Returns whether the holds of a semaphore or read-write lock leave no share of `requested_capacity` free.
+local function is_exhausted(ctx, record, requested_capacity)
+  return (ctx.kind == 's' or ctx.kind == 'r') and record.used >= effective_capacity(ctx, record, requested_capacity)
 end
 
 -- Writes a hold (state h) or a grant (state g) that expires in `ttl` ms. Returns its token. If no token can be issued,

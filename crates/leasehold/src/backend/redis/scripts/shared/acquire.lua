@@ -8,7 +8,7 @@
 --         queued <us>      when it was last known to be in the queue
 --         unanswered <ms>  how long ago it sent a request whose reply was lost, if it has no ticket
 -- Replies
---   The same list replies as lock/acquire.lua. All but `kind` have two more fields after `now`:
+--   The same as those of lock/acquire.lua. All lists but `kind` have two more fields after `now`:
 --     more    1 if the client should run a release, because more waiters can be served
 --     grants  the grants to other owners of this client (see lib/shared_grants.lua)
 --   `held` ends with the number of a numbered permit, unless that is an unclaimed grant.
@@ -22,14 +22,26 @@ local kind, share, requested_capacity = ARGV[6], tonumber(ARGV[7]), ARGV[8]
 local queued_at = ARGV[9] == 'queued' and tonumber(ARGV[10])
 local unanswered_for = ARGV[9] == 'unanswered' and tonumber(ARGV[10])
 
---@include server_time parse_acquire new_context key_error require_writable ms_until format_int read_ticket
---@include load_record read_hold effective_capacity has_room add_hold
+--@include server_time
 local now, stamp = server_time()
+
+if (kind == 's' or kind == 'r') and fence_ttl ~= '0' then
+  --@include acquire_if_unused
+  local metadata =
+    acquire_if_unused(KEYS, 0, kind, owner, ARGV[7], requested_capacity, lease, who, fence_ttl, now, stamp)
+  if metadata then
+    return metadata
+  end
+end
+
+--@include parse_acquire new_context require_writable ms_until format_int read_ticket
+--@include load_record read_hold effective_capacity has_room
 local request = parse_acquire(ARGV)
 local ctx = new_context(KEYS, kind, request.client, fence_ttl, now, stamp)
 
 local fields = redis.pcall('HMGET', waiters, 'v:' .. owner, 'w:' .. owner, 'm:' .. ctx.client, 'o:' .. owner)
 if fields.err then
+  --@include key_error
   return key_error(waiters, 'hash', fields)
 end
 local tombstone, entry, mailbox, barrier_mark = fields[1], fields[2], fields[3], fields[4]
@@ -96,6 +108,7 @@ if room_failure then
   return room_failure
 elseif latch_opened or (queued == 0 and has_share and kind ~= 'b') then
   if takes_hold then
+    --@include add_hold
     local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
     return failure or {'held', now, 0, grants, token, lease, 0, record.number}
   end
@@ -107,7 +120,7 @@ elseif latch_opened or (queued == 0 and has_share and kind ~= 'b') then
   return {'held', now, 0, grants, 0, 0, 0}
 end
 
---@include queue_is_full enqueue write_liveness queue_status holds_if_few describe_blocker serve_queue
+--@include queue_is_full enqueue write_liveness queue_status holds_if_few describe_blocker new_outcome
 --@include list_caller_grants publish_grants
 
 local will_serve = record.used == 0 and queued > 0
@@ -126,7 +139,14 @@ local requested = format_int(share) .. '/' .. requested_capacity
 -- A new ticket is never older than the latch, even if the server's clock has been stepped back.
 local ticket = enqueue(ctx, request, requested, stored, will_serve, gone, record.born)
 
-local outcome = serve_queue(ctx, record, request.waits and owner)
+-- A new caller that the holders block changes nothing for the waiters. If one of them has crashed, the rechecks of
+-- the others notice that.
+local is_blocked_arrival = takes_hold and not (queued_ticket or has_share or will_serve or record.has_purged)
+local outcome = new_outcome()
+if not is_blocked_arrival then
+  --@include serve_queue
+  outcome = serve_queue(ctx, record, request.waits and owner)
+end
 local holds = holds_if_few(ctx, record, false)
 local more = outcome.more and 1 or 0
 grants = grants .. ' ' .. list_caller_grants(ctx, outcome, holds, owner)
@@ -141,6 +161,7 @@ local fits = has_room(ctx, record, share, capacity)
 local stopped_early = outcome.blocked or outcome.truncated or outcome.more or outcome.failure
 if not request.waits and takes_hold and fits and not stopped_early then
   -- No remaining waiter can be served, so the caller may go first.
+  --@include add_hold
   local token, failure = add_hold(ctx, record, owner, 'h', share, lease, lease, who)
   publish_grants(ctx, outcome)
   return failure or {'held', now, 0, grants, token, lease, 0, record.number}

@@ -4,6 +4,7 @@
 -- KEYS  name, fence, queue, waiters, size
 -- ARGV  all eight of lock/release.lua, then kind. The target is own, waiter or seen, and min_hold is ignored.
 -- Replies
+--   'released', as a string         released on the fast path
 --   released now more grants broken
 --   not now more grants found queued before [remaining HOLDER place smaller]
 --   Only the target `waiter` gets the fields in brackets. They are omitted if the owner's share is available, or if the
@@ -16,21 +17,32 @@
 local name, queue = KEYS[1], KEYS[3]
 local owner, fence_ttl, client, kind = ARGV[1], ARGV[2], ARGV[3], ARGV[9]
 
---@include server_time new_context format_int parse_release has_field load_record read_hold notify_evicted
+--@include server_time
 local now, stamp = server_time()
+
+local is_plain = ARGV[5] == 'own' and ARGV[4] == '0'
+if is_plain and (kind == 's' or kind == 'r') then
+  --@include release_if_alone
+  if release_if_alone(KEYS, 0, owner, now) then
+    return 'released'
+  end
+end
+
+--@include new_context format_int parse_release has_field load_record read_hold
 local ctx = new_context(KEYS, kind, client, fence_ttl, now, stamp)
 local request = parse_release(ARGV)
-local record, wrong_kind = load_record(ctx, has_field(name, owner))
-local hold = not wrong_kind and read_hold(ctx, record, owner)
+local has_own_field = has_field(name, owner)
+local record, wrong_kind = load_record(ctx, has_own_field)
+local hold = has_own_field and not wrong_kind and read_hold(ctx, record, owner)
 local found = wrong_kind and 'foreign' or 'absent'
 
-local has_queue, broken, withdrawn, rank, cancelled, failure
+local must_serve, broken, withdrawn, rank, cancelled, failure
 if hold and request.target == 'waiter' then
   --@include require_writable format_grant ms_until
   require_writable(name)
   return {'not', now, 0, format_grant(owner, hold.token, ms_until(hold.expires, now)), found, 0, 0}
 elseif hold and (request.target == 'own' or hold.token == request.expected) then
-  --@include record_release
+  --@include record_release notify_evicted
   if kind == 'n' then
     --@include number_of schedule_number
     local number = number_of(hold)
@@ -46,13 +58,13 @@ elseif hold and (request.target == 'own' or hold.token == request.expected) then
   else
     redis.call('HSET', name, 'used', 'u' .. format_int(record.used))
   end
-  has_queue, broken = record_release(ctx, request)
-  if not has_queue then
+  must_serve, broken = record_release(ctx, request)
+  if not must_serve then
     notify_evicted(ctx, request)
     return {'released', now, 0, '', broken}
   end
 elseif request.target ~= 'seen' then
-  --@include read_shared_waiter cancel_wait
+  --@include read_shared_waiter cancel_wait is_exhausted
   if request.target == 'waiter' and not wrong_kind then
     -- cancel_wait removes both, and reports a side key of the wrong type.
     withdrawn = read_shared_waiter(ctx, owner)
@@ -62,16 +74,22 @@ elseif request.target ~= 'seen' then
   if failure then
     return failure
   end
-  -- The cancelled waiter may have blocked others.
-  has_queue = not wrong_kind and redis.call('EXISTS', queue) == 1
+  -- The cancelled waiter may have blocked others, unless nothing is free. In that case, a waiter whose client assumes a
+  -- larger capacity is served at the next release or at its recheck.
+  local is_nothing_free = withdrawn and is_exhausted(ctx, record, withdrawn.capacity)
+  must_serve = not (wrong_kind or is_nothing_free) and redis.call('EXISTS', queue) == 1
 else
   --@include require_writable
   require_writable(name)
   return {'not', now, 0, '', found, 0, 0}
 end
 
---@include serve_queue new_outcome list_new_grants publish_grants
-local outcome = has_queue and serve_queue(ctx, record, nil) or new_outcome()
+--@include new_outcome list_new_grants publish_grants
+local outcome = new_outcome()
+if must_serve then
+  --@include serve_queue
+  outcome = serve_queue(ctx, record, nil)
+end
 local more = outcome.more and 1 or 0
 if cancelled then
   --@include holds_if_few list_caller_grants is_blocked describe_blocker
@@ -89,6 +107,7 @@ if cancelled then
   publish_grants(ctx, outcome)
   return reply
 end
+--@include notify_evicted
 broken = publish_grants(ctx, outcome) or broken
 notify_evicted(ctx, request)
 return {'released', now, more, list_new_grants(outcome, client, nil), broken}

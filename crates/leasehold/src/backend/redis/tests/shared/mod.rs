@@ -3,6 +3,7 @@
 mod cost;
 mod duplicates;
 mod failures;
+mod fast_paths;
 mod hand_over;
 mod holds;
 mod latch_barrier;
