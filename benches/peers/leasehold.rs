@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use leasehold::{ErrorKind, Guard, Lock};
+use leasehold::{Error, ErrorKind, Guard, Lock, RwLock, Semaphore};
 
 use super::protocol::{self, Failure, Peer};
 
@@ -16,25 +16,58 @@ fn leasehold_version() -> &'static str {
     version.unwrap_or_default().trim_matches('"')
 }
 
+/// The primitive that the prefix of a lock's name selects.
+enum Handle {
+    Lock(Lock),
+    Semaphore(Semaphore),
+    Reader(RwLock),
+    Writer(RwLock),
+}
+
+impl Handle {
+    fn max_wait(&self, limit: Duration) -> Self {
+        match self {
+            Self::Lock(lock) => Self::Lock(lock.max_wait(limit)),
+            Self::Semaphore(semaphore) => Self::Semaphore(semaphore.max_wait(limit)),
+            Self::Reader(lock) => Self::Reader(lock.max_wait(limit)),
+            Self::Writer(lock) => Self::Writer(lock.max_wait(limit)),
+        }
+    }
+
+    async fn acquire(&self) -> Result<Guard, Error> {
+        match self {
+            Self::Lock(lock) => lock.acquire().await,
+            Self::Semaphore(semaphore) => semaphore.acquire().await,
+            Self::Reader(lock) => lock.read().await,
+            Self::Writer(lock) => lock.write().await,
+        }
+    }
+}
+
 struct Client(leasehold::Client);
 
 impl Peer for Client {
-    type Lock = Lock;
+    type Lock = Handle;
     type Guard = Guard;
 
     async fn connect(url: &str, lease: Duration) -> Result<Self, Failure> {
         Ok(Self(leasehold::Client::builder(url).lease(lease).connect().await?))
     }
 
-    fn lock(&self, name: &str) -> Result<Lock, Failure> {
-        Ok(self.0.lock(name)?)
+    fn lock(&self, name: &str) -> Result<Handle, Failure> {
+        Ok(match name.split_once(':') {
+            Some(("semaphore", name)) => Handle::Semaphore(self.0.semaphore(name, 1)?),
+            Some(("reader", name)) => Handle::Reader(self.0.rw_lock(name)?),
+            Some(("writer", name)) => Handle::Writer(self.0.rw_lock(name)?),
+            _ => Handle::Lock(self.0.lock(name)?),
+        })
     }
 
-    async fn acquire(lock: &Lock) -> Result<Guard, Failure> {
+    async fn acquire(lock: &Handle) -> Result<Guard, Failure> {
         Ok(lock.acquire().await?)
     }
 
-    async fn acquire_limited(lock: &Lock, limit: Duration) -> Result<Option<Guard>, Failure> {
+    async fn acquire_limited(lock: &Handle, limit: Duration) -> Result<Option<Guard>, Failure> {
         match lock.max_wait(limit).acquire().await {
             Err(error) if error.kind() == ErrorKind::Busy => Ok(None),
             result => Ok(Some(result?)),

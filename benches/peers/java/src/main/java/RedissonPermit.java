@@ -1,0 +1,54 @@
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+import org.redisson.api.RPermitExpirableSemaphore;
+
+/** A semaphore of one permit, with the methods of a lock that the driver calls. Redisson does not renew a permit. */
+final class RedissonPermit implements Lock {
+    private final RPermitExpirableSemaphore semaphore;
+    /** In milliseconds. */
+    private final long lease;
+    /** The ID of the permit that this thread holds. */
+    private final ThreadLocal<String> permit = new ThreadLocal<>();
+
+    RedissonPermit(RPermitExpirableSemaphore semaphore, long lease) {
+        semaphore.trySetPermits(1);
+        this.semaphore = semaphore;
+        this.lease = lease;
+    }
+
+    @Override
+    public void lock() {
+        try {
+            lockInterruptibly();
+        } catch (InterruptedException interrupted) {
+            throw new IllegalStateException(interrupted);
+        }
+    }
+
+    @Override
+    public void lockInterruptibly() throws InterruptedException {
+        permit.set(semaphore.acquire(lease, TimeUnit.MILLISECONDS));
+    }
+
+    @Override
+    public boolean tryLock(long limit, TimeUnit unit) throws InterruptedException {
+        permit.set(semaphore.tryAcquire(unit.toMillis(limit), lease, TimeUnit.MILLISECONDS));
+        return permit.get() != null;
+    }
+
+    @Override
+    public void unlock() {
+        semaphore.release(permit.get());
+    }
+
+    @Override
+    public boolean tryLock() {
+        throw new UnsupportedOperationException("the driver always waits");
+    }
+
+    @Override
+    public Condition newCondition() {
+        throw new UnsupportedOperationException("a semaphore has no conditions");
+    }
+}
