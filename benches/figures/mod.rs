@@ -17,6 +17,7 @@ mod overload_shared;
 mod peers;
 mod probe;
 mod requests;
+mod server_cost;
 mod spawned;
 mod stop;
 mod suite;
@@ -57,7 +58,7 @@ impl Benchmark {
 
 /// All benchmarks, in running order. The first one that needs other libraries takes some minutes to install
 /// them.
-pub(crate) const BENCHMARKS: [Benchmark; 15] = [
+pub(crate) const BENCHMARKS: [Benchmark; 17] = [
     Benchmark::new("peers_delayed", 330, |results| Box::pin(peers::delayed(results))).installing(),
     Benchmark::new("peers_loopback", 300, |results| Box::pin(peers::loopback(results))).installing(),
     Benchmark::new("cluster", 50, |results| Box::pin(cluster::measure(results))).installing(),
@@ -65,6 +66,9 @@ pub(crate) const BENCHMARKS: [Benchmark; 15] = [
     Benchmark::new("requests", 280, |results| Box::pin(requests::measure(results))).beside(&requests::PEERS),
     Benchmark::new("overload", 220, |results| Box::pin(overload::measure(results))).beside(&overload::PEERS),
     Benchmark::new("overload_shared", 50, |results| Box::pin(overload_shared::measure(results))),
+    Benchmark::new("rush_shared", 35, |results| Box::pin(overload_shared::measure_rushes(results))),
+    Benchmark::new("server_cost", 70, |results| Box::pin(server_cost::measure(results)))
+        .beside(&server_cost::PEERS),
     Benchmark::new("held", 110, |results| Box::pin(held::measure(results))),
     Benchmark::new("waiting", 130, |results| Box::pin(waiting::measure(results))),
     Benchmark::new("capacity", 115, |results| Box::pin(capacity::measure(results))),

@@ -9,6 +9,8 @@ pub(crate) struct Info {
     pub(crate) memory: f64,
     /// CPU time used, in seconds.
     pub(crate) cpu_time: f64,
+    /// The number of commands, including those that scripts ran.
+    pub(crate) commands: f64,
     /// The number of script calls.
     pub(crate) scripts: f64,
     /// The time spent in them, in seconds.
@@ -26,9 +28,11 @@ pub(crate) async fn info(admin: &mut Admin) -> Info {
                 .and_then(|line| line.split(',').find_map(|field| field.strip_prefix(name))),
         )
     };
+    let calls = text.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split_once(":calls="));
     Info {
         memory: number(line("used_memory")),
         cpu_time: number(line("used_cpu_user")) + number(line("used_cpu_sys")),
+        commands: calls.map(|(_, fields)| number(fields.split(',').next())).sum(),
         scripts: scripts("calls="),
         script_time: scripts("usec=") / 1e6,
     }

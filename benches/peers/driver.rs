@@ -1,7 +1,7 @@
 //! Controls a driver process. Every command has a timeout, after which the driver is killed.
 
 use std::env;
-use std::fs::File;
+use std::fs::{self, File};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
-use super::libraries::Peer;
+use super::libraries::{BASELINE_VARIABLE, Peer};
 use super::protocol::{Failure, now};
 use super::release::Release;
 use super::rush::{Rush, Tally};
@@ -56,6 +56,8 @@ impl Peer {
         let mut arguments = driver.split(' ');
         let program = match arguments.next().ok_or("no driver")? {
             "SELF" => env::current_exe()?,
+            "BASELINE" => fs::canonicalize(env::var(BASELINE_VARIABLE)?)
+                .map_err(|error| format!("cannot find the program in {BASELINE_VARIABLE}: {error}"))?,
             relative if relative.contains('/') => dir.join(relative),
             program => program.into(),
         };

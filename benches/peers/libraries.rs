@@ -1,5 +1,6 @@
 //! The lock libraries under comparison, and how to install their drivers below `target/` on demand.
 
+use std::env;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -14,6 +15,9 @@ use tokio::time::timeout;
 /// This library, which runs behind the same kind of driver as the others.
 pub(crate) static LEASEHOLD: Peer = Peer { name: "leasehold", language: &OWN };
 
+/// The environment variable that has the path of another build of this program.
+pub(super) const BASELINE_VARIABLE: &str = "LEASEHOLD_BASELINE";
+
 static LANGUAGES: [&Language; 6] = [&OWN, &RUST, &PYTHON, &JAVASCRIPT, &JAVA, &GO];
 
 static OWN: Language = Language {
@@ -22,6 +26,16 @@ static OWN: Language = Language {
     dir: "cargo",
     steps: &[],
     driver: "SELF driver",
+    warm_up_pairs: 2_000,
+    prepared: OnceCell::const_new(),
+};
+
+static OTHER_BUILD: Language = Language {
+    name: "Rust",
+    peers: &[],
+    dir: "cargo",
+    steps: &[],
+    driver: "BASELINE driver",
     warm_up_pairs: 2_000,
     prepared: OnceCell::const_new(),
 };
@@ -92,7 +106,8 @@ pub(crate) struct Language {
     /// The source directory in `benches/peers`. It is copied below `target/` and built there.
     dir: &'static str,
     steps: &'static [&'static str],
-    /// The driver's command line. `PEER` is replaced by the library's name, and `SELF` by this program.
+    /// The driver's command line. `PEER` is replaced by the library's name, `SELF` by this program, and
+    /// `BASELINE` by its other build.
     pub(super) driver: &'static str,
     /// How many times a driver acquires and releases a lock before measurement starts.
     pub(super) warm_up_pairs: u32,
@@ -104,6 +119,11 @@ pub(crate) fn peers() -> impl Iterator<Item = Peer> {
     let peers_of =
         |language: &'static Language| language.peers.iter().map(move |name| Peer { name, language });
     LANGUAGES.into_iter().flat_map(peers_of)
+}
+
+/// Returns the leasehold of another build of this program, if `LEASEHOLD_BASELINE` names one.
+pub(crate) fn baseline() -> Option<Peer> {
+    env::var_os(BASELINE_VARIABLE).map(|_| Peer { name: "baseline", language: &OTHER_BUILD })
 }
 
 /// Installs the selected peers concurrently, so that one can compile while another downloads.

@@ -18,7 +18,7 @@ mod timer;
 pub(crate) use self::check::check;
 pub(crate) use self::driver::{Driver, Turn};
 pub(crate) use self::leasehold::serve;
-pub(crate) use self::libraries::{LEASEHOLD, Peer, install, peers};
+pub(crate) use self::libraries::{LEASEHOLD, Peer, baseline, install, peers};
 pub(crate) use self::protocol::now;
 pub(crate) use self::release::Release;
 pub(crate) use self::rush::{Rush, Tally, Wait};

@@ -1,0 +1,241 @@
+//! Measures the server's CPU time and commands for a free pair and for a refused wait on each primitive.
+//!
+//! If `LEASEHOLD_BASELINE` is the path of another build of this program, that build's leasehold takes part in the same
+//! rounds. Its rows are printed and not saved.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use leasehold_testkit::Admin;
+
+use crate::measure::Better::Lower;
+use crate::measure::{
+    Failure, Results, Table, Target, format_number, info, median, start_server, until_idle,
+};
+use crate::peers::{Driver, LEASEHOLD, Peer, Rush, Tally, Wait, baseline, now, peers};
+
+pub(super) const PEERS: [&str; 1] = ["redisson"];
+
+const ROUNDS: usize = 3;
+const PAIR_TASKS: u32 = 64;
+const PAIRS: u32 = 4_096;
+const WAITERS: u32 = 100;
+const LIMIT: Duration = Duration::from_millis(150);
+const WAIT_ROUND: Duration = Duration::from_millis(750);
+/// Outlasts the benchmark, because Redisson does not renew a permit.
+const HOLDER_LEASE: Duration = Duration::from_secs(10 * 60);
+
+// The columns of the table that have targets.
+const PAIR_TIME: usize = 0;
+const WAIT_TIME: usize = 2;
+
+#[derive(Clone, Copy)]
+struct Primitive {
+    name: &'static str,
+    /// The prefix of a lock's name with which the drivers select the primitive.
+    prefix: &'static str,
+    /// The prefix for the hold that keeps the waiters out.
+    holder_prefix: &'static str,
+}
+
+const LOCK: Primitive = Primitive { name: "Lock", prefix: "", holder_prefix: "" };
+const SEMAPHORE: Primitive =
+    Primitive { name: "Semaphore", prefix: "semaphore:", holder_prefix: "semaphore:" };
+const READER: Primitive = Primitive { name: "Reader", prefix: "reader:", holder_prefix: "writer:" };
+const WRITER: Primitive = Primitive { name: "Writer", prefix: "writer:", holder_prefix: "writer:" };
+const PRIMITIVES: [Primitive; 4] = [LOCK, SEMAPHORE, READER, WRITER];
+
+impl Primitive {
+    fn row(self, library: &str) -> String {
+        format!("{}, {library}", self.name)
+    }
+}
+
+pub(crate) async fn measure(results: &mut Results) -> Result<(), Failure> {
+    let server = start_server(results).await;
+    let mut admin = server.admin().await;
+    let mut selected = vec![LEASEHOLD];
+    selected.extend(baseline());
+    if !results.quick {
+        selected.extend(peers().filter(|peer| PEERS.contains(&peer.name)));
+    }
+
+    let mut libraries = Vec::new();
+    for peer in selected {
+        match Library::start(peer, &server.admin_url(), &mut admin).await {
+            Ok(library) => libraries.push(library),
+            Err(reason) => skip(peer.name, reason, results)?,
+        }
+    }
+    for _ in 0..results.rounds(ROUNDS) {
+        for mut library in std::mem::take(&mut libraries) {
+            until_idle().await;
+            match library.round(&mut admin).await {
+                Ok(()) => libraries.push(library),
+                Err(reason) => skip(library.name, reason, results)?,
+            }
+        }
+    }
+
+    if let Some(baseline) = baseline() {
+        println!("\nWith the baseline:\n\n{}", table(&libraries).markdown());
+        libraries.retain(|library| library.name != baseline.name);
+    }
+    let table = table(&libraries);
+    results.phrase("refused waits per server", describe_capacity(&table));
+    check_targets(&table, results);
+    results.table("server cost", table);
+    Ok(())
+}
+
+/// Records that another library failed. The failure of a build of leasehold ends the benchmark.
+fn skip(library: &str, reason: Failure, results: &mut Results) -> Result<(), Failure> {
+    if !PEERS.contains(&library) {
+        return Err(reason);
+    }
+    results.missing(library, reason);
+    Ok(())
+}
+
+fn table(libraries: &[Library]) -> Table {
+    let columns = [
+        ("Pair, CPU", "µs", Lower),
+        ("Pair, commands", "", Lower),
+        ("Refused wait, CPU", "µs", Lower),
+        ("Refused wait, commands", "", Lower),
+    ];
+    let mut table = Table::new("Primitive", &columns);
+    for (index, primitive) in PRIMITIVES.into_iter().enumerate() {
+        for library in libraries {
+            let Case { pairs, waits, .. } = &library.cases[index];
+            table.push(&primitive.row(library.name), [pairs.medians(), waits.medians()].concat());
+        }
+    }
+    table
+}
+
+/// Describes the rates of refused waits that use a whole core, for the lock and for the most expensive other primitive.
+fn describe_capacity(table: &Table) -> String {
+    let rate = |primitive: Primitive| 1e6 / table.number(&primitive.row(LEASEHOLD.name), WAIT_TIME);
+    let slower = |one, other| if rate(other) < rate(one) { other } else { one };
+    let slowest = [READER, WRITER].into_iter().fold(SEMAPHORE, slower);
+    format!(
+        "{} per second for a lock, or {} per second for a {}",
+        format_number(rate(LOCK)),
+        format_number(rate(slowest)),
+        slowest.name.to_lowercase()
+    )
+}
+
+fn check_targets(table: &Table, results: &mut Results) {
+    for (operation, column, most) in [("free pair", PAIR_TIME, 2.0), ("refused wait", WAIT_TIME, 1.5)] {
+        let time = |primitive: Primitive| table.number(&primitive.row(LEASEHOLD.name), column);
+        for primitive in [SEMAPHORE, READER, WRITER] {
+            let label = format!("{}, server CPU per {operation} vs the exclusive lock", primitive.name);
+            results.target(&label, time(primitive) / time(LOCK), "×", Target::AtMost(most), "");
+        }
+    }
+}
+
+/// One library's processes and samples.
+struct Library {
+    name: &'static str,
+    driver: Driver,
+    /// In the order of [`PRIMITIVES`].
+    cases: Vec<Case>,
+}
+
+impl Library {
+    async fn start(peer: Peer, url: &str, admin: &mut Admin) -> Result<Self, Failure> {
+        peer.prepare().await?;
+        let cases = try_join_all(PRIMITIVES.map(|primitive| Case::start(peer, primitive, url))).await?;
+        let mut library = Self { name: peer.name, driver: peer.start(url).await?, cases };
+        // This round loads the scripts, creates Redisson's semaphores and warms up the code that waits.
+        library.round(admin).await?;
+        for case in &mut library.cases {
+            case.pairs = Samples::default();
+            case.waits = Samples::default();
+        }
+        Ok(library)
+    }
+
+    async fn round(&mut self, admin: &mut Admin) -> Result<(), Failure> {
+        for case in &mut self.cases {
+            case.waits.add(admin, refused_waits(&mut self.driver, &case.lock)).await?;
+        }
+        for case in &mut self.cases {
+            case.pairs.add(admin, free_pairs(&mut self.driver, &case.lock)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// One primitive of one library.
+struct Case {
+    /// The name that the waiters ask for. The pairs append a number to it, so their locks are free.
+    lock: String,
+    /// Holds the lock in all rounds.
+    _holder: Driver,
+    pairs: Samples,
+    waits: Samples,
+}
+
+impl Case {
+    async fn start(peer: Peer, primitive: Primitive, url: &str) -> Result<Self, Failure> {
+        // A server from `--server` can still have the holds of an earlier run.
+        let name = format!("cost-{:08x}", fastrand::u32(..));
+        let mut holder = peer.connect(url).await?;
+        holder.hold(&format!("{}{name}", primitive.holder_prefix), HOLDER_LEASE).await?;
+        let lock = format!("{}{name}", primitive.prefix);
+        Ok(Self { lock, _holder: holder, pairs: Samples::default(), waits: Samples::default() })
+    }
+}
+
+/// Runs one round of pairs, and returns their number.
+async fn free_pairs(driver: &mut Driver, lock: &str) -> Result<u32, Failure> {
+    driver.pairs(lock, PAIR_TASKS, PAIRS).await?;
+    Ok(PAIRS)
+}
+
+/// Runs one round of waits for a held lock, and returns their number.
+async fn refused_waits(driver: &mut Driver, lock: &str) -> Result<u32, Failure> {
+    let from = now();
+    let until = from + u64::try_from(WAIT_ROUND.as_nanos())?;
+    let rush = Rush { tasks: WAITERS, hold: LIMIT, wait: Wait::Limited, limit: LIMIT, from, until };
+    let Tally { holds, busy, errors } = driver.rush(lock, rush).await?;
+    if holds > 0 || errors > 0 {
+        return Err(
+            format!("the waits for the held {lock} ended in {holds} holds and {errors} errors").into()
+        );
+    }
+    // The last wait of each task ends after `until`, so the driver does not count it.
+    Ok(busy + WAITERS)
+}
+
+/// The server's cost of one operation, in each round.
+#[derive(Default)]
+struct Samples {
+    /// In microseconds.
+    cpu_times: Vec<f64>,
+    commands: Vec<f64>,
+}
+
+impl Samples {
+    /// Measures `round`, which returns its number of operations.
+    async fn add(
+        &mut self,
+        admin: &mut Admin,
+        round: impl Future<Output = Result<u32, Failure>>,
+    ) -> Result<(), Failure> {
+        let before = info(admin).await;
+        let count = f64::from(round.await?);
+        let after = info(admin).await;
+        self.cpu_times.push((after.cpu_time - before.cpu_time) / count * 1e6);
+        self.commands.push((after.commands - before.commands) / count);
+        Ok(())
+    }
+
+    fn medians(&self) -> [f64; 2] {
+        [median(&self.cpu_times), median(&self.commands)]
+    }
+}
