@@ -46,6 +46,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     ("quorum/unvote", "unvote"),
     ("quorum/vote", "vote"),
     ("shared/acquire", "shares/take"),
+    ("shared/batch", "shares/gather"),
     ("shared/change", "shares/change"),
     ("shared/check", "shares/check"),
     ("shared/claim", "shares/claim"),
@@ -187,6 +188,8 @@ async fn run_every_operation(client: &Client, server: &Server, snapshot: &Snapsh
     for index in 0..64 {
         let lock = client.lock(&format!("batch-{index}")).unwrap();
         tasks.spawn(async move { acquire_free(&lock).await.release().await.unwrap() });
+        let semaphore = client.semaphore(&format!("shared-batch-{index}"), 1).unwrap();
+        tasks.spawn(async move { semaphore.acquire().await.unwrap().release().await.unwrap() });
     }
     tasks.join_all().await;
 }

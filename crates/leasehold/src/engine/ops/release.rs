@@ -7,11 +7,13 @@
 //! sends the releases that no caller waits for. `min_hold` is the time after its acquisition for which a lock stays
 //! unavailable, even if it is released.
 
+use std::time::Duration;
+
 use tracing::{debug, trace, warn};
 
 use super::retry::retry;
 use crate::backend::api::{BackendError, Release, ReleaseReply, TOMBSTONE_TTL, Target};
-use crate::base::{Class, HoldState, Keys, LostReason, Outcome, OwnerId, metrics, panic};
+use crate::base::{Class, HoldState, Keys, Kind, LostReason, Outcome, OwnerId, metrics, panic};
 use crate::engine::context::Context;
 use crate::engine::events::{grant, loss, timers, withdrawal, work};
 use crate::engine::state::{IfAbandoned, Record, ReleaseJob};
@@ -122,6 +124,7 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
         ReleaseReply::NotHeld { queued: true, .. } => trace!(lock = keys.name(), %owner, "left the queue"),
         body @ ReleaseReply::NotHeld { .. } => {
             trace!(lock = keys.name(), %owner, ?body, "nothing to release");
+            recheck_for_missed_grants(context, keys);
         }
     }
     if job.is_withdrawal {
@@ -131,6 +134,15 @@ pub(crate) async fn send_release(context: &Context, job: &ReleaseJob) -> Result<
     // Delivers the grants that the reply reports for this client's waiters.
     grant::handle_reply_grants(context, keys, &reply, sent);
     Ok(reply.body)
+}
+
+/// Rechecks a shared primitive after a release that found nothing. That may have been a repeated request, whose first
+/// reply carried grants and was lost. A recheck reports them. It has to read many holds for that, which would be too
+/// slow in each repeated release, because those are most frequent when the server is already behind.
+fn recheck_for_missed_grants(context: &Context, keys: &Keys) {
+    if matches!(keys.kind(), Kind::Semaphore | Kind::RwLock | Kind::NumberedPermits) {
+        timers::recheck_within(context, &mut context.table(), keys, Duration::ZERO);
+    }
 }
 
 /// Interprets the reply to a release. A retry proves less: the first request may have released the lock, and

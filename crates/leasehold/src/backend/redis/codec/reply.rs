@@ -4,7 +4,7 @@
 //! The fast path of a script replies with a single string, and its slow path with an array.
 //!
 //! In case a message was lost, a shared `acquire` reply also lists the client's unclaimed grants while there are at
-//! most 16 holds (256 for a repeated request).
+//! most 16 holds (256 if the owner already has its hold).
 
 use std::time::Duration;
 

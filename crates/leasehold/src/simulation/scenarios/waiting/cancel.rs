@@ -152,6 +152,31 @@ fn lost_release_reply_is_not_reported_as_a_loss() {
     }
 }
 
+/// With this many holders, the reply to the retry does not list the client's grants.
+#[test]
+fn grant_in_a_lost_release_reply_is_found_before_it_expires() {
+    Rig::run(async |rig| {
+        let semaphore = rig.client.semaphore("pool", 100).unwrap();
+        let mut permits = Vec::new();
+        for _ in 0..100 {
+            permits.push(semaphore.acquire().await.unwrap());
+        }
+        let waiter = async {
+            let permit = semaphore.acquire().await.unwrap();
+            (Instant::now(), permit)
+        };
+        let release = async {
+            sleep(ms(500)).await;
+            rig.plan("release", [DelayReply(LEASE)]);
+            let _unknown = permits.pop().unwrap().release().await.unwrap();
+            Instant::now()
+        };
+        let ((acquired_at, _permit), released_at) = join!(waiter, release);
+        assert_eq!(rig.count("release"), 2);
+        assert!(acquired_at < released_at + ms(100), "{:?}", acquired_at - released_at);
+    });
+}
+
 /// The retry finds no hold, which does not prove that the server is unchanged.
 #[test]
 fn force_release_with_a_lost_reply_reports_a_possible_change() {

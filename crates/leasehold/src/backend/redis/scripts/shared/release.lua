@@ -93,9 +93,8 @@ end
 local more = outcome.more and 1 or 0
 if cancelled then
   --@include holds_if_few list_caller_grants is_blocked describe_blocker
-  -- If the owner neither held nor waited, this may be a repeated request whose first reply carried grants and was lost.
   local was_queued = cancelled.queued == 1
-  local holds = holds_if_few(ctx, record, not was_queued)
+  local holds = holds_if_few(ctx, record, false)
   local grants = list_caller_grants(ctx, outcome, holds, nil)
   local reply = {'not', now, more, grants, found, cancelled.queued, cancelled.released_before and 1 or 0}
   if withdrawn and was_queued and is_blocked(ctx, record, outcome, withdrawn) then

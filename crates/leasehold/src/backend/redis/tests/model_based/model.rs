@@ -75,6 +75,8 @@ pub(super) struct Model {
     late: BTreeSet<usize>,
     /// Clients with an expired grant that no script has detected yet.
     overdue: BTreeSet<usize>,
+    /// Whether a hold has expired that no script has detected yet.
+    has_expired_hold: bool,
 }
 
 impl Model {
@@ -91,6 +93,7 @@ impl Model {
             has_waiters_hash: false,
             late: BTreeSet::new(),
             overdue: BTreeSet::new(),
+            has_expired_hold: false,
         }
     }
 
@@ -153,6 +156,7 @@ impl Model {
 
     /// Marks clients with expired grants as late, except the caller, which is evidently alive.
     fn mark_late(&mut self, caller: usize) {
+        self.has_expired_hold = false;
         self.late.extend(std::mem::take(&mut self.overdue).into_iter().filter(|client| *client != caller));
     }
 
@@ -220,6 +224,7 @@ impl Model {
         if self.tombstones.contains(&owner) {
             return without_reports(ModelReply::OwnerEnded, vec![]);
         }
+        let frees_share = self.has_expired_hold;
         self.mark_late(caller);
         if let Some(hold) = self.hold(owner) {
             let outcome =
@@ -236,7 +241,10 @@ impl Model {
             self.queue.insert(ticket.or(before).unwrap_or(u64::MAX), owner);
             self.entries.insert(owner);
         }
-        let (mut granted, blocked) = self.serve(caller);
+        // A new caller that the holders block does not look at the other waiters.
+        let is_blocked_arrival =
+            before.is_none() && !self.holds.is_empty() && !self.fits(owner) && !frees_share;
+        let (mut granted, blocked) = if is_blocked_arrival { (Vec::new(), true) } else { self.serve(caller) };
         if granted.contains(&owner) {
             let outcome = self.outcome(ModelReply::Held { unclaimed: true }, granted, caller, Some(owner));
             return if self.is_lock() { without_reports(outcome.reply, outcome.granted) } else { outcome };
@@ -366,6 +374,7 @@ impl Model {
             self.overdue.insert(self.client(owner));
         }
         self.holds.retain(|hold| hold.owner != owner);
+        self.has_expired_hold = true;
     }
 
     /// Deletes a key. `key` is 0 for the name, 1 for the fence, 2 for the queue, 3 for the waiters and 4 for the size.
@@ -376,6 +385,7 @@ impl Model {
             // Other kinds record grants in this key, so expired grants go unnoticed.
             0 => {
                 self.holds.clear();
+                self.has_expired_hold = false;
                 self.overdue.clear();
             }
             2 => self.queue.clear(),

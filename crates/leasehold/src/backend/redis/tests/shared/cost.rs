@@ -123,7 +123,9 @@ impl Meter {
         if kind != Kind::Lock {
             args.extend([kind.letter(), &count, &capacity]);
         }
-        self.run(&SCRIPTS.of(kind).acquire, &self.all_keys(), &args, owners).await
+        let measured = self.run(&SCRIPTS.of(kind).acquire, &self.all_keys(), &args, owners).await;
+        // The fast path replies with the hold's metadata, which starts with its token.
+        if measured.tag.starts_with('t') { Measured { tag: "held".to_owned(), ..measured } } else { measured }
     }
 
     async fn wait(&mut self, owners: RangeInclusive<u64>, share: Share) -> Measured {
@@ -161,6 +163,7 @@ impl Meter {
         ];
         self.wait(CALLER, share).await.replied("queued");
         costs.push(("release of a waiter", self.release(CALLER, "own").await.replied("not")));
+        costs.push(("repeated release", self.release(CALLER, "own").await.replied("not")));
         // A barrier has no limit on its waiters.
         if self.keys.kind() != Kind::Barrier {
             costs
@@ -270,7 +273,10 @@ async fn waiters_of_a_crashed_client_are_read_only_once_after_its_deadline() {
         let field = format!("c:{}", crashed.id);
         let liveness = format!("{seconds}000000 c nowhere");
         admin_call(&mut client.admin, &["HSET", &client.keys.waiters().concat(), &field, &liveness]).await;
-        client.wait(2..=2, share).await.replied("queued");
+        // The second request is a recheck, which scans the queue.
+        for _ in 0..2 {
+            client.wait(2..=2, share).await.replied("queued");
+        }
         [client.waiting_costs(share).await, client.holding_costs().await].concat()
     })
     .await;

@@ -15,31 +15,6 @@ async fn full_semaphore(server: &TestServer, client: &mut Client) -> (Keys, Vec<
 }
 
 #[tokio::test]
-async fn repeated_release_reports_its_grant_after_another_release() {
-    let server = TestServer::start().await;
-    let mut client = Client::new(&server).await;
-    let (keys, holders) = full_semaphore(&server, &mut client).await;
-    let (waiter, _) = client.enqueue_share(&keys, permits(1, SIZE)).await;
-    assert_eq!(owners(&client.release(&keys, holders[0]).await.grants), [waiter]);
-    client.release(&keys, holders[1]).await;
-    assert_eq!(owners(&client.release(&keys, holders[0]).await.grants), [waiter]);
-}
-
-#[tokio::test]
-async fn repeated_withdrawal_reports_its_grant() {
-    let server = TestServer::start().await;
-    let mut client = Client::new(&server).await;
-    let (keys, holders) = full_semaphore(&server, &mut client).await;
-    let (large, _) = client.enqueue_share(&keys, permits(2, SIZE)).await;
-    let (small, _) = client.enqueue_share(&keys, permits(1, SIZE)).await;
-    assert!(client.release(&keys, holders[0]).await.grants.is_empty());
-    for _ in 0..2 {
-        let reply = client.release_target(&keys, Target::Waiter(large), None).await.unwrap();
-        assert_eq!(owners(&reply.grants), [small]);
-    }
-}
-
-#[tokio::test]
 async fn repeated_resize_and_recheck_report_the_grants_of_a_resize() {
     let server = TestServer::start().await;
     let mut client = Client::new(&server).await;
