@@ -159,6 +159,20 @@ local function open_barrier(ctx, record, outcome, party, arrived, late)
   end
 end
 
+-- Returns whether the holds of a semaphore or read-write lock leave nothing free, for a caller that assumes `capacity`
+-- and for the first waiter. That is usual under overload, and saves a scan of the queue.
+local function is_exhausted(ctx, record, capacity)
+  if (ctx.kind ~= 's' and ctx.kind ~= 'r') or record.used < effective_capacity(ctx, record, capacity) then
+    return false
+  elseif ctx.kind == 'r' or record.size then
+    return true
+  end
+  -- Each client of this semaphore has its own size.
+  local owner = redis.call('ZRANGE', ctx.queue, '0', '0')[1]
+  local head = owner and read_shared_waiter(ctx, owner)
+  return not owner or (head and record.used >= head.capacity)
+end
+
 -- Serves up to 64 waiters and returns the outcome. It stops at the first share that does not fit, so that small
 -- requests cannot starve a large one. `caller` is the calling owner if it is queued, and gets an offer if a truncated
 -- scan serves no other waiter. The script must end with publish_grants.

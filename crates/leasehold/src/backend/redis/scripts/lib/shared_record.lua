@@ -11,8 +11,7 @@
 -- The state is h for a hold and g for an unclaimed grant. A latch has no owners and no `first`. The extras are further
 -- items of the metadata, each after a +: n<number> for a numbered permit, and q<reason> for a request to stop.
 --
--- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update. Its field
--- `has_purged` says that the script has removed an expired hold.
+-- A script keeps the record's totals in a table `record` = {used, first, born}, which these functions update.
 
 -- Parses an owner's field, or returns nil. `expires` is a number, and the other values are strings. `change` is '' or
 -- '/<change number>'.
@@ -56,7 +55,6 @@ local function purge_expired(ctx, record)
   local holds, expired = read_holds(ctx.name, ctx.now)
   local old_first = record.first
   record.used, record.first = 0, nil
-  record.has_purged = record.has_purged or #expired > 0
   for _, hold in ipairs(holds) do
     record.used = record.used + hold.share
     record.first = math.min(record.first or hold.expires, hold.expires)
@@ -242,11 +240,6 @@ local function effective_capacity(ctx, record, requested)
     record.size = size and tonumber(size)
   end
   return record.size or tonumber(requested)
-end
-
--- Returns whether the holds of a semaphore or read-write lock leave no share of `requested_capacity` free.
-local function is_exhausted(ctx, record, requested_capacity)
-  return (ctx.kind == 's' or ctx.kind == 'r') and record.used >= effective_capacity(ctx, record, requested_capacity)
 end
 
 -- Writes a hold (state h) or a grant (state g) that expires in `ttl` ms. Returns its token. If no token can be issued,

@@ -121,7 +121,7 @@ elseif latch_opened or (queued == 0 and has_share and kind ~= 'b') then
 end
 
 --@include queue_is_full enqueue write_liveness queue_status holds_if_few describe_blocker new_outcome
---@include list_caller_grants publish_grants
+--@include is_exhausted list_caller_grants publish_grants
 
 local will_serve = record.used == 0 and queued > 0
 local full, gone
@@ -139,11 +139,9 @@ local requested = format_int(share) .. '/' .. requested_capacity
 -- A new ticket is never older than the latch, even if the server's clock has been stepped back.
 local ticket = enqueue(ctx, request, requested, stored, will_serve, gone, record.born)
 
--- A new caller that the holders block changes nothing for the waiters. If one of them has crashed, the rechecks of
--- the others notice that.
-local is_blocked_arrival = takes_hold and not (queued_ticket or has_share or will_serve or record.has_purged)
 local outcome = new_outcome()
-if not is_blocked_arrival then
+-- A recheck always scans the queue, which also removes the waiters of clients that are gone.
+if queued_ticket or will_serve or not is_exhausted(ctx, record, requested_capacity) then
   --@include serve_queue
   outcome = serve_queue(ctx, record, request.waits and owner)
 end

@@ -74,8 +74,7 @@ elseif request.target ~= 'seen' then
   if failure then
     return failure
   end
-  -- The cancelled waiter may have blocked others, unless nothing is free. In that case, a waiter whose client assumes a
-  -- larger capacity is served at the next release or at its recheck.
+  -- The cancelled waiter may have blocked others, unless nothing is free.
   local is_nothing_free = withdrawn and is_exhausted(ctx, record, withdrawn.capacity)
   must_serve = not (wrong_kind or is_nothing_free) and redis.call('EXISTS', queue) == 1
 else

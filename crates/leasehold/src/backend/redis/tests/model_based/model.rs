@@ -75,8 +75,6 @@ pub(super) struct Model {
     late: BTreeSet<usize>,
     /// Clients with an expired grant that no script has detected yet.
     overdue: BTreeSet<usize>,
-    /// Whether a hold has expired that no script has detected yet.
-    has_expired_hold: bool,
 }
 
 impl Model {
@@ -93,7 +91,6 @@ impl Model {
             has_waiters_hash: false,
             late: BTreeSet::new(),
             overdue: BTreeSet::new(),
-            has_expired_hold: false,
         }
     }
 
@@ -150,13 +147,21 @@ impl Model {
         self.used() + self.owners[owner].share.count <= self.size(owner)
     }
 
+    /// Whether holds leave nothing free, both for `owner` and for the first waiter.
+    fn is_exhausted(&self, owner: usize) -> bool {
+        let is_full_for = |owner| self.used() >= self.size(owner);
+        let has_one_size = self.kind != Kind::Semaphore || self.stored_size.is_some();
+        let is_full_for_head =
+            self.queue.values().next().is_none_or(|head| self.entries.contains(head) && is_full_for(*head));
+        !self.holds.is_empty() && is_full_for(owner) && (has_one_size || is_full_for_head)
+    }
+
     fn grant(&mut self, owner: usize, claimed: bool) {
         self.holds.push(Hold { owner, count: self.owners[owner].share.count, claimed });
     }
 
     /// Marks clients with expired grants as late, except the caller, which is evidently alive.
     fn mark_late(&mut self, caller: usize) {
-        self.has_expired_hold = false;
         self.late.extend(std::mem::take(&mut self.overdue).into_iter().filter(|client| *client != caller));
     }
 
@@ -224,7 +229,6 @@ impl Model {
         if self.tombstones.contains(&owner) {
             return without_reports(ModelReply::OwnerEnded, vec![]);
         }
-        let frees_share = self.has_expired_hold;
         self.mark_late(caller);
         if let Some(hold) = self.hold(owner) {
             let outcome =
@@ -241,10 +245,8 @@ impl Model {
             self.queue.insert(ticket.or(before).unwrap_or(u64::MAX), owner);
             self.entries.insert(owner);
         }
-        // A new caller that the holders block does not look at the other waiters.
-        let is_blocked_arrival =
-            before.is_none() && !self.holds.is_empty() && !self.fits(owner) && !frees_share;
-        let (mut granted, blocked) = if is_blocked_arrival { (Vec::new(), true) } else { self.serve(caller) };
+        let skips_scan = before.is_none() && self.is_exhausted(owner);
+        let (mut granted, blocked) = if skips_scan { (Vec::new(), true) } else { self.serve(caller) };
         if granted.contains(&owner) {
             let outcome = self.outcome(ModelReply::Held { unclaimed: true }, granted, caller, Some(owner));
             return if self.is_lock() { without_reports(outcome.reply, outcome.granted) } else { outcome };
@@ -374,7 +376,6 @@ impl Model {
             self.overdue.insert(self.client(owner));
         }
         self.holds.retain(|hold| hold.owner != owner);
-        self.has_expired_hold = true;
     }
 
     /// Deletes a key. `key` is 0 for the name, 1 for the fence, 2 for the queue, 3 for the waiters and 4 for the size.
@@ -385,7 +386,6 @@ impl Model {
             // Other kinds record grants in this key, so expired grants go unnoticed.
             0 => {
                 self.holds.clear();
-                self.has_expired_hold = false;
                 self.overdue.clear();
             }
             2 => self.queue.clear(),

@@ -77,3 +77,15 @@ async fn paused_semaphore_latch_and_barrier_block_without_an_expiry() {
         assert_eq!((busy.remaining, busy.place()), (Remaining::NoExpiry, Some(1)), "{kind:?}");
     }
 }
+
+#[tokio::test]
+async fn withdrawal_serves_a_waiter_whose_client_has_a_larger_size() {
+    let server = TestServer::start().await;
+    let mut client = Client::new(&server).await;
+    let keys = keys(&server, "pool").of_kind(Kind::Semaphore);
+    client.hold_share(&keys, permits(1, 1)).await;
+    let (first, _) = client.enqueue_share(&keys, permits(1, 1)).await;
+    let (second, _) = client.enqueue_share(&keys, permits(1, 3)).await;
+    let reply = client.release_target(&keys, Target::Waiter(first), None).await.unwrap();
+    assert_eq!(owners(&reply.grants), [second]);
+}
