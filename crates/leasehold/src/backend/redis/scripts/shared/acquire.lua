@@ -55,7 +55,11 @@ end
 local record, wrong_kind = load_record(ctx, false)
 
 local grants, passed = '', false
-if mailbox then
+local is_in_mailbox = mailbox and string.find(mailbox, ' ' .. owner .. ' ', 1, true)
+-- Reading the mailbox takes a command for each grant. In a rush, every request of the client would repeat that, so a
+-- long one is left to the polls and to the owners that are in it.
+local is_poll = request.mode == 'p' and entry
+if mailbox and (#mailbox < 1000 or is_poll or is_in_mailbox) then
   --@include read_mailbox
   grants, passed = read_mailbox(ctx, request, mailbox, not wrong_kind)
 end
@@ -83,7 +87,6 @@ if own_hold then
   --@include list_caller_grants new_outcome holds_if_few number_of
   require_writable(name)
   -- A polling client normally learns of its grant here. Any other client may have missed a reply or a message.
-  local is_in_mailbox = mailbox and string.find(mailbox, ' ' .. owner .. ' ', 1, true)
   local holds = holds_if_few(ctx, record, not is_in_mailbox)
   grants = grants .. ' ' .. list_caller_grants(ctx, new_outcome(), holds, owner)
   local unclaimed = own_hold.state == 'g' and 1 or 0

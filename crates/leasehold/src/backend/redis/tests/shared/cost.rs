@@ -252,6 +252,19 @@ async fn permit_requests_take_bounded_work() {
 }
 
 #[tokio::test]
+async fn new_request_does_not_read_the_many_unfetched_grants_of_its_client() {
+    assert_bounded(Kind::RwLock, async |client, other, size| {
+        other.wait(1..=1, Share::WRITER).await.replied("held");
+        client.wait(1..=size, Share::READER).await.replied("queued");
+        other.release(1..=1, "own").await.replied("released");
+        // That release has served 64 readers. Each of these serves 64 more.
+        other.release(2..=2 + size / 64, "own").await.replied("not");
+        vec![("wait", client.wait(10_000..=10_000, Share::WRITER).await.replied("queued"))]
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn paused_semaphore_requests_take_bounded_work() {
     assert_bounded(Kind::Semaphore, async |client, other, size| {
         let share = permits(1, size);
