@@ -296,7 +296,7 @@ impl<DB: Dialect> SqlFence<DB> {
     ///
     /// Unlike with [`begin`](Self::begin), the claim is part of the transaction:
     ///
-    /// - It needs no transaction of its own, so this is the fastest way to fence a hold with one transaction.
+    /// - It needs no transaction of its own, which saves round trips for a hold with one transaction.
     /// - The hold's other transactions wait until the claim is committed. On Galera, they never overlap.
     /// - A rollback undoes the claim, so discard what the transaction has read. A lost claim is not reported.
     /// - It waits for the previous holder on the transaction's connection.
