@@ -102,10 +102,10 @@ const MAX_NAME_BYTES: usize = 1024;
 /// | The error is | SQLSTATE 55P03, with the blocking sessions | 1205, with the possible ones if the user has `PROCESS` |
 ///
 /// In PostgreSQL, a claim also ends a blocking session if its token is older and it has been waiting for its client for
-/// 5 s, or for the interval in the setting `leasehold.frozen_timeout`. Both sessions must have logged in as the same user,
-/// or the claim's role must have `pg_read_all_stats` and `pg_signal_backend`.
-/// A statement that the server is still executing is never interrupted. An
-/// uncommitted claim that was made with plain statements does not show its token and is not ended.
+/// 5 s, or for the interval in the setting `leasehold.frozen_timeout`. Both sessions must have logged in as the same
+/// user, or the claim's role must have `pg_read_all_stats` and `pg_signal_backend`. A statement that the server is still
+/// executing is never interrupted. An uncommitted claim that was made with plain statements does not show its token and
+/// is not ended.
 ///
 /// # Lost claims
 ///
@@ -307,7 +307,8 @@ impl<DB: Dialect> SqlFence<DB> {
     ///
     /// A check that has to claim fails with SQLSTATE `LH004` if the transaction's snapshot could miss the previous
     /// holder's last commit: in PostgreSQL at REPEATABLE READ and above, and in MySQL and MariaDB after another
-    /// statement, unless the session is at READ COMMITTED. To avoid that, call [`claim`](Self::claim) before you open the transaction.
+    /// statement, unless the session is at READ COMMITTED. To avoid that, call [`claim`](Self::claim) before you open
+    /// the transaction.
     ///
     /// # Cancel safety
     ///

@@ -25,6 +25,7 @@ local unanswered_for = ARGV[9] == 'unanswered' and tonumber(ARGV[10])
 --@include server_time
 local now, stamp = server_time()
 
+-- The fast path, which issues clock tokens only.
 if (kind == 's' or kind == 'r') and fence_ttl ~= '0' then
   --@include acquire_if_unused
   local metadata =
@@ -58,8 +59,9 @@ local grants, passed = '', false
 local is_in_mailbox = mailbox and string.find(mailbox, ' ' .. owner .. ' ', 1, true)
 -- Reading the mailbox takes a command for each grant. In a rush, every request of the client would repeat that, so a
 -- long one is left to the polls and to the owners that are in it.
+local has_few_grants = mailbox and #mailbox < 1000
 local is_poll = request.mode == 'p' and entry
-if mailbox and (#mailbox < 1000 or is_poll or is_in_mailbox) then
+if mailbox and (has_few_grants or is_poll or is_in_mailbox) then
   --@include read_mailbox
   grants, passed = read_mailbox(ctx, request, mailbox, not wrong_kind)
 end

@@ -20,6 +20,7 @@ local owner, fence_ttl, client, kind = ARGV[1], ARGV[2], ARGV[3], ARGV[9]
 --@include server_time
 local now, stamp = server_time()
 
+-- The fast path, for a release of the caller's own hold that needs no tombstone.
 local is_plain = ARGV[5] == 'own' and ARGV[4] == '0'
 if is_plain and (kind == 's' or kind == 'r') then
   --@include release_if_alone
