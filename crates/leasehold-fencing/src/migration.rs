@@ -1,4 +1,5 @@
-//! The SQL that creates the `fence_mark` table, `fence_check` and `fence_prune`, for any database library or migration tool.
+//! The SQL that creates the `fence_mark` table, `fence_check` and `fence_prune`, for any database library or migration
+//! tool.
 //!
 //! Each function returns complete statements, in the order in which they must run. Send each one whole and without
 //! preparing it, because some contain semicolons. Running them again keeps the marks and the grants, and upgrades the
