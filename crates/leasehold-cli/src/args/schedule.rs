@@ -157,7 +157,7 @@ pub(crate) struct Cron {
     #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1h", help_heading = HEADING)]
     pub(crate) max_lateness: Duration,
 
-    /// How long a running job may continue after `cron` gets a signal to exit
+    /// How long a running job may continue when `cron` shuts down
     ///
     /// The job is then sent --signal, and `cron` waits for it to exit. In a container, choose less than the time after
     /// which the container is killed. [default: let the job finish]
